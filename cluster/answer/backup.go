@@ -15,7 +15,7 @@ import (
 	"quorate/protection/schedule"
 )
 
-// BackupTarget is a target without its space.
+// BackupTarget describes a backup target, without its size and free space.
 func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
 	return &apipb.BackupTargetInfo{
 		Name: t.Name, Directory: t.Directory, Bandwidth: t.Bandwidth, AtOnce: uint32(cluster.BackupsAtOnce(t)),
@@ -23,7 +23,7 @@ func BackupTarget(t *pb.BackupTarget) *apipb.BackupTargetInfo {
 	}
 }
 
-// BackupSchedule is a schedule, with when its next backups begin.
+// BackupSchedule describes a schedule, including the time of its next backups.
 func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleInfo {
 	plan := cluster.PlanOf(b, backupjob.Zone)
 	_, _, next := plan.Around(now)
@@ -36,7 +36,7 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 	}
 }
 
-// BackupStandings says of each machine how well it is backed up.
+// BackupStandings returns the backup status of each VM.
 func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 	overdue := cluster.Overdue(s, now, backupjob.Zone)
 	schedules, targets := slices.Sorted(maps.Keys(s.BackupSchedules)), slices.Sorted(maps.Keys(s.BackupTargets))
@@ -65,7 +65,7 @@ func BackupStandings(s *pb.State, now time.Time) (out []*apipb.BackupStanding) {
 	return out
 }
 
-// Unprotected are the machines without a recent point, those whose last backup made none, and those that a site
+// Unprotected returns the VMs that have no recent restore point, whose last backup failed, or that a site
 // failover has left without a schedule.
 func Unprotected(s *pb.State, now time.Time) []*apipb.BackupStanding {
 	if len(s.BackupTargets)+len(s.Replicas) == 0 {
@@ -74,15 +74,16 @@ func Unprotected(s *pb.State, now time.Time) []*apipb.BackupStanding {
 	return slices.DeleteFunc(BackupStandings(s, now), func(b *apipb.BackupStanding) bool { return b.Overdue+b.Failed+b.Unscheduled == "" })
 }
 
-// backupProblems names few machines: a target that is away hits all of them.
-func backupProblems(all []*apipb.BackupStanding, add teller) {
+// backupProblems reports backup problems. It names only a few VMs, because an unavailable target affects all
+// of them.
+func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 	const named = 5
 	var late, failed []*apipb.BackupStanding
 	for _, b := range all {
 		switch {
 		case b.Unscheduled != "":
-			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled), "What it writes there cannot be restored from a backup.",
-				"Add a schedule in "+b.Unscheduled+", or leave the machine out of the other cluster's: clusterctl backup schedule")
+			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled), "Data that the VM writes there cannot be restored from a backup.",
+				"Add a schedule in "+b.Unscheduled+", or exclude the VM from the other cluster's schedule: clusterctl backup schedule")
 		case b.Overdue != "":
 			late = append(late, b)
 		default:
@@ -103,7 +104,7 @@ func backupProblems(all []*apipb.BackupStanding, add teller) {
 		} else if len(some) == 1 {
 			subject = who
 		}
-		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed), "What was written since the last point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
+		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed), "Data written since the last restore point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
 	}
 	tell(late, "there is no recent backup of %s")
 	tell(failed, "the last backup of %s has failed")
@@ -114,7 +115,7 @@ var outcomes = map[pb.BackupOutcome]string{
 	pb.BackupOutcome_BACKUP_OUTCOME_MISSED: "missed", pb.BackupOutcome_BACKUP_OUTCOME_CANCELLED: "cancelled",
 }
 
-// BackupJobs are all jobs that the database has, by their numbers, without their progress.
+// BackupJobs returns all backup jobs in the database, ordered by ID and without their progress.
 func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	add := func(j *pb.BackupJob, machine, state, reason string) {
 		out = append(out, &apipb.BackupJobInfo{
@@ -128,13 +129,13 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	for _, g := range s.Groups {
 		for _, j := range g.Backups.GetJobs() {
 			switch a := g.Backups.Attempt; {
-			case cluster.IsReplicaTarget(j.Target): // which is listed with its replica
+			case cluster.IsReplicaTarget(j.Target): // replication jobs are listed with their replica
 			case a.GetJob() == j.Id && a.Interrupted == "":
 				add(j, g.Name, "running", "")
 			case cluster.BackupDelayed(j, now.UnixMilli()):
-				add(j, g.Name, "waiting", "it is tried again: "+j.Reason)
+				add(j, g.Name, "waiting", "retrying: "+j.Reason)
 			default:
-				add(j, g.Name, "waiting", cmp.Or(backupWaits(s, g, j), a.GetInterrupted(), "it waits for its turn"))
+				add(j, g.Name, "waiting", cmp.Or(backupWaits(s, g, j), a.GetInterrupted(), "waiting for its turn"))
 			}
 		}
 	}
@@ -142,7 +143,8 @@ func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	return out
 }
 
-// backupWaits returns why a job cannot begin. Another operation is named with its progress, and with the command that cancels it.
+// backupWaits returns why a job cannot start. A blocking operation is named with its progress and the command
+// that cancels it.
 func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
 	if g.Backups.Attempt.GetJob() == j.Id {
 		return cluster.BackupWaits(s, g)

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Balance is how the balance of the nodes stands, with their loads.
+// Balance describes the load-balancing settings and the load of each node.
 func Balance(s *pb.State, load map[uint64]cluster.NodeLoad, now time.Time) *apipb.BalanceInfo {
 	set := s.Cluster.GetBalance()
 	out := &apipb.BalanceInfo{
@@ -27,7 +27,7 @@ func Balance(s *pb.State, load map[uint64]cluster.NodeLoad, now time.Time) *apip
 	return out
 }
 
-// Move is one of the moves that would balance them.
+// Move describes a migration proposed by the balancer.
 func Move(s *pb.State, mv cluster.BalanceMove) *apipb.BalanceMove {
 	return &apipb.BalanceMove{Group: mv.Group, From: cluster.NodeName(s, mv.From), To: cluster.NodeName(s, mv.To), Why: mv.Why, Rule: mv.Rule}
 }

@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Cluster is what the cluster is set to.
+// Cluster describes the cluster's identity and settings.
 func Cluster(s *pb.State) *apipb.ClusterInfo {
 	reachable, waits := cluster.Reachable(s)
 	return &apipb.ClusterInfo{

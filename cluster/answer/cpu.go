@@ -10,7 +10,7 @@ import (
 	"quorate/migration"
 )
 
-// CPU is all that there is to know of the cluster's processors.
+// CPU describes the CPUs of the nodes and the CPU models of the VMs.
 func CPU(s *pb.State) *apipb.ClusterCpuResponse {
 	out := &apipb.ClusterCpuResponse{Model: cluster.CPUModelOf(s), Set: s.Cluster.CpuModel != "", Auto: cluster.IsAutoCPU(s), Models: migration.Models()}
 	baseline, err := migration.Baseline(cluster.Processors(s))

@@ -8,12 +8,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// DrainForces are what can be done with what cannot be moved.
+// DrainForces maps the values of --force to the action for groups that cannot be moved.
 var DrainForces = map[string]pb.DrainForce{
 	"wait": pb.DrainForce_DRAIN_FORCE_UNSPECIFIED, "stop": pb.DrainForce_DRAIN_FORCE_STOP, "save": pb.DrainForce_DRAIN_FORCE_SAVE,
 }
 
-// Disarm is how the cluster is disarmed, or nil.
+// Disarm describes the disarmed state of the cluster, or returns nil if the cluster is armed.
 func Disarm(s *pb.State) *apipb.DisarmInfo {
 	x := s.GetCluster().GetDisarmed()
 	if x == nil {
@@ -22,7 +22,7 @@ func Disarm(s *pb.State) *apipb.DisarmInfo {
 	return &apipb.DisarmInfo{LeftMs: x.LeftMs, SinceMs: x.SinceMs, Why: x.Why}
 }
 
-// Drain tells of a node's drain, of what it is to get back, and of its quarantine.
+// Drain adds a node's drain, the groups returning to it, and its quarantine to out.
 func Drain(s *pb.State, n *pb.Node, out *apipb.NodeInfo) {
 	out.Held = withoutDuration(n.Held)
 	until, why := cluster.Quarantine(n)

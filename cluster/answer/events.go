@@ -11,31 +11,32 @@ import (
 	"quorate/cluster/notify"
 )
 
-// EventFilter chooses the events that match a request.
+// EventFilter selects the events that match a request.
 type EventFilter struct {
 	since int64
 	level int
 	about []subject
 }
 
-// subject is something that has events.
+// subject is a group, node or volume by which events are filtered.
 type subject struct {
 	what, name, list string
-	there            bool           // the cluster has it
-	named            *regexp.Regexp // a text that names it
-	// former are the names that a machine had before, the latest first.
+	exists           bool           // the subject exists in the cluster
+	named            *regexp.Regexp // matches texts that mention the subject
+	// former lists the VM's previous names, latest first.
 	former []formerName
-	// since is the first event in which the name means this machine, and not a namesake.
+	// since is the ID of the first event in which the name refers to this VM and not to an earlier VM with
+	// the same name.
 	since uint64
 }
 
-// formerName is a name that a machine had between two events.
+// formerName is a name that a VM had between two events.
 type formerName struct {
 	name         string
 	after, until uint64
 }
 
-// formerNames follows the renames of a machine back through the events.
+// formerNames traces the renames of a VM back through the events.
 func formerNames(events []*pb.Event, name string) (out []formerName) {
 	for _, e := range slices.Backward(events) {
 		old, renamed := strings.CutSuffix(e.Text, " is now named "+name)
@@ -43,7 +44,7 @@ func formerNames(events []*pb.Event, name string) (out []formerName) {
 			continue
 		}
 		if len(out) > 0 {
-			out[len(out)-1].after = e.Id - 1 // earlier events of that name are about a namesake
+			out[len(out)-1].after = e.Id - 1 // earlier events with that name are about a different VM
 		}
 		if !renamed {
 			break
@@ -53,8 +54,8 @@ func formerNames(events []*pb.Event, name string) (out []formerName) {
 	return out
 }
 
-// namedSince returns the event by which a machine got its name from another machine, or 0. One that was removed and added again
-// keeps its events, and so does one whose UUID is unknown.
+// namedSince returns the ID of the event at which a VM took over its name from another VM, or 0. A VM that
+// was removed and added again keeps its events, and so does a VM whose UUID is unknown.
 func namedSince(s *pb.State, name string) uint64 {
 	if s.Groups[name] == nil {
 		return 0
@@ -76,11 +77,11 @@ func namedSince(s *pb.State, name string) uint64 {
 	return 0
 }
 
-// NewEventFilter makes the filter of a request. Its error says which value no event can match.
+// NewEventFilter returns the filter for a request. It returns an error for a value that no event can match.
 func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 	f := &EventFilter{since: r.SinceMs, level: max(slices.Index(notify.Levels, r.Level), 0)}
 	if r.Level != "" && !slices.Contains(notify.Levels, r.Level) {
-		return nil, fmt.Errorf("%q is not a level of events: use one of %s", r.Level, strings.Join(notify.Levels, ", "))
+		return nil, fmt.Errorf("%q is not an event level: use one of %s", r.Level, strings.Join(notify.Levels, ", "))
 	}
 	node := false
 	for _, n := range s.Nodes {
@@ -88,43 +89,44 @@ func NewEventFilter(s *pb.State, r *apipb.EventsRequest) (*EventFilter, error) {
 	}
 	former, since := formerNames(s.Events, r.Group), namedSince(s, r.Group)
 	for _, of := range []subject{
-		{"machine or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, former, since},
+		{"VM or group", r.Group, "`clusterctl group list`", s.Groups[r.Group] != nil, nil, former, since},
 		{"node", r.Node, "`clusterctl node list`", node, nil, nil, 0},
 		{"volume", r.Volume, "`clusterctl csv list`", s.Volumes[r.Volume] != nil, nil, nil, 0},
 	} {
 		if of.name == "" {
 			continue
 		}
-		// A character of another name must not stand next to it. A full stop may, at the end of a sentence.
+		// The name must not be part of a longer name. A full stop at the end of a sentence is allowed.
 		of.named = regexp.MustCompile(`(?:^|[^\pL\pN_-])` + regexp.QuoteMeta(strings.ToValidUTF8(of.name, "")) + `(?:\.?$|\.?[^\pL\pN_.-])`)
 		f.about = append(f.about, of)
 	}
 	return f, nil
 }
 
-// Unknown says what the cluster does not have and no event is about, or is empty. What was removed may have
-// events.
+// Unknown returns a message if a subject of the filter neither exists nor has events, and "" otherwise. A
+// removed object may still have events.
 func (f *EventFilter) Unknown(s *pb.State) string {
 	for _, of := range f.about {
-		if !of.there && !slices.ContainsFunc(s.Events, of.has) {
+		if !of.exists && !slices.ContainsFunc(s.Events, of.matches) {
 			return fmt.Sprintf("there is no %s %q, and no event is about it: see %s", of.what, of.name, of.list)
 		}
 	}
 	return ""
 }
 
-// After returns the events that match and follow one.
+// After returns the matching events that follow the event with the given ID.
 func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 	for _, e := range notify.After(s.Events, id) {
-		if e.AtMs >= f.since && slices.Index(notify.Levels, e.Level) >= f.level && !slices.ContainsFunc(f.about, func(of subject) bool { return !of.has(e) }) {
+		if e.AtMs >= f.since && slices.Index(notify.Levels, e.Level) >= f.level && !slices.ContainsFunc(f.about, func(of subject) bool { return !of.matches(e) }) {
 			out = append(out, &apipb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text, By: e.By})
 		}
 	}
 	return out
 }
 
-// has tells whether an event is about this, or names it: the move of a machine is also about both nodes.
-func (of subject) has(e *pb.Event) bool {
+// matches reports whether an event is about the subject or mentions it. A VM's migration, for example, also
+// matches both nodes.
+func (of subject) matches(e *pb.Event) bool {
 	return e.Id >= of.since && (e.Subject == of.name || of.named.MatchString(e.Text)) ||
 		slices.ContainsFunc(of.former, func(f formerName) bool { return e.Subject == f.name && f.after < e.Id && e.Id < f.until })
 }

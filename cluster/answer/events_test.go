@@ -9,7 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-func TestEventsAreChosen(t *testing.T) {
+func TestEventFilter(t *testing.T) {
 	s := &pb.State{
 		Nodes:   map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}, 2: {Id: 2, Name: "s2"}, 3: {Id: 3, Name: "s3"}},
 		Groups:  map[string]*pb.Group{"SQL 1": {Name: "SQL 1"}},
@@ -50,10 +50,10 @@ func TestEventsAreChosen(t *testing.T) {
 		}
 	}
 	if _, err := NewEventFilter(s, &apipb.EventsRequest{Level: "bad"}); err == nil || !strings.Contains(err.Error(), "info, warning, error") {
-		t.Error(err)
+		t.Errorf("NewEventFilter with a bad level = %v, want an error that lists the levels", err)
 	}
 	f, err := NewEventFilter(s, &apipb.EventsRequest{Group: "s(l"})
-	if err != nil || !strings.Contains(f.Unknown(s), `no machine or group "s(l"`) {
-		t.Error(f.Unknown(s), err)
+	if err != nil || !strings.Contains(f.Unknown(s), `no VM or group "s(l"`) {
+		t.Errorf("Unknown = %q, %v, want a message about the unknown group", f.Unknown(s), err)
 	}
 }

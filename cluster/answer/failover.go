@@ -6,8 +6,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Failover is a failover's record with its parts; named is the profile of a database that
-// names none.
+// Failover describes a failover record with its parts. named is the profile to use if the database specifies
+// none.
 func Failover(s *pb.State, r *pb.FailoverRecord, named cluster.Profile) *apipb.FailoverInfo {
 	if p, err := cluster.ProfileOf(s); err == nil {
 		named = p

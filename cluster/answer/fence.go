@@ -8,14 +8,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// secretOption tells whether an option's value is not to be shown. A script that tells a
-// password is none itself.
+// secretOption reports whether the value of a fence option must be hidden. The path of a script that prints a
+// password is not secret.
 func secretOption(name string) bool {
 	name = strings.ToLower(name)
 	return !strings.HasSuffix(name, "_script") && slices.ContainsFunc([]string{"passw", "secret", "token", "community", "hexadecimal_kg"}, func(part string) bool { return strings.Contains(name, part) })
 }
 
-// Fence is how a node's power is switched, without secrets.
+// Fence describes a node's fence agent, with secrets hidden.
 func Fence(n *pb.Node) *apipb.FenceInfo {
 	f := &apipb.FenceInfo{Node: n.Name, Agent: n.Power.GetAgent(), Always: n.Power.GetAlways(), StayOff: n.Power.GetStayOff(), TimeoutMs: n.Power.GetTimeoutMs(), Options: map[string]string{}}
 	for name, value := range n.Power.GetOptions() {
@@ -27,7 +27,7 @@ func Fence(n *pb.Node) *apipb.FenceInfo {
 	return f
 }
 
-// Secrets are the passwords and tokens in the database.
+// Secrets returns the passwords and tokens in the database.
 func Secrets(s *pb.State) (out []string) {
 	for _, n := range s.Nodes {
 		for name, value := range n.Power.GetOptions() {

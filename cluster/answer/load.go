@@ -6,7 +6,7 @@ import (
 	"quorate/resources"
 )
 
-// Load is what a node measured of itself.
+// Load converts the load that a node measured to its API form.
 func Load(l cluster.NodeLoad) *apipb.LoadResponse {
 	use := func(l resources.Load) *apipb.Use { return &apipb.Use{CpuMilli: l.CPUMilli, MemoryMib: l.MemoryMiB} }
 	out := &apipb.LoadResponse{Used: use(l.Used), CpuStalled: l.CPUStalled, MemoryStalled: l.MemoryStalled, IoStalled: l.IOStalled, Machines: map[string]*apipb.Use{}}

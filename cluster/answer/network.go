@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Network is a network of the cluster's, and which nodes reach each other over it.
+// Network describes a cluster network and which nodes can reach each other over it.
 func Network(s *pb.State, n *pb.Network) *apipb.NetworkInfo {
 	out := &apipb.NetworkInfo{Name: n.Name, Subnet: n.Subnet, Role: cluster.NetworkRoleOf(n.Role), Metric: n.Metric, State: "unavailable", MigrationOrder: n.MigrationOrder}
 	for _, node := range cluster.SortedNodes(s) {

@@ -4,7 +4,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// UsedDisks says as what the cluster uses each disk that it uses.
+// UsedDisks maps the ID of each disk in use to a description of its use.
 func UsedDisks(s *pb.State) map[string]string {
 	out := map[string]string{}
 	for id, d := range s.Disks {

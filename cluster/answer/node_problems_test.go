@@ -10,7 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// problemLines returns the problems of a status, one to a line.
+// problemLines returns the problems of a status, one per line.
 func problemLines(s *apipb.StatusResponse) (text string) {
 	for _, p := range Problems(s) {
 		text += fmt.Sprintf("%s: %s | %s\n", p.Severity, p.Text, p.Remedy)
@@ -23,7 +23,7 @@ func TestProblemsOfNodes(t *testing.T) {
 	tcg := &apipb.NodeInfo{Name: "s2", State: "up", Accelerator: "tcg", AcceleratorNote: "no /dev/kvm"}
 	for _, c := range []struct {
 		nodes []*apipb.NodeInfo
-		want  string // the beginning; empty: no problem
+		want  string // expected prefix; empty for no problem
 	}{
 		{[]*apipb.NodeInfo{kvm, tcg}, "warning: s2 has no KVM: no /dev/kvm"},
 		{[]*apipb.NodeInfo{tcg, tcg}, ""},
@@ -42,14 +42,14 @@ func TestNodeThatHasAllVotesDoesNotReportLostQuorum(t *testing.T) {
 	quorum := &apipb.QuorumInfo{State: "ok", Have: 3, Needed: 2, Total: 3}
 	got := problemLines(&apipb.StatusResponse{Stale: true, AnsweredBy: "s2", Quorum: quorum})
 	if !strings.HasPrefix(got, "warning: s2 has not reached a leader yet") || strings.Contains(got, "force") {
-		t.Error(got)
+		t.Errorf("problems = %q, want a warning about the missing leader and no advice to force quorum", got)
 	}
 }
 
 func TestOfflineWitnessIsNotToBeReplacedAtOnce(t *testing.T) {
 	got := problemLines(&apipb.StatusResponse{Quorum: &apipb.QuorumInfo{Witness: &apipb.Witness{State: "offline"}}})
-	if !strings.Contains(got, "returns by itself") || !strings.Contains(got, "lost for good: clusterctl quorum set") {
-		t.Error(got)
+	if !strings.Contains(got, "returns automatically") || !strings.Contains(got, "permanently lost: clusterctl quorum set") {
+		t.Errorf("problems = %q, want advice to replace the witness only if it is permanently lost", got)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Placement is how much of each node is given, and which losses could not be carried.
+// Placement describes the committed capacity of each node, and the node failures that could not be absorbed.
 func Placement(s *pb.State) *apipb.PlacementInfo {
 	p := s.Cluster.GetPlacement()
 	out := &apipb.PlacementInfo{MemoryPercent: cluster.MemoryShare(s), CpuPercent: p.GetCpuPercent(), Reserve: p.GetReserve(), Refuse: p.GetRefuse()}
@@ -32,7 +32,7 @@ func Placement(s *pb.State) *apipb.PlacementInfo {
 	return out
 }
 
-// Shortages are what would not find room where nodes are lost.
+// Shortages describes the groups that would not fit on the remaining nodes after node failures.
 func Shortages(s *pb.State, all []*pb.Shortage) (out []*apipb.ShortageInfo) {
 	for _, x := range all {
 		info := &apipb.ShortageInfo{Groups: x.Groups, Count: x.Count, MemoryMib: x.MemoryMib, Text: cluster.DescribeShortage(s, x)}

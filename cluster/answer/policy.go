@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Rule is a rule of affinity.
+// Rule describes an affinity rule.
 func Rule(s *pb.State, a *pb.Affinity) *apipb.RuleInfo {
 	out := &apipb.RuleInfo{Name: a.Name, Kind: "apart", Strict: a.Hard, Groups: a.Groups, Broken: cluster.Broken(s, a)}
 	if a.Kind == pb.AffinityKind_AFFINITY_KIND_TOGETHER {
@@ -17,7 +17,7 @@ func Rule(s *pb.State, a *pb.Affinity) *apipb.RuleInfo {
 	return out
 }
 
-// Policy is a group's policy with what is used up of it.
+// Policy describes a group's policy, including the number of failovers used.
 func Policy(s *pb.State, g *pb.Group) *apipb.PolicyInfo {
 	if g.Type == cluster.TypeCluster {
 		return nil

@@ -29,7 +29,7 @@ func Peer(s *pb.State, p *pb.Peer) *apipb.PeerInfo {
 	return out
 }
 
-// Peers describes all of them, by name.
+// Peers describes all peers, sorted by name.
 func Peers(s *pb.State) (out []*apipb.PeerInfo) {
 	for _, name := range slices.Sorted(maps.Keys(s.Peers)) {
 		out = append(out, Peer(s, s.Peers[name]))
@@ -37,7 +37,7 @@ func Peers(s *pb.State) (out []*apipb.PeerInfo) {
 	return out
 }
 
-// Replica describes a replicated machine.
+// Replica describes a replicated VM.
 func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 	lag, limit := cluster.ReplicaLag(r, now.UnixMilli())
 	out := &apipb.ReplicaInfo{
@@ -53,7 +53,7 @@ func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 	case r.Role == pb.ReplicaRole_REPLICA_ROLE_LEAVING:
 		out.State = "leaving"
 	case r.Abandoned:
-		out.State, out.Detail = "ended", r.Peer+" does not send it any more"
+		out.State, out.Detail = "ended", r.Peer+" no longer replicates it"
 	case lag > limit:
 		out.State = "late"
 	case r.Point == nil:
@@ -62,7 +62,7 @@ func Replica(s *pb.State, r *pb.Replica, now time.Time) *apipb.ReplicaInfo {
 	return out
 }
 
-// Replicas describes all of them, by name.
+// Replicas describes all replicated VMs, sorted by name.
 func Replicas(s *pb.State, now time.Time) (out []*apipb.ReplicaInfo) {
 	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
 		if r := s.Replicas[name]; r.Role != pb.ReplicaRole_REPLICA_ROLE_ENDED {
@@ -72,25 +72,25 @@ func Replicas(s *pb.State, now time.Time) (out []*apipb.ReplicaInfo) {
 	return out
 }
 
-func replicaProblems(s *apipb.StatusResponse, add teller) {
+func replicaProblems(s *apipb.StatusResponse, add problemAdder) {
 	for _, p := range s.Peers {
 		if p.Unconfirmed {
-			add(Critical, "peer", p.Name, "this cluster was down, and "+p.Name+" has not said whether it has taken machines over"+reason(p.Silent),
-				"Machines that are replicated to it do not start.", "Repair the line. If you know that it runs none of them: clusterctl replica peer confirm "+shell.Quote(p.Name))
+			add(Critical, "peer", p.Name, "this cluster was down, and "+p.Name+" has not confirmed whether it has taken over any VMs"+reason(p.Silent),
+				"VMs that are replicated to this peer do not start.", "Repair the link. If you know that the peer runs none of them: clusterctl replica peer confirm "+shell.Quote(p.Name))
 		} else if p.Silent != "" {
-			add(Weak, "peer", p.Name, "the peer "+p.Name+" cannot be reached"+reason(p.Silent), "Replicas fall behind. Machines run on.", "Check the line and that cluster: clusterctl replica peer list")
+			add(Weak, "peer", p.Name, "the peer "+p.Name+" cannot be reached"+reason(p.Silent), "Replicas fall behind. VMs keep running.", "Check the link and the other cluster: clusterctl replica peer list")
 		}
 	}
 	for _, r := range s.Replicas {
 		name := shell.Quote(r.Machine)
 		switch r.State {
 		case "conflict":
-			add(Critical, "replica", r.Machine, r.Machine+" was failed over in both clusters", "It may run twice, and is not replicated.", "In the cluster whose data is to stay: clusterctl replica failover "+name+" --force")
+			add(Critical, "replica", r.Machine, r.Machine+" was failed over in both clusters", "The VM may be running twice, and is not replicated.", "In the cluster whose data you want to keep: clusterctl replica failover "+name+" --force")
 		case "leaving":
-			add(Weak, "replica", r.Machine, r.Machine+" is being handed over to "+r.Peer, "It is stopped, and does not start here.", "If that lasts, repeat the failover there, or keep it here: clusterctl replica enable "+name)
+			add(Weak, "replica", r.Machine, r.Machine+" is being handed over to "+r.Peer, "The VM is stopped, and does not start here.", "If this persists, repeat the failover there, or keep the VM here: clusterctl replica enable "+name)
 		case "late":
 			add(Weak, "replica", r.Machine, fmt.Sprintf("the replica of %s is %v behind%s", r.Machine, (time.Duration(r.LagMs)*time.Millisecond).Round(time.Second), reason(r.Detail)),
-				"A failover by force would lose what was written in that time.", "Check the line, and the volume at the other site: clusterctl replica list")
+				"A forced failover would lose the data written in that time.", "Check the link, and the volume at the other site: clusterctl replica list")
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"quorate/resources"
 )
 
-// Resources are a group's resources as they count and stand.
+// Resources describes a group's resources with their effective settings and current state.
 func Resources(g *pb.Group, now time.Time) []*apipb.ResourceInfo {
 	stands := map[string]*pb.ResourceStatus{}
 	if g.Status.GetEpoch() == g.Epoch {

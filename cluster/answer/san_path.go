@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// SanPaths are the paths of the nodes that are up to the disks that have several.
+// SanPaths returns the paths from the nodes that are up to the disks that have several paths.
 func SanPaths(s *pb.State) (out []*apipb.SanPathInfo) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		n, from := s.Nodes[id], len(out)
@@ -28,8 +28,8 @@ func SanPaths(s *pb.State) (out []*apipb.SanPathInfo) {
 	return out
 }
 
-// sanPathProblems has one problem for each portal, because a controller or a switch fails for all nodes.
-func sanPathProblems(paths []*apipb.SanPathInfo, add teller) {
+// sanPathProblems reports one problem per portal, because a controller or switch fails for all nodes at once.
+func sanPathProblems(paths []*apipb.SanPathInfo, add problemAdder) {
 	nodes := map[string][]string{}
 	for _, p := range paths {
 		if p.State == string(disk.PathLost) && !slices.Contains(nodes[p.Portal], p.Node) {

@@ -1,7 +1,7 @@
-// Package answer is what the API answers, made of the database's state: one function for each kind
-// of answer. It reads no clock and asks nobody.
+// Package answer builds API responses from the database state, with one function for each kind of response.
+// It makes no calls to other nodes or daemons.
 //
-// It is called by cluster/api and cluster/member.
+// It is used by cluster/api and cluster/member.
 package answer
 
 import (
@@ -19,7 +19,7 @@ import (
 	"quorate/csv"
 )
 
-// SortedBy are the values of a map in the order of their keys.
+// SortedBy returns the values of m sorted by key: shorter keys first, then alphabetically.
 func SortedBy[T any](m map[string]T, key func(T) string) []T {
 	return slices.SortedFunc(maps.Values(m), func(a, b T) int {
 		ka, kb := key(a), key(b)
@@ -38,12 +38,13 @@ func VoterName(s *pb.State, id uint64) string {
 // measuredReason matches the controller's reasons for declaring a node dead that contain a measured duration.
 var measuredReason = regexp.MustCompile(`^(\S+) has (not answered|not renewed its lease|had no path to .+, which it uses),? for [^;]+`)
 
-// withoutDuration removes the duration from such a reason: it is that of the decision, and outdated when a status is read.
+// withoutDuration removes the duration from a reason that matches measuredReason. The duration was measured
+// at the time of the decision and is stale when a status is read.
 func withoutDuration(reason string) string {
 	return measuredReason.ReplaceAllString(reason, "$1 has $2")
 }
 
-// Node is a node as operators see it.
+// Node describes a node for operators.
 func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	out := &apipb.NodeInfo{
 		Id: n.Id, Name: n.Name, Epoch: n.Epoch, Vote: vote, Version: n.Facts.GetVersion(), KeeperVersion: n.Facts.GetKeeperVersion(), Accelerator: n.Facts.GetAccelerator(),
@@ -99,7 +100,7 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	return out
 }
 
-// Disk is a disk of the cluster's.
+// Disk describes a disk of the cluster.
 func Disk(s *pb.State, d *pb.Disk) *apipb.DiskInfo {
 	out := &apipb.DiskInfo{Name: d.Name, Id: d.Id, Size: d.Size, Role: cluster.RoleOf(d.Role), State: "online", Serial: d.Serial, Url: d.Url}
 	if d.Role == pb.DiskRole_DISK_ROLE_GROUP {
@@ -109,8 +110,7 @@ func Disk(s *pb.State, d *pb.Disk) *apipb.DiskInfo {
 		if v.Disk != d.Id {
 			continue
 		}
-		// Where what `csv grow` had to commit was lost, the coordinator still says how
-		// large the volume is.
+		// If the commit of `csv grow` was lost, the coordinator still reports the volume's real size.
 		out.Size = max(out.Size, v.Size)
 		if Volume(s, v).State != "online" {
 			out.State = "offline"
@@ -119,7 +119,7 @@ func Disk(s *pb.State, d *pb.Disk) *apipb.DiskInfo {
 	return out
 }
 
-// Volume is a shared volume, with how each node reaches it.
+// Volume describes a shared volume and how each node accesses it.
 func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 	out := &apipb.VolumeInfo{
 		Name: v.Name, Path: v.Path, Coordinator: cluster.NodeName(s, v.Coordinator), Size: v.Size, Used: v.Used,
@@ -149,7 +149,8 @@ func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 	return out
 }
 
-// DirectoryState is offline where no node reaches the directory.
+// DirectoryState returns "online" if a node that is up can access the directory volume, and "offline"
+// otherwise.
 func DirectoryState(s *pb.State, v *pb.Volume) string {
 	for id, n := range s.Nodes {
 		if n.State == pb.NodeState_NODE_STATE_UP && v.Status[id].GetState() == "direct" {
@@ -172,7 +173,7 @@ func volumeOnNode(node string, st *pb.VolumeStatus) *apipb.VolumeOnNode {
 	return out
 }
 
-// Group is a machine or a group of resources.
+// Group describes a VM or a resource group.
 func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	out := &apipb.GroupInfo{
 		Name: g.Name, Type: g.Type, State: cluster.GroupStateOf(g.Status.GetState()), Owner: cluster.NodeName(s, g.Owner), Epoch: g.Epoch,
@@ -197,8 +198,8 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	if g.Migration != nil {
 		out.MigratingTo = cluster.NodeName(s, g.Migration.To)
 	}
-	saving(s, g, out)
-	checkpointsOf(g, out)
+	addSavedState(s, g, out)
+	addCheckpointInfo(g, out)
 	out.LostFiles = cluster.LostFiles(g)
 	out.Policy, out.Watch = Policy(s, g), Watch(g)
 	out.Resources = Resources(g, time.Now())
@@ -208,8 +209,8 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	return out
 }
 
-// saving tells of a machine's saved state, or that it is being saved.
-func saving(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
+// addSavedState adds a VM's saved state, or a save in progress, to out.
+func addSavedState(s *pb.State, g *pb.Group, out *apipb.GroupInfo) {
 	if g.Saving != nil {
 		out.State = "saving"
 		if g.Saving.To != 0 {

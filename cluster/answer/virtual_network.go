@@ -10,7 +10,7 @@ import (
 	"quorate/internal/quantity"
 )
 
-// VirtualNetworks are all, by their names.
+// VirtualNetworks describes all virtual networks, sorted by name.
 func VirtualNetworks(s *pb.State) (out []*apipb.VirtualNetworkInfo) {
 	for _, name := range slices.Sorted(maps.Keys(s.VirtualNetworks)) {
 		out = append(out, VirtualNetworkInfo(s, s.VirtualNetworks[name]))
@@ -18,14 +18,14 @@ func VirtualNetworks(s *pb.State) (out []*apipb.VirtualNetworkInfo) {
 	return out
 }
 
-// VirtualNetworkInfo is a network for machines, with the bridge that each node has for it.
+// VirtualNetworkInfo describes a virtual network, with its bridge on each node.
 func VirtualNetworkInfo(s *pb.State, v *pb.VirtualNetwork) *apipb.VirtualNetworkInfo {
 	out := &apipb.VirtualNetworkInfo{Name: v.Name, Bridge: v.Bridge, Machines: cluster.MachinesOn(s, v.Name)}
 	out.Vlan, out.Trunk = v.Vlan, quantity.VLANText(v.Trunk)
 	for _, n := range cluster.SortedNodes(s) {
 		have := n.GetFacts().GetBridges()
 		at := &apipb.VirtualNetworkNode{Node: n.Name, Bridge: cluster.BridgeFor(s, n.Id, have, v.Name), Own: v.Nodes[n.Id] != ""}
-		if at.Lacks = "it has not reported its bridges"; have != nil {
+		if at.Lacks = "the node has not reported its bridges"; have != nil {
 			_, at.Lacks = cluster.NetworkAt(s, n, have, v.Name)
 		}
 		out.Nodes = append(out.Nodes, at)
@@ -33,7 +33,7 @@ func VirtualNetworkInfo(s *pb.State, v *pb.VirtualNetwork) *apipb.VirtualNetwork
 	return out
 }
 
-// Bridges are they for another node.
+// Bridges converts a node's bridges to their API form, for another node.
 func Bridges(b *pb.Bridges) *apipb.Bridges {
 	if b == nil {
 		return nil

@@ -8,24 +8,24 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// What can be watched in a machine beside a service, and how that is called.
+// Names of the parts of a VM that can be monitored, in addition to a service.
 const (
 	WatchAgent = "agent"
 	WatchDisk  = "disk"
 	WatchQEMU  = "qemu"
 )
 
-// WatchActs are what can be done about a machine that is not well, as administrators name it.
+// WatchActs maps the values of --watch-action to the actions for an unhealthy VM.
 var WatchActs = map[string]pb.WatchAct{"event": pb.WatchAct_WATCH_ACT_EVENT, "reset": pb.WatchAct_WATCH_ACT_RESET, "move": pb.WatchAct_WATCH_ACT_MOVE}
 
-// Over replaces what there is by what is given.
+// Over sets *what to *by, unless by is nil.
 func Over[T any](what, by *T) {
 	if by != nil {
 		*what = *by
 	}
 }
 
-// Watch is what is watched in a machine, and how it stands.
+// Watch describes the monitored parts of a VM and their health.
 func Watch(g *pb.Group) *apipb.WatchInfo {
 	w := g.Policy.GetWatch()
 	if w == nil {

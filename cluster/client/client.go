@@ -1,16 +1,14 @@
-// Package client is the Go client of clusterd's API: how a tool reaches a node,
-// and what an error of the API means to who runs the tool.
+// Package client is the Go client for clusterd's API. It connects to a node and translates API errors into
+// messages for users.
 //
-// It owns the connection, over a node's socket or over TLS, and the exit
-// statuses that scripts may rely on, and the file by which an administrator
-// reaches a cluster from elsewhere. cmd/clusterctl calls it, and so may any Go
-// program. It never prints, or ends the process.
+// It owns the connection (a node's unix socket, or TLS), the exit statuses that scripts may rely on, and the
+// access file with which an administrator reaches a cluster remotely. cmd/clusterctl uses it, and so may any
+// Go program. It never prints or exits the process.
 //
-// Traps: the console and VNC of a machine are bidirectional streams and need
-// HTTP/2, which the transports here speak and http.DefaultClient does not
-// without TLS; over the socket, what is no stream goes by HTTP/1.1, which costs
-// both sides a third less; a Client is safe for concurrent use, but Close does not wait for
-// calls under way, which the caller ends by their context.
+// Caveats: a VM's console and VNC are bidirectional streams and need HTTP/2, which these transports support
+// and http.DefaultClient does not without TLS. Over the socket, unary calls use HTTP/1.1, which costs both
+// sides a third less. A Client is safe for concurrent use, but Close does not wait for calls in progress;
+// cancel them through their context.
 package client
 
 import (
@@ -30,12 +28,12 @@ const DefaultSocket = "/run/quorate/clusterd.sock"
 
 const (
 	dialTimeout = 5 * time.Second
-	// A peer that hangs with its connections open is noticed by these two.
+	// These two settings detect a peer that hangs with its connections open.
 	pingAfter   = 15 * time.Second
 	pingTimeout = 15 * time.Second
 )
 
-// Client reaches one node.
+// Client is a connection to one node.
 type Client struct {
 	Cluster   apipbconnect.ClusterServiceClient
 	Node      apipbconnect.NodeServiceClient
@@ -44,9 +42,8 @@ type Client struct {
 	transports []*http.Transport
 }
 
-// Local reaches the node that this process runs on, through its unix socket,
-// which root alone may use. An empty path is DefaultSocket. It does not connect
-// yet: that a node does not answer shows at the first call.
+// Local returns a client for the local node's unix socket, which only root may use. An empty path means
+// DefaultSocket. It connects lazily, so an unreachable daemon shows as an error of the first call.
 func Local(socket string) *Client {
 	if socket == "" {
 		socket = DefaultSocket
@@ -54,14 +51,14 @@ func Local(socket string) *Client {
 	rt := newSocket(func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "unix", socket)
 	})
-	return over(rt, "http://clusterd", rt.calls, rt.streams)
+	return newClient(rt, "http://clusterd", rt.calls, rt.streams)
 }
 
-// TLS reaches the node at addr, host:port. The configuration holds the caller's
-// certificate and the authority by which the node is known.
+// TLS returns a client for the node at addr (host:port). config holds the caller's certificate and the CA
+// that verifies the node.
 func TLS(addr string, config *tls.Config) *Client { return tlsTo([]string{addr}, config) }
 
-// tlsTo is TLS to the first of several addresses that answers.
+// tlsTo is like TLS, but connects to the first of several addresses that accepts the connection.
 func tlsTo(addrs []string, config *tls.Config) *Client {
 	t := newTransport()
 	t.Protocols.SetHTTP2(true)
@@ -77,7 +74,7 @@ func tlsTo(addrs []string, config *tls.Config) *Client {
 		}
 		return nil, errors.Join(errs...)
 	}
-	return over(t, "https://"+addrs[0], t)
+	return newClient(t, "https://"+addrs[0], t)
 }
 
 func newTransport() *http.Transport {
@@ -87,7 +84,7 @@ func newTransport() *http.Transport {
 	}
 }
 
-func over(rt http.RoundTripper, url string, transports ...*http.Transport) *Client {
+func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) *Client {
 	h := &http.Client{Transport: rt}
 	return &Client{
 		Cluster:   apipbconnect.NewClusterServiceClient(h, url),
@@ -98,7 +95,7 @@ func over(rt http.RoundTripper, url string, transports ...*http.Transport) *Clie
 	}
 }
 
-// Close ends the idle connections.
+// Close closes the idle connections.
 func (c *Client) Close() {
 	for _, t := range c.transports {
 		t.CloseIdleConnections()

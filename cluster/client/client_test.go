@@ -43,12 +43,12 @@ func (server) VmConsole(_ context.Context, s *connect.BidiStream[apipb.Chunk, ap
 	}
 }
 
-// both asks once and talks both ways.
-func both(t *testing.T, c *client.Client) {
+// checkCallAndStream makes one unary call and uses one bidirectional stream.
+func checkCallAndStream(t *testing.T, c *client.Client) {
 	t.Helper()
 	res, err := c.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{}))
 	if err != nil || res.Msg.Version != "0.1" {
-		t.Fatalf("%v, %v", res, err)
+		t.Fatalf("Version = %v, %v, want 0.1", res, err)
 	}
 	s := c.Cluster.VmConsole(t.Context())
 	for i := range 3 {
@@ -84,7 +84,7 @@ func onSocket(t *testing.T, s server) *client.Client {
 	return c
 }
 
-func TestLocal(t *testing.T) { both(t, onSocket(t, server{})) }
+func TestLocal(t *testing.T) { checkCallAndStream(t, onSocket(t, server{})) }
 
 func TestTLS(t *testing.T) {
 	mux := http.NewServeMux()
@@ -97,7 +97,7 @@ func TestTLS(t *testing.T) {
 	config.NextProtos = nil
 	c := client.TLS(s.Listener.Addr().String(), config)
 	defer c.Close()
-	both(t, c)
+	checkCallAndStream(t, c)
 }
 
 func TestTLSOfAStrangerIsRefused(t *testing.T) {
@@ -110,7 +110,7 @@ func TestTLSOfAStrangerIsRefused(t *testing.T) {
 	defer c.Close()
 	_, err := c.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{}))
 	if code, text := client.Explain(err); code != client.ExitFailed || !strings.Contains(text, "certificate") {
-		t.Errorf("%d, %q", code, text)
+		t.Errorf("Explain = %d, %q, want ExitFailed and a certificate error", code, text)
 	}
 }
 
@@ -142,8 +142,8 @@ func TestExplain(t *testing.T) {
 		"quorum":      {over(lost), 5, "no quorum: 1 vote, 2 of 3 needed; see `clusterctl status` for what is missing, and bring it back"},
 		"unavailable": {over(connect.NewError(connect.CodeUnavailable, errors.New("clusterd stops"))), 1, "clusterd stops"},
 		"waited":      {over(connect.NewError(connect.CodeDeadlineExceeded, errors.New("waited 90 s"))), 7, "waited 90 s"},
-		"timeout":     {timeout, 7, "timed out before the answer came"},
-		"deadline":    {context.DeadlineExceeded, 7, "timed out before the answer came"},
+		"timeout":     {timeout, 7, "timed out waiting for the response"},
+		"deadline":    {context.DeadlineExceeded, 7, "timed out waiting for the response"},
 		"interrupted": {context.Canceled, 1, "interrupted"},
 		"other":       {errors.New("disk full"), 1, "disk full"},
 		"not running": {absent, 1, "clusterd does not run on this node, its socket does not exist: start it with `systemctl start clusterd`"},

@@ -17,25 +17,25 @@ import (
 	"quorate/internal/edited"
 )
 
-// Config is what an administrator needs to reach a cluster from anywhere: where it
-// is, by what it is known, and who he is. It holds a private key.
+// Config is an access file: the cluster's addresses, its CA certificate, and the administrator's credentials.
+// It contains a private key.
 type Config struct {
-	Cluster string `yaml:"cluster"` // its name
-	// Address is the cluster's own, host:port; empty where it has none.
+	Cluster string `yaml:"cluster"` // name of the cluster
+	// Address is the cluster's own address as host:port, or empty if it has none.
 	Address string `yaml:"address,omitempty"`
-	// Nodes are tried in turn where the cluster has no address.
+	// Nodes are tried in turn if the cluster has no address.
 	Nodes       []string `yaml:"nodes"`
 	CA          string   `yaml:"ca"`
 	Certificate string   `yaml:"certificate"`
 	Key         string   `yaml:"key"`
 
-	path string // the file that it was read from
+	path string // file from which the configuration was read
 }
 
-// ErrNoConfig says that there is no file for a cluster.
+// ErrNoConfig means that there is no access file for a cluster.
 var ErrNoConfig = errors.New("no configuration for this cluster")
 
-// ConfigDir is where the files of clusters lie, one for each, NAME.yaml.
+// ConfigDir returns the directory that holds the access files, one NAME.yaml per cluster.
 func ConfigDir() (string, error) {
 	dir, err := os.UserConfigDir()
 	if err != nil {
@@ -44,9 +44,8 @@ func ConfigDir() (string, error) {
 	return filepath.Join(dir, "quorate"), nil
 }
 
-// FindConfig returns the configuration of the cluster of this name or address, by
-// the files in dir, whatever its case where none is spelled so. One that is damaged concerns its own
-// cluster alone.
+// FindConfig searches dir for the configuration of the cluster with the given name or address. An exact match
+// wins; otherwise case is ignored. A damaged file affects only its own cluster.
 func FindConfig(dir, cluster string) (Config, error) {
 	var names, damaged []string
 	var own error
@@ -54,9 +53,9 @@ func FindConfig(dir, cluster string) (Config, error) {
 	for _, f := range configFiles(dir) {
 		c, err := readConfig(f)
 		base := strings.TrimSuffix(filepath.Base(f), filepath.Ext(f))
-		is := c.called(cluster) || c.Cluster == "" && strings.EqualFold(base, cluster)
+		is := c.matchesFold(cluster) || c.Cluster == "" && strings.EqualFold(base, cluster)
 		switch {
-		case err == nil && c.spelled(cluster):
+		case err == nil && c.matchesExactly(cluster):
 			return c, nil
 		case err == nil && is:
 			alike = cmp.Or(alike, &c)
@@ -81,11 +80,11 @@ func FindConfig(dir, cluster string) (Config, error) {
 	return Config{}, err
 }
 
-// makeAnother is how an administrator gets a file.
-const makeAnother = "run `clusterctl config export` as root on one of its nodes, and put what it prints"
+// makeAnother tells the administrator how to get an access file.
+const makeAnother = "run `clusterctl config export` as root on one of the cluster's nodes, and save the output"
 
 func configFiles(dir string) (out []string) {
-	entries, _ := os.ReadDir(dir) // without the directory there are none
+	entries, _ := os.ReadDir(dir) // a missing directory means no files
 	for _, e := range entries {
 		if ext := strings.ToLower(filepath.Ext(e.Name())); ext == ".yaml" || ext == ".yml" {
 			out = append(out, filepath.Join(dir, e.Name()))
@@ -94,14 +93,14 @@ func configFiles(dir string) (out []string) {
 	return out
 }
 
-// called tells whether a cluster has this name or address, whatever its case.
-func (c Config) called(cluster string) bool {
+// matchesFold reports whether the cluster has this name or address, ignoring case.
+func (c Config) matchesFold(cluster string) bool {
 	return c.is(cluster, strings.EqualFold)
 }
 
-// spelled tells whether a cluster has this very name or address: names of two clusters may differ by
-// their case alone.
-func (c Config) spelled(cluster string) bool {
+// matchesExactly reports whether the cluster has exactly this name or address. The names of two clusters may
+// differ only in case.
+func (c Config) matchesExactly(cluster string) bool {
 	return c.is(cluster, func(a, b string) bool { return a == b })
 }
 
@@ -110,7 +109,8 @@ func (c Config) is(cluster string, same func(a, b string) bool) bool {
 	return cluster != "" && (same(c.Cluster, cluster) || same(c.Address, cluster) || err == nil && same(host, strings.Trim(cluster, "[]")))
 }
 
-// readConfig reads a file. With an error it returns what is known of whose it is.
+// readConfig reads an access file. On error it still returns the fields that it could parse, so that the
+// caller can identify the cluster.
 func readConfig(path string) (c Config, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -124,7 +124,7 @@ func readConfig(path string) (c Config, err error) {
 		_, _, err = c.keys()
 	}
 	if err != nil {
-		return c, fmt.Errorf("%s is damaged: %w; %s into it anew", path, err, makeAnother)
+		return c, fmt.Errorf("%s is damaged: %w; %s in this file", path, err, makeAnother)
 	}
 	if info.Mode().Perm()&0o077 != 0 {
 		return c, fmt.Errorf("%s holds a private key, and others may read it: run `chmod 600 %s`", path, path)
@@ -133,11 +133,11 @@ func readConfig(path string) (c Config, err error) {
 	return c, nil
 }
 
-// Encode writes the configuration as a file has it.
+// Encode returns the configuration in the format of an access file.
 func (c Config) Encode() ([]byte, error) { return yaml.Marshal(c) }
 
-// Remote reaches the cluster at its address, or at the first of its nodes that
-// answers where it has none.
+// Remote returns a client for the cluster's address or, if it has none, for the first of its nodes that is
+// reachable.
 func Remote(c Config) (*Client, error) {
 	cert, pool, err := c.keys()
 	if err != nil {
@@ -149,37 +149,37 @@ func Remote(c Config) (*Client, error) {
 	}
 	return tlsTo(addrs, &tls.Config{
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, RootCAs: pool,
-		// A node is known by the cluster's own authority, whatever its address is:
-		// crypto/tls would ask for a name.
+		// Nodes are verified against the cluster's CA regardless of their address. The default check of
+		// crypto/tls would require a host name.
 		InsecureSkipVerify: true,
 		VerifyConnection:   func(cs tls.ConnectionState) error { return verifyNode(cs, pool) },
 	}), nil
 }
 
-// keys are the administrator's certificate and those by which the cluster is known.
+// keys returns the administrator's certificate and the cluster's CA certificates.
 func (c Config) keys() (tls.Certificate, *x509.CertPool, error) {
 	cert, err := tls.X509KeyPair([]byte(c.Certificate), []byte(c.Key))
 	pool := x509.NewCertPool()
 	switch {
 	case err != nil:
-		err = fmt.Errorf("its certificate or its key is not whole: %w", err)
+		err = fmt.Errorf("its certificate or key is invalid: %w", err)
 	case !pool.AppendCertsFromPEM([]byte(c.CA)):
-		err = errors.New("it has no authority's certificate")
+		err = errors.New("it has no CA certificate")
 	case c.Address == "" && len(c.Nodes) == 0:
 		err = errors.New("it names neither an address nor a node")
 	}
 	return cert, pool, err
 }
 
-// verifyNode makes sure that a node of the cluster answers: its authority signs
-// servers' certificates for nodes alone.
+// verifyNode checks that the server is a node of the cluster. The cluster's CA signs server certificates only
+// for nodes.
 func verifyNode(cs tls.ConnectionState, pool *x509.CertPool) error {
 	if len(cs.PeerCertificates) == 0 {
-		return errors.New("the other side shows no certificate")
+		return errors.New("the server presented no certificate")
 	}
 	_, err := cs.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
 	if err != nil {
-		return fmt.Errorf("what answers there is not of this cluster: %w", err)
+		return fmt.Errorf("the server is not a node of this cluster: %w", err)
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"quorate/cluster/trust"
 )
 
-// nodeOf is a node of a new cluster, and the file of its administrator.
+// nodeOf returns a node of a new cluster and its administrator's configuration.
 func nodeOf(t *testing.T, id string) (*trust.Identity, client.Config) {
 	t.Helper()
 	check := func(err error) {
@@ -45,8 +45,8 @@ func nodeOf(t *testing.T, id string) (*trust.Identity, client.Config) {
 	return node, client.Config{Cluster: id, CA: string(ca), Certificate: string(adminCert), Key: string(adminKey)}
 }
 
-// serving is a node's API; it returns its address.
-func serving(t *testing.T, node *trust.Identity) string {
+// serveAPI serves a node's API and returns its address.
+func serveAPI(t *testing.T, node *trust.Identity) string {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.Handle(apipbconnect.NewClusterServiceHandler(server{}))
@@ -65,35 +65,35 @@ func serving(t *testing.T, node *trust.Identity) string {
 func TestAdministratorReachesHisCluster(t *testing.T) {
 	node, config := nodeOf(t, "c1")
 	stranger, _ := nodeOf(t, "c2")
-	config.Address = serving(t, node)
+	config.Address = serveAPI(t, node)
 	c, err := client.Remote(config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	both(t, c)
-	// Without an address the first node that answers will do.
+	checkCallAndStream(t, c)
+	// Without a cluster address, the first reachable node is used.
 	config.Nodes, config.Address = []string{"127.0.0.1:1", config.Address}, ""
 	c2, err := client.Remote(config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c2.Close()
-	both(t, c2)
-	// What answers at that address may be another cluster.
-	config.Address = serving(t, stranger)
+	checkCallAndStream(t, c2)
+	// The server at the address may belong to another cluster.
+	config.Address = serveAPI(t, stranger)
 	c3, err := client.Remote(config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c3.Close()
-	if _, err := c3.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{})); err == nil || !strings.Contains(err.Error(), "not of this cluster") {
-		t.Fatalf("%v", err)
+	if _, err := c3.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{})); err == nil || !strings.Contains(err.Error(), "not a node of this cluster") {
+		t.Fatalf("Version from another cluster's node = %v, want a verification error", err)
 	}
 }
 
-// lay writes the files of clusters, by their names, as one was given, and returns their folder.
-func lay(t *testing.T, files map[string]client.Config) string {
+// writeConfigs writes access files with the given names and returns their directory.
+func writeConfigs(t *testing.T, files map[string]client.Config) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, c := range files {
@@ -116,15 +116,15 @@ func TestConfigIsFoundByNameAndAddress(t *testing.T) {
 		c.Cluster, c.Address, c.Nodes = name, address, []string{"192.0.2.9:7400"}
 		files[name+".yaml"] = c
 	}
-	dir := lay(t, files)
+	dir := writeConfigs(t, files)
 	for by, want := range map[string]string{"a": "a", "A": "a", "192.0.2.1": "a", "192.0.2.1:7400": "a", "2001:db8::1": "b", "[2001:DB8::1]": "b", "c": "c"} {
 		if got, err := client.FindConfig(dir, by); err != nil || got.Cluster != want {
-			t.Errorf("%s: %v, %v", by, got.Cluster, err)
+			t.Errorf("FindConfig(%s) = %v, %v, want %s", by, got.Cluster, err, want)
 		}
 	}
 	for _, by := range []string{"d", ""} {
 		if _, err := client.FindConfig(dir, by); !errors.Is(err, client.ErrNoConfig) {
-			t.Errorf("%q: %v", by, err)
+			t.Errorf("FindConfig(%q) = %v, want ErrNoConfig", by, err)
 		}
 	}
 	if _, err := client.FindConfig(filepath.Join(dir, "none"), "a"); !errors.Is(err, client.ErrNoConfig) {
@@ -134,29 +134,30 @@ func TestConfigIsFoundByNameAndAddress(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := client.FindConfig(dir, "a"); err == nil || !strings.Contains(err.Error(), "others may read it") {
-		t.Errorf("%v", err)
+		t.Errorf("FindConfig of a world-readable file = %v, want a permission error", err)
 	}
 	if _, err := client.FindConfig(dir, "b"); err != nil {
 		t.Errorf("another cluster's file: %v", err)
 	}
 }
 
-// TestConfigOfTheClusterThatWasSpelled is taken, though another's name differs by its case alone.
-func TestConfigOfTheClusterThatWasSpelled(t *testing.T) {
+// TestConfigWithExactNameWins checks that an exact name wins over a name that differs only in case.
+func TestConfigWithExactNameWins(t *testing.T) {
 	_, config := nodeOf(t, "a")
 	config.Nodes = []string{"192.0.2.9:7400"}
 	upper, lower := config, config
 	upper.Cluster, lower.Cluster = "Prod", "prod"
-	dir := lay(t, map[string]client.Config{"1.yaml": upper, "2.yaml": lower})
+	dir := writeConfigs(t, map[string]client.Config{"1.yaml": upper, "2.yaml": lower})
 	for by, want := range map[string]string{"prod": "prod", "Prod": "Prod", "PROD": "Prod"} {
 		if got, err := client.FindConfig(dir, by); err != nil || got.Cluster != want {
-			t.Errorf("%s: %v, %v", by, got.Cluster, err)
+			t.Errorf("FindConfig(%s) = %v, %v, want %s", by, got.Cluster, err, want)
 		}
 	}
 }
 
-// TestDamagedConfigConcernsItsClusterAlone, and its own error names the file and what to do.
-func TestDamagedConfigConcernsItsClusterAlone(t *testing.T) {
+// TestDamagedConfigAffectsOnlyItsCluster checks that other clusters stay usable, and that the error names the
+// damaged file and the remedy.
+func TestDamagedConfigAffectsOnlyItsCluster(t *testing.T) {
 	_, config := nodeOf(t, "good")
 	config.Nodes = []string{"192.0.2.9:7400"}
 	text, err := config.Encode()
@@ -166,7 +167,7 @@ func TestDamagedConfigConcernsItsClusterAlone(t *testing.T) {
 	cut := config
 	cut.Key = cut.Key[:len(cut.Key)/2]
 	cut.Cluster = "cut"
-	dir := lay(t, map[string]client.Config{"good.yaml": config, "other-name.yaml": cut, "empty.yaml": {}})
+	dir := writeConfigs(t, map[string]client.Config{"good.yaml": config, "other-name.yaml": cut, "empty.yaml": {}})
 	for name, text := range map[string]string{"a-bad.yaml": "cluster: [", "half.yaml": string(text)[:len(text)/2], "binary.yaml": "\x00\x01", "windows.YML": "\ufeff" + strings.NewReplacer("\n", "\r\n", "cluster: good", "Cluster: windows").Replace(string(text))} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -177,16 +178,16 @@ func TestDamagedConfigConcernsItsClusterAlone(t *testing.T) {
 	}
 	for _, cluster := range []string{"good", "windows"} {
 		if c, err := client.FindConfig(dir, cluster); err != nil || c.Cluster != cluster {
-			t.Errorf("%s: %v, %v", cluster, c.Cluster, err)
+			t.Errorf("FindConfig(%s) = %v, %v, want that cluster", cluster, c.Cluster, err)
 		}
 	}
 	for cluster, file := range map[string]string{"a-bad": "a-bad.yaml", "cut": "other-name.yaml", "binary": "binary.yaml", "empty": "empty.yaml"} {
 		_, err := client.FindConfig(dir, cluster)
 		if err == nil || errors.Is(err, client.ErrNoConfig) || !strings.Contains(err.Error(), filepath.Join(dir, file)+" is damaged") || !strings.Contains(err.Error(), "clusterctl config export") {
-			t.Errorf("%s: %v", cluster, err)
+			t.Errorf("FindConfig(%s) = %v, want an error that names %s and the remedy", cluster, err, file)
 		}
 	}
 	if _, err := client.FindConfig(dir, "none"); !errors.Is(err, client.ErrNoConfig) || !strings.Contains(err.Error(), "a-bad.yaml") {
-		t.Errorf("%v", err)
+		t.Errorf("FindConfig(none) = %v, want ErrNoConfig that lists the damaged files", err)
 	}
 }

@@ -16,19 +16,18 @@ import (
 
 // Exit statuses of a tool, which scripts may rely on.
 const (
-	ExitDone     = 0 // what was asked for is done
-	ExitFailed   = 1 // it failed
+	ExitDone     = 0 // success
+	ExitFailed   = 1 // failure
 	ExitUsage    = 2 // wrong usage
-	ExitNotFound = 3 // there is no such thing
-	ExitRefused  = 4 // refused in this state
+	ExitNotFound = 3 // the object does not exist
+	ExitRefused  = 4 // refused in the current state
 	ExitNoQuorum = 5 // the cluster has no quorum
 	ExitInvalid  = 6 // validation found errors
 	ExitTimeout  = 7 // timed out
 )
 
-// Explain says what an error of the API means: the exit status of a tool and a
-// message for its user, without the protocol's own words. A nil error is
-// ExitDone and an empty message.
+// Explain translates an API error into an exit status and a message for the user, without protocol details. A
+// nil error yields ExitDone and an empty message.
 func Explain(err error) (exitCode int, message string) {
 	exitCode, message = explain(err)
 	return exitCode, contextTexts.Replace(message)
@@ -74,7 +73,7 @@ func explain(err error) (exitCode int, message string) {
 	case connect.CodeFailedPrecondition, connect.CodeAlreadyExists, connect.CodePermissionDenied:
 		return ExitRefused, message
 	case connect.CodeDeadlineExceeded:
-		// clusterd is told of the limit, and may say so before we notice.
+		// The deadline is sent to clusterd, which may report its expiry before the client notices.
 		if !connect.IsWireError(err) || message == context.DeadlineExceeded.Error() {
 			message = timedOut
 		}
@@ -82,19 +81,18 @@ func explain(err error) (exitCode int, message string) {
 	case connect.CodeCanceled:
 		return ExitFailed, interrupted
 	case connect.CodeUnimplemented:
-		return ExitFailed, message + "; clusterd and this program are perhaps of different versions: see `clusterctl version`"
+		return ExitFailed, message + "; clusterd and this program may have different versions: see `clusterctl version`"
 	default:
 		return ExitFailed, message
 	}
 }
 
 const (
-	timedOut    = "timed out before the answer came: allow more with --timeout; a change that was asked for may still be made, see `clusterctl status`"
-	interrupted = "interrupted; a change that was asked for may still be made, see `clusterctl status`"
+	timedOut    = "timed out waiting for the response: allow more time with --timeout; the requested change may still be made, see `clusterctl status`"
+	interrupted = "interrupted; the requested change may still be made, see `clusterctl status`"
 )
 
-const connectionLost = "the connection to clusterd ended before it responded, so it was probably stopped or killed " +
-	"(`systemctl status clusterd` on that node); a change that was asked for may still be made, see `clusterctl status`"
+const connectionLost = "the connection to clusterd ended before it responded, so it was probably stopped or killed " + "(`systemctl status clusterd` on that node); the requested change may still be made, see `clusterctl status`"
 
 // disconnected reports whether clusterd, not the caller, ended a call without a result.
 func disconnected(err error) bool {
@@ -109,7 +107,7 @@ func disconnected(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
-// unreachable tells whether clusterd was not reached at all, and why.
+// unreachable reports whether clusterd could not be reached at all, and returns the reason.
 func unreachable(err error) (string, bool) {
 	const start = "start it with `systemctl start clusterd`, or name its socket with --socket"
 	var op *net.OpError
@@ -120,14 +118,14 @@ func unreachable(err error) (string, bool) {
 	case errors.Is(err, syscall.ENOENT):
 		return "clusterd does not run on this node, its socket does not exist: " + start, true
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return "clusterd does not run on this node, nobody answers on its socket: " + start, true
+		return "clusterd does not run on this node, its socket refuses connections: " + start, true
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
-		return "clusterd's socket is for root alone: run this as root, as with sudo", true
+		return "only root may use clusterd's socket: run this as root, for example with sudo", true
 	}
 	return "", false
 }
 
-// quorumLost is the detail of an error for want of votes, or nil.
+// quorumLost returns the QuorumLost detail of an error, or nil.
 func quorumLost(err error) *apipb.QuorumLost {
 	var ce *connect.Error
 	if !errors.As(err, &ce) || ce.Code() != connect.CodeUnavailable {

@@ -34,15 +34,15 @@ func (c Config) leaf() *x509.Certificate {
 	return pair.Leaf
 }
 
-// Renew puts another key and certificate into the file of a configuration, if a third of the present
-// one's time is left at most. That one stays valid until it expires, so other copies of the file can be
-// used as before.
+// Renew writes a new key and certificate to the access file if at most a third of the current certificate's
+// lifetime is left. The old certificate stays valid until it expires, so other copies of the file keep
+// working.
 func (c Config) Renew(ctx context.Context, cluster *Client, now time.Time) error {
 	cert := c.leaf()
 	if c.path == "" || cert == nil || cert.NotAfter.Sub(now) > cert.NotAfter.Sub(cert.NotBefore)/3 {
 		return nil
 	}
-	path, err := filepath.EvalSymlinks(c.path) // a link stays one
+	path, err := filepath.EvalSymlinks(c.path) // preserve a symlink
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,8 @@ func (c Config) Renew(ctx context.Context, cluster *Client, now time.Time) error
 	if err != nil {
 		return err
 	}
-	// A file that cannot be written would cost a certificate at each use: so it is first replaced by itself.
+	// Rewrite the file first to check that it is writable. Otherwise every use would issue a certificate that
+	// cannot be stored.
 	text, err := bounded.ReadFile(path, bounded.Settings)
 	if err != nil {
 		return err
@@ -76,8 +77,8 @@ func (c Config) Renew(ctx context.Context, cluster *Client, now time.Time) error
 	return durable.WriteLike(path, text, info)
 }
 
-// newRequest makes a key (PEM), and a signing request for it (PKCS #10, DER). The cluster takes the names
-// in the certificate from its own list of users.
+// newRequest generates a key (PEM) and a signing request for it (PKCS #10, DER). The cluster takes the names
+// for the certificate from its own list of users.
 func newRequest() (csr, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

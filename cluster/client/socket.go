@@ -13,16 +13,16 @@ import (
 // maxIdle is how many connections to the socket are kept between calls.
 const maxIdle = 16
 
-// streamPrefix is that of the content types of Connect's streams.
+// streamPrefix is the content type prefix of Connect streams.
 const streamPrefix = "application/connect+"
 
-// socket carries streams by HTTP/2 and plain calls by HTTP/1.1, which costs both
-// sides a third less. HTTP/1.1 knows no ping: while a call waits for long, the
-// other transport is asked whether anybody is there.
+// socket is a transport that uses HTTP/2 for streams and HTTP/1.1 for unary calls, which costs both sides a
+// third less. HTTP/1.1 has no ping, so during a slow call the HTTP/2 transport checks that the server is
+// alive.
 type socket struct {
 	calls, streams *http.Transport
-	// after is how long a call waits before that, and between two times; the
-	// answer must come within timeout.
+	// after is the delay before the first liveness check and between checks. The server must respond within
+	// timeout.
 	after, timeout time.Duration
 }
 
@@ -60,7 +60,7 @@ func (s *socket) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, nil
 }
 
-// watch ends a call by fail once nobody is there, until it is answered.
+// watch pings the server until the call is answered, and calls fail if a ping fails.
 func (s *socket) watch(ctx context.Context, r *http.Request, answered <-chan struct{}, fail context.CancelCauseFunc) {
 	for {
 		err := s.ping(ctx, r)
@@ -85,7 +85,7 @@ func (s *socket) watch(ctx context.Context, r *http.Request, answered <-chan str
 	}
 }
 
-// ping asks for a page that need not be there.
+// ping sends a HEAD request. Any response counts, even 404.
 func (s *socket) ping(ctx context.Context, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
@@ -95,12 +95,12 @@ func (s *socket) ping(ctx context.Context, r *http.Request) error {
 	}
 	res, err := s.streams.RoundTrip(ask)
 	if err != nil {
-		return fmt.Errorf("no sign of life within %v", s.after+s.timeout) // and no deadline of the caller's
+		return fmt.Errorf("clusterd did not respond within %v", s.after+s.timeout) // not wrapped, so that it does not look like the caller's deadline
 	}
 	return res.Body.Close()
 }
 
-// watchedBody ends the context of its call when it has been read.
+// watchedBody cancels the context of its call when it is closed.
 type watchedBody struct {
 	io.ReadCloser
 	end func()

@@ -12,8 +12,8 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// slow answers calls when it is let, and everything else at once; it notes by
-// which protocol it is asked.
+// slow blocks calls until it is released, responds to other requests immediately, and records the protocol of
+// each request.
 type slow struct {
 	mu     sync.Mutex
 	protos map[string]string // by path
@@ -42,8 +42,8 @@ func ask(ctx context.Context, rt http.RoundTripper, path, kind string) error {
 	return res.Body.Close()
 }
 
-// TestAHungPeerIsNoticedAndASlowOneWaitedFor: a call may take its time while the
-// other side gives signs of life, and ends where it gives none.
+// TestAHungPeerIsNoticedAndASlowOneWaitedFor checks that a slow call continues while the server responds to
+// pings, and fails when it does not.
 func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -81,7 +81,7 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 		t.Errorf("a stream: %v, by %s", err, h.protos["/stream"])
 	}
 
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // takes connections, and never answers
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections and never responds
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,12 +90,12 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", silent.Addr().String())
 	})
 	hung.after, hung.timeout = time.Millisecond, time.Millisecond
-	if err := ask(t.Context(), hung, "/call", "application/proto"); err == nil || !strings.Contains(err.Error(), "no sign of life within 2ms") {
+	if err := ask(t.Context(), hung, "/call", "application/proto"); err == nil || !strings.Contains(err.Error(), "did not respond within 2ms") {
 		t.Errorf("a peer that hangs: %v", err)
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := ask(gone, hung, "/call", "application/proto"); err == nil || strings.Contains(err.Error(), "sign of life") {
+	if err := ask(gone, hung, "/call", "application/proto"); err == nil || strings.Contains(err.Error(), "did not respond") {
 		t.Errorf("a call that was given up: %v", err)
 	}
 }

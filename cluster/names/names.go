@@ -1,10 +1,9 @@
-// Package names finds what people mean by a name: they type it in another case, with a
-// domain, or as their keyboard composes its letters. It is called by clusterd with each
-// request, before its handler sees that.
+// Package names resolves the names that users type to the names that the cluster knows. A typed name may
+// differ in case, have a domain, or use another Unicode composition. clusterd resolves the names in each
+// request before the handler sees it.
 //
-// Which fields of a request name what stands in the API's .proto, as the option `names_a`
-// beside each. A name that the cluster has exactly wins; one that it has not stays as it
-// was typed, for it may be that of something new.
+// The option `names_a` in the API's .proto file marks the fields that hold names, and their kind. An exact
+// match wins. An unknown name is left as typed, because it may name a new object.
 package names
 
 import (
@@ -24,8 +23,8 @@ import (
 	"quorate/resources"
 )
 
-// Resolve puts the names that the cluster has into a request. all says that it has every one
-// that the request names. A name that could be one of several is an error.
+// Resolve replaces the names in a request with the cluster's spelling. all reports whether every named object
+// exists. An ambiguous name is an error.
 func Resolve(s *pb.State, request proto.Message) (all bool, err error) {
 	r := resolver{state: s, all: true}
 	err = r.message(request.ProtoReflect())
@@ -34,13 +33,13 @@ func Resolve(s *pb.State, request proto.Message) (all bool, err error) {
 
 type resolver struct {
 	state *pb.State
-	group string // whose resources are named
+	group string // the group to which resource names refer
 	all   bool
 }
 
 func (r *resolver) message(m protoreflect.Message) error {
 	fields := m.Descriptor().Fields()
-	// In the order of their numbers, so that a group is known before its resources.
+	// Visit the fields in order, so that a group is resolved before its resources.
 	for i := range fields.Len() {
 		f := fields.Get(i)
 		if !m.Has(f) {
@@ -75,7 +74,7 @@ func (r *resolver) within(m protoreflect.Message, f protoreflect.FieldDescriptor
 	return r.message(m.Get(f).Message())
 }
 
-// KindOf is what a field names, if anything.
+// KindOf returns the kind of object that a field names, if any.
 func KindOf(f protoreflect.FieldDescriptor) namespb.Kind {
 	return proto.GetExtension(f.Options(), namespb.E_NamesA).(namespb.Kind)
 }
@@ -128,26 +127,26 @@ func (r *resolver) keys(all protoreflect.Map, kind namespb.Kind) error {
 	return err
 }
 
-// name is one name, or several resources with a '|' between them.
+// name resolves one name, or several resource names separated by '|'.
 func (r *resolver) name(kind namespb.Kind, text string) (string, error) {
 	if kind != namespb.Kind_RESOURCE {
-		return r.one(kind, text)
+		return r.resolveOne(kind, text)
 	}
 	parts := strings.Split(text, "|")
 	for i, part := range parts {
 		var err error
-		if parts[i], err = r.one(kind, part); err != nil {
+		if parts[i], err = r.resolveOne(kind, part); err != nil {
 			return "", err
 		}
 	}
 	return strings.Join(parts, "|"), nil
 }
 
-func (r *resolver) one(kind namespb.Kind, text string) (string, error) {
+func (r *resolver) resolveOne(kind namespb.Kind, text string) (string, error) {
 	if text == "" {
 		return "", nil
 	}
-	have := r.has(kind)
+	have := r.existingNames(kind)
 	name, known, err := find(have, kind, text)
 	if !known && err == nil && kind == namespb.Kind_NODE {
 		name, known = r.host(name)
@@ -156,13 +155,14 @@ func (r *resolver) one(kind namespb.Kind, text string) (string, error) {
 	return name, err
 }
 
-// Find is what the cluster calls the thing of a kind that is meant by a text; resources aside.
+// Find returns the cluster's name for the object of the given kind that text refers to. It does not support
+// resources.
 func Find(s *pb.State, kind namespb.Kind, text string) (string, error) {
 	r := resolver{state: s}
-	return r.one(kind, text)
+	return r.resolveOne(kind, text)
 }
 
-// find is the name among have that is meant by a text, or the text itself.
+// find returns the name in have that text refers to, or else the cleaned text.
 func find(have iter.Seq[string], kind namespb.Kind, text string) (name string, known bool, err error) {
 	clean := Clean(text)
 	var same []string
@@ -185,23 +185,22 @@ func find(have iter.Seq[string], kind namespb.Kind, text string) (name string, k
 	}
 	for _, r := range clean {
 		if !unicode.IsGraphic(r) {
-			return "", false, fmt.Errorf("the name %+q of a %s has the character %U, which cannot be seen: type it again", text, words[kind], r)
+			return "", false, fmt.Errorf("the name %+q of a %s contains the invisible character %U: type it again", text, words[kind], r)
 		}
 	}
 	return clean, false, nil
 }
 
 var words = map[namespb.Kind]string{
-	namespb.Kind_CLUSTER: "cluster", namespb.Kind_NODE: "node", namespb.Kind_GROUP: "machine or group", namespb.Kind_RESOURCE: "resource",
+	namespb.Kind_CLUSTER: "cluster", namespb.Kind_NODE: "node", namespb.Kind_GROUP: "VM or group", namespb.Kind_RESOURCE: "resource",
 	namespb.Kind_VOLUME: "volume", namespb.Kind_RULE: "rule", namespb.Kind_VIRTUAL_NETWORK: "virtual network",
 	namespb.Kind_SITE: "site", namespb.Kind_CLASS: "class", namespb.Kind_ADMINISTRATOR: "administrator",
 	namespb.Kind_NOTIFY_TARGET: "target", namespb.Kind_BACKUP_TARGET: "backup target", namespb.Kind_BACKUP_SCHEDULE: "backup schedule",
-	namespb.Kind_PEER: "peer", namespb.Kind_REPLICA: "replicated machine",
+	namespb.Kind_PEER: "peer", namespb.Kind_REPLICA: "replicated VM",
 }
 
-// Clean is a name without what one does not see that one typed: spaces around it, spaces that
-// do not break, and letters that are composed of several characters, as macOS writes them
-// (Unicode Standard Annex #15, form C).
+// Clean removes invisible differences from a name: surrounding spaces, non-breaking spaces, and decomposed
+// letters as macOS writes them (Unicode Standard Annex #15, form C).
 func Clean(text string) string {
 	return strings.Join(strings.Fields(norm.NFC.String(text)), " ")
 }
@@ -216,8 +215,7 @@ func (r *resolver) host(text string) (name string, known bool) {
 	return server(r.listed(namespb.Kind_NODE), text)
 }
 
-// server is the name of the one among have that is meant by its name with a domain, or without
-// the one that it has.
+// server returns the name in have that matches text when a domain is added or left out.
 func server(have []string, text string) (name string, known bool) {
 	label, _, _ := strings.Cut(text, ".")
 	var same []string
@@ -234,8 +232,7 @@ func server(have []string, text string) (name string, known bool) {
 	return text, false
 }
 
-// Among is the name that is meant by a text, of those of a kind that there are, or the text where
-// that is none of them.
+// Among returns the name in have that text refers to, or text if there is none.
 func Among(have []string, kind namespb.Kind, text string) string {
 	name, known, err := find(slices.Values(have), kind, text)
 	if err != nil {
@@ -247,8 +244,8 @@ func Among(have []string, kind namespb.Kind, text string) string {
 	return name
 }
 
-// has are the names of a kind that there are.
-func (r *resolver) has(kind namespb.Kind) iter.Seq[string] {
+// existingNames returns the existing names of a kind.
+func (r *resolver) existingNames(kind namespb.Kind) iter.Seq[string] {
 	s := r.state
 	switch kind {
 	case namespb.Kind_CLUSTER:
@@ -281,7 +278,7 @@ func (r *resolver) has(kind namespb.Kind) iter.Seq[string] {
 	}
 }
 
-// listed is has for names that are no keys.
+// listed returns the existing names of the kinds that are not stored as map keys.
 func (r *resolver) listed(kind namespb.Kind) (out []string) {
 	switch kind {
 	case namespb.Kind_RESOURCE:

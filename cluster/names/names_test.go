@@ -29,7 +29,7 @@ func state() *pb.State {
 	}
 }
 
-func TestWhatIsMeantIsFoundWhateverItsCase(t *testing.T) {
+func TestFindIgnoresCase(t *testing.T) {
 	for _, c := range []struct {
 		kind        namespb.Kind
 		typed, want string
@@ -97,8 +97,7 @@ func TestRequestGetsTheNamesOfTheCluster(t *testing.T) {
 	}
 }
 
-// fieldsOfNames are the names of fields of requests that name something of the cluster's.
-// where says which of them do not, and why.
+// fieldsOfNames lists the request field names that usually refer to a cluster object.
 var fieldsOfNames = map[string]bool{"node": true, "nodes": true, "to": true, "vm": true, "group": true, "groups": true, "volume": true, "rule": true, "cluster_name": true}
 
 var otherwise = map[protoreflect.FullName]string{
@@ -109,8 +108,8 @@ var otherwise = map[protoreflect.FullName]string{
 	"quorate.api.v1.ClusterRestoreRequest.nodes": "the same",
 }
 
-// TestEveryFieldSaysWhatItNames: of a field that comes new, nobody forgets to say it.
-func TestEveryFieldSaysWhatItNames(t *testing.T) {
+// TestEveryNameFieldIsAnnotated checks that no new request field lacks the names_a option.
+func TestEveryNameFieldIsAnnotated(t *testing.T) {
 	service := apipb.File_cluster_api_apipb_api_proto.Services().ByName("ClusterService")
 	seen := map[protoreflect.FullName]bool{}
 	var look func(m protoreflect.MessageDescriptor)

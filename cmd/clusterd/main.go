@@ -1,9 +1,8 @@
-// Command clusterd makes the decisions of a node: consensus, witness, the leader's
-// controller, agents and API.
+// Command clusterd is the control daemon of a node: it runs consensus, the witness, the leader's controller,
+// the agents and the API.
 //
-// It reads its flags and its configuration and runs cluster/node until it is told
-// to stop. The service manager starts it. It may be restarted at any time without
-// an effect on machines and services. See package node.
+// It reads its flags and configuration and runs cluster/node until it receives a signal to stop. The service
+// manager starts it. It can be restarted at any time without affecting VMs and services. See package node.
 package main
 
 import (
@@ -28,21 +27,21 @@ import (
 
 func main() { os.Exit(run()) }
 
-// Unless GOGC or GOMEMLIMIT is set, garbage is collected a quarter as often as by default, up to
-// the memory that clusterd should use at most. Commits wait during a collection, and the longest
-// of these waits decide how long a loaded cluster takes to answer.
+// Unless GOGC or GOMEMLIMIT is set, garbage is collected a quarter as often as by default, up to clusterd's
+// memory limit. Commits stall during a collection, and the longest stalls determine the response time of a
+// loaded cluster.
 const (
-	collectAt = 400 // percent of growth
-	mostBytes = 400 << 20
+	gcPercent   = 400 // heap growth in percent
+	memoryLimit = 400 << 20
 )
 
 func run() int {
 	systemd := notify.Take() // before any child is started
 	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(collectAt)
+		debug.SetGCPercent(gcPercent)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(mostBytes)
+		debug.SetMemoryLimit(memoryLimit)
 	}
 	opt, err := options(os.Args[1:])
 	if err == nil {
@@ -78,21 +77,21 @@ func run() int {
 		return err
 	})
 	<-ctx.Done()
-	opt.Log.Info("clusterd stops")
+	opt.Log.Info("clusterd is stopping")
 	n.AnnounceStop()
 	n.Stop()
 	return 0
 }
 
-// machineLogs returns a directory with its own memory for the logs of machines. It is empty if there
-// can be none; machines run all the same.
+// machineLogs mounts a separate in-memory file system for VM logs and returns its path. It returns "" if that
+// fails; VMs run anyway.
 func machineLogs(opt node.Options) string {
 	dir := filepath.Join(opt.StateDir, "logs")
 	if !filepath.IsAbs(dir) {
-		return "" // node.New refuses it
+		return "" // node.New rejects a relative state directory
 	}
 	if err := vm.MountLogs(dir); err != nil {
-		opt.Log.Error("no separate file system for machine logs: they are in the run directory and may fill it", zap.Error(err))
+		opt.Log.Error("no separate file system for VM logs: they are in the run directory and may fill it", zap.Error(err))
 		return ""
 	}
 	return dir

@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 )
 
-// idle is a noded of a server in no cluster.
+// idle is a fake noded of a server that belongs to no cluster.
 type idle struct {
 	keeperpbconnect.UnimplementedKeeperServiceHandler
 }
@@ -21,8 +21,8 @@ func (idle) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) (*
 	return connect.NewResponse(&keeperpb.StatusResponse{}), nil
 }
 
-// answerAsNoded serves noded's socket in a run directory, without which no cluster is founded.
-func answerAsNoded(t *testing.T, run string) {
+// serveFakeNoded serves noded's socket in a run directory. A cluster cannot be created without it.
+func serveFakeNoded(t *testing.T, run string) {
 	t.Helper()
 	l, err := net.Listen("unix", run+"/noded.sock")
 	if err != nil {

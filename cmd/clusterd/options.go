@@ -45,7 +45,7 @@ const defaultConfig = "/etc/quorate/clusterd.yaml"
 
 type allOptions struct {
 	node.Options
-	// check is whether only the settings are to be checked.
+	// check makes clusterd validate the settings and exit.
 	check bool
 }
 
@@ -56,9 +56,9 @@ func options(args []string) (allOptions, error) {
 	config := set.String("config", defaultConfig, "configuration `file` (YAML); the default one may be missing")
 	set.StringVar(&f.Name, "name", "", "`name` of the node (default its host name)")
 	set.StringVar(&f.State, "state", "", "`directory` for persistent data (default /var/lib/quorate)")
-	set.StringVar(&f.Run, "run", "", "`directory` for sockets and machines (default /run/quorate)")
+	set.StringVar(&f.Run, "run", "", "`directory` for sockets and VM runtime files (default /run/quorate)")
 	set.StringVar(&f.Listen, "listen", "", "host:port of the TLS port (default :7400)")
-	set.StringVar(&f.Accel, "accel", "", "accelerator for machines: auto, kvm or tcg (default auto)")
+	set.StringVar(&f.Accel, "accel", "", "accelerator for VMs: auto, kvm or tcg (default auto)")
 	set.StringVar(&f.LogLevel, "log-level", "", "debug, info, warn or error (default info)")
 	check := set.Bool("check", false, "check the settings, and do not start")
 	if err := set.Parse(args); err != nil {

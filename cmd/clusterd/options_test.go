@@ -23,7 +23,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// write lays a configuration file down, as an editor of Windows does.
+// write writes a configuration file the way a Windows editor does.
 func write(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -44,10 +44,10 @@ func freePort(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// TestEveryKeyHasItsEffect starts a clusterd with all keys of its file, and noded.yaml
-// beside it, and looks for the effect of each.
+// TestEveryKeyHasItsEffect starts a clusterd with every key set in its configuration file and noded.yaml, and
+// checks the effect of each key.
 func TestEveryKeyHasItsEffect(t *testing.T) {
-	dir, err := os.MkdirTemp("", "cd") // short, for the socket in it
+	dir, err := os.MkdirTemp("", "cd") // a short path, because it contains a unix socket
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -92,11 +92,11 @@ log-level: error
 	defer c.Close()
 	checkDescription(t, c, port)
 	checkMetrics(t, filepath.Join(dir, "token"), measured)
-	answerAsNoded(t, dir+"/run")
+	serveFakeNoded(t, dir+"/run")
 	if _, err := os.Stat(dir + "/state/identity"); err != nil {
 		t.Errorf("state: %v", err)
 	}
-	found(t, c)
+	createCluster(t, c)
 	show, err := c.Cluster.Status(t.Context(), connect.NewRequest(&apipb.StatusRequest{}))
 	if err != nil {
 		t.Fatal(err)
@@ -129,8 +129,8 @@ func started(t *testing.T, opt node.Options) *node.Node {
 	return n
 }
 
-// found makes a cluster of the node alone, which it names in capitals.
-func found(t *testing.T, c *client.Client) {
+// createCluster creates a single-node cluster, giving the node's name in upper case.
+func createCluster(t *testing.T, c *client.Client) {
 	t.Helper()
 	stream, err := c.Cluster.Create(t.Context(), connect.NewRequest(&apipb.CreateRequest{Name: "c", Nodes: []string{"SRV7"}}))
 	if err != nil {
@@ -143,8 +143,9 @@ func found(t *testing.T, c *client.Client) {
 	}
 }
 
-// TestMemberStartsWhateverItsEnrolmentKeyIs: only a server that is to be enrolled needs it.
-func TestMemberStartsWhateverItsEnrolmentKeyIs(t *testing.T) {
+// TestMemberStartsWithInvalidEnrolmentKey checks that only a server that is yet to be enrolled needs a valid
+// enrolment key.
+func TestMemberStartsWithInvalidEnrolmentKey(t *testing.T) {
 	dir, err := os.MkdirTemp("", "cd")
 	if err != nil {
 		t.Fatal(err)
@@ -156,8 +157,8 @@ func TestMemberStartsWhateverItsEnrolmentKeyIs(t *testing.T) {
 	}
 	n := started(t, opt)
 	c := client.Local(dir + "/run/clusterd.sock")
-	answerAsNoded(t, dir+"/run")
-	found(t, c)
+	serveFakeNoded(t, dir+"/run")
+	createCluster(t, c)
 	c.Close()
 	n.Stop()
 	write(t, dir+"/etc/enroll.key", "no key at all")
@@ -167,7 +168,7 @@ func TestMemberStartsWhateverItsEnrolmentKeyIs(t *testing.T) {
 	started(t, opt).Stop()
 }
 
-// checkMetrics reads them as who knows the token, and as who does not.
+// checkMetrics requests the metrics with and without the right token.
 func checkMetrics(t *testing.T, file string, port int) {
 	t.Helper()
 	write(t, file, "t0ken\n")
@@ -208,7 +209,7 @@ func checkDescription(t *testing.T, c *client.Client, port int) {
 	}
 }
 
-// TestFileAsPeopleWriteIt: keys and words count whatever their case and separators are.
+// TestFileAsPeopleWriteIt checks that keys and values are accepted regardless of case and separators.
 func TestFileAsPeopleWriteIt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "clusterd.yaml")
 	write(t, name, "NAME: s1\nkeeper_port: '7501'\nGossip-Port: 7502\naccel: TCG\nprofile: Fast\nlog_level: ERROR\nnetworks:\n\tServer_LAN: br7\n")
@@ -218,7 +219,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 	}
 	opt.EnsureDefaults()
 	if err := opt.Validate(); err != nil || opt.Name != "s1" || opt.KeeperPort != 7501 || opt.GossipPort != 7502 || opt.Accel != "tcg" || opt.Profile != "fast" || opt.Networks["Server_LAN"] != "br7" {
-		t.Errorf("%+v, %v", opt, err)
+		t.Errorf("options = %+v, Validate = %v, want the values of the file and no error", opt, err)
 	}
 	if opt, err = options([]string{"--config", name, "--accel", "KVM"}); err != nil {
 		t.Fatal(err)
@@ -228,13 +229,13 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 	}
 }
 
-// TestBadOptions: each is refused, and the error names it.
-// TestDocumentsAfterTheFirstAreLeftAlone: a server starts with the file that it had.
-func TestDocumentsAfterTheFirstAreLeftAlone(t *testing.T) {
+// TestLaterYAMLDocumentsAreIgnored checks that only the first YAML document is read, so that an existing file
+// keeps working.
+func TestLaterYAMLDocumentsAreIgnored(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "clusterd.yaml")
 	write(t, name, "name: srv7\n---\nnotes: [of ours]\n")
 	if opt, err := options([]string{"--config", name}); err != nil || opt.Name != "srv7" {
-		t.Errorf("%+v, %v", opt, err)
+		t.Errorf("options = %+v, %v, want the name srv7 from the first document", opt, err)
 	}
 }
 
@@ -251,7 +252,7 @@ func TestBadOptions(t *testing.T) {
 			_, err = node.New(opt.Options)
 		}
 		if err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("%s: %v", text, err)
+			t.Errorf("starting with %s = %v, want an error containing %q", text, err, says)
 		}
 	}
 	if _, err := options([]string{"--config", none}); err == nil || !strings.Contains(err.Error(), none) {
@@ -259,7 +260,7 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-// TestCheckStartsNothing: it says whether a clusterd would start with these settings.
+// TestCheckStartsNothing checks that --check only reports whether clusterd would start with the settings.
 func TestCheckStartsNothing(t *testing.T) {
 	args := os.Args
 	defer func() { os.Args = args }()

@@ -10,8 +10,9 @@ import (
 	"quorate/cluster/node"
 )
 
-// TestPackagedFileExplainsEverySetting: the file of the package has a line for each setting, which is
-// valid when its # is removed. As it is, all defaults apply.
+// TestPackagedFileExplainsEverySetting checks that the packaged configuration file has a commented-out line
+// for each setting, that each line is valid when uncommented, and that the unchanged file yields the
+// defaults.
 func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	const name = "../../packaging/clusterd.yaml"
 	text, err := os.ReadFile(name)
@@ -41,7 +42,7 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	}
 }
 
-// missing are the keys of settings that have no value.
+// missing returns the keys of the settings that have no value.
 func missing(settings reflect.Value) (keys []string) {
 	for i := range settings.NumField() {
 		key := settings.Type().Field(i).Tag.Get("yaml")

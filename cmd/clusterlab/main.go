@@ -1,5 +1,5 @@
-// Command clusterlab runs a test cluster on this machine: nodes with their own
-// networks, mounts and processes, and a SAN. See test/lab.
+// Command clusterlab runs a test cluster on this host: nodes with their own networks, mounts and processes,
+// and a SAN. See test/lab.
 package main
 
 import (
@@ -34,7 +34,7 @@ type exitStatus int
 
 func (e exitStatus) Error() string { return fmt.Sprintf("exit status %d", int(e)) }
 
-// usageError is wrong usage: status 2.
+// usageError is a usage error, which exits with status 2.
 type usageError struct{ error }
 
 func exitCode(err error) int {

@@ -10,8 +10,8 @@ import (
 	"quorate/test/lab/box"
 )
 
-// powers are the commands kill, hang, wake and start.
-func (a *app) powers() []*cobra.Command {
+// powerCommands returns the commands kill, hang, wake and start.
+func (a *app) powerCommands() []*cobra.Command {
 	var out []*cobra.Command
 	for _, c := range []struct {
 		use, short string
@@ -19,7 +19,7 @@ func (a *app) powers() []*cobra.Command {
 	}{
 		{"kill NODE", "Cut the power of a node: all its processes die at once", (*lab.Lab).Kill},
 		{"hang NODE", "Freeze all processes of a node", (*lab.Lab).Hang},
-		{"wake NODE", "Continue a frozen node", (*lab.Lab).Wake},
+		{"wake NODE", "Resume a frozen node", (*lab.Lab).Wake},
 		{"start NODE", "Boot a node that is off, with its old disks", (*lab.Lab).Start},
 	} {
 		out = append(out, &cobra.Command{

@@ -16,10 +16,10 @@ func newRoot() *cobra.Command {
 	a := &app{}
 	root := &cobra.Command{
 		Use:   "clusterlab",
-		Short: "Run a test cluster on this machine: nodes, networks and a SAN",
-		Long: `clusterlab starts servers s1, s2, ... and a SAN on this machine, each in its own namespaces, with
-the networks of a real installation: clients (192.168.100.0/24), storage (192.168.0.0/24, the SAN
-is at 192.168.0.1:3260) and migration (192.168.101.0/24). It needs root. "clusterlab down" removes
+		Short: "Run a test cluster on this host: nodes, networks and a SAN",
+		Long: `clusterlab starts servers s1, s2, ... and a SAN on this host, each in its own namespaces, with the
+networks of a real installation: clients (192.168.100.0/24), storage (192.168.0.0/24, the SAN is
+at 192.168.0.1:3260) and migration (192.168.101.0/24). It needs root. "clusterlab down" removes
 everything again.`,
 		SilenceErrors: true, SilenceUsage: true, Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -28,15 +28,15 @@ everything again.`,
 	root.PersistentFlags().StringVar(&a.name, "name", os.Getenv("CLUSTERLAB_NAME"), "name of the lab, to run several at the same time (CLUSTERLAB_NAME)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon())
-	root.AddCommand(a.powers()...)
+	root.AddCommand(a.powerCommands()...)
 	return root
 }
 
-func (a *app) folder() string { return cmp.Or(a.dir, lab.DefaultDir(a.name)) }
+func (a *app) labDir() string { return cmp.Or(a.dir, lab.DefaultDir(a.name)) }
 
-func (a *app) open() (*lab.Lab, error) { return lab.Open(a.folder()) }
+func (a *app) open() (*lab.Lab, error) { return lab.Open(a.labDir()) }
 
-// args checks the number of arguments with cobra, and reports a wrong one as wrong usage.
+// args wraps a cobra argument check so that a failure is reported as a usage error.
 func args(check cobra.PositionalArgs) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, argv []string) error {
 		if err := check(cmd, argv); err != nil {

@@ -14,7 +14,7 @@ func (a *app) up() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "up", Short: "Start a lab", Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.Name, o.Dir = a.name, a.folder()
+			o.Name, o.Dir = a.name, a.labDir()
 			begin := time.Now()
 			l, err := lab.Up(cmd.Context(), o)
 			if err != nil {
@@ -36,6 +36,6 @@ func (a *app) up() *cobra.Command {
 func (a *app) down() *cobra.Command {
 	return &cobra.Command{
 		Use: "down", Short: "Stop the lab and remove everything", Args: args(cobra.NoArgs),
-		RunE: func(*cobra.Command, []string) error { return lab.Down(a.folder()) },
+		RunE: func(*cobra.Command, []string) error { return lab.Down(a.labDir()) },
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestEveryThreadIsAnIOFlusher: none of them waits for memory that noded itself has to free.
+// TestEveryThreadIsAnIOFlusher checks that no thread can wait for memory that noded itself has to free.
 func TestEveryThreadIsAnIOFlusher(t *testing.T) {
 	if is, err := unix.PrctlRetInt(unix.PR_GET_IO_FLUSHER, 0, 0, 0, 0); err != nil {
 		skip.NotApplicable(t, "needs Linux 5.6 and CAP_SYS_RESOURCE: %v", err)
@@ -21,12 +21,12 @@ func TestEveryThreadIsAnIOFlusher(t *testing.T) {
 	}
 	stats, err := filepath.Glob("/proc/self/task/*/stat")
 	if err != nil || len(stats) < 2 {
-		t.Fatal(stats, err)
+		t.Fatalf("listing the threads = %v, %v, want at least two", stats, err)
 	}
 	for _, f := range stats {
 		b, err := os.ReadFile(f)
 		if err != nil {
-			continue // it has ended
+			continue // the thread has exited
 		}
 		const noIO = 0x00080000 // PF_MEMALLOC_NOIO, linux/sched.h
 		_, after, _ := strings.Cut(string(b), ") ")

@@ -1,13 +1,11 @@
-// Command noded keeps a node's volumes and its lease.
+// Command noded serves a node's volumes and holds its lease.
 //
-// It reads its flags and its configuration, and runs cluster/keeper until it is
-// told to stop. The service manager starts it, and clusterd controls it. It makes
-// no decisions; see package keeper.
+// It reads its flags and configuration, and runs cluster/keeper until it receives a signal to stop. The
+// service manager starts it, and clusterd controls it. It makes no decisions; see package keeper.
 //
-// `noded hold` is another process of the same program. noded starts it, and it
-// continues without noded: it keeps the mounts while noded is not running. SIGHUP
-// replaces noded by the program that is now at the path from which it was started,
-// while machines keep running.
+// `noded hold` is a second process of the same program. noded starts it, and it outlives noded: it keeps the
+// mounts alive while noded is not running. On SIGHUP, noded re-executes the binary at the path from which it
+// was started, while VMs keep running.
 package main
 
 import (
@@ -26,7 +24,7 @@ import (
 	"quorate/internal/notify"
 )
 
-// stopTimeout limits how long closing the volumes may take at the end.
+// stopTimeout limits how long closing the volumes may take at shutdown.
 const stopTimeout = 30 * time.Second
 
 func main() { os.Exit(run()) }
@@ -82,12 +80,12 @@ func run() int {
 		select {
 		case <-ctx.Done():
 		case <-replace:
-			if err := replaced(ctx, k, self); err != nil {
+			if err := reexec(ctx, k, self); err != nil {
 				log.Error("noded could not be replaced by its new version", zap.Error(err))
 			}
 		}
 	}
-	log.Info("noded stops")
+	log.Info("noded is stopping")
 	end, cancel := context.WithTimeout(context.Background(), stopTimeout)
 	defer cancel()
 	if err := k.Stop(end); err != nil {

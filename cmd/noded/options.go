@@ -29,7 +29,8 @@ type file struct {
 	Watchdog  string `yaml:"watchdog"`
 }
 
-// version is the version of this build, set by the linker. Without it, the one that Go records counts.
+// version is the version of this build, set by the linker. If it is empty, the version in Go's build info is
+// used.
 var version string
 
 const defaultConfig = "/etc/quorate/noded.yaml"
@@ -37,7 +38,7 @@ const defaultConfig = "/etc/quorate/noded.yaml"
 type allOptions struct {
 	keeper.Options
 	realtime bool
-	// check is whether only the settings are to be checked.
+	// check makes noded validate the settings and exit.
 	check bool
 }
 
@@ -66,7 +67,7 @@ func options(args []string) (allOptions, *zap.Logger, error) {
 	}
 	f = merge(f, fromFile)
 	if name, err := iscsi.ReadName(f.Initiator); err == nil {
-		f.Initiator = name // clusterd does not start with another value
+		f.Initiator = name // clusterd refuses to start with an invalid name
 	}
 	level := zapcore.InfoLevel
 	if f.LogLevel != "" {
@@ -109,7 +110,7 @@ func read(name string, must bool) (file, error) {
 	return f, nil
 }
 
-// merge takes from the file what was not given as a flag.
+// merge fills the settings that were not given as flags from the configuration file.
 func merge(f, under file) file {
 	fill := func(s *string, with string) {
 		if *s == "" {

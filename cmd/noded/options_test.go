@@ -21,7 +21,7 @@ func config(t *testing.T, text string) string {
 	return name
 }
 
-// TestOptions: a flag goes before the file, and the file before what is built in.
+// TestOptions checks that flags override the file, and the file overrides the defaults.
 func TestOptions(t *testing.T) {
 	name := config(t, "\ufeffstate: /s\nlisten: 127.0.0.1:7\ninitiator: iqn.2026-11.io.quorate:other\nrealtime: true\nwatchdog: /dev/watchdog1\nlog-level: warn\n")
 	o, log, err := options([]string{"--config", name, "--listen", "[::1]:7401", "--storage", "/v"})
@@ -50,15 +50,15 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestFileAsPeopleWriteIt: keys count whatever their case and separators are.
+// TestFileAsPeopleWriteIt checks that keys are accepted regardless of case and separators.
 func TestFileAsPeopleWriteIt(t *testing.T) {
 	o, log, err := options([]string{"--config", config(t, "\ufeffSTATE: /s\r\nlog_level: WARN\r\nRealtime: Yes\r\nInitiator: IQN.2026-11.io.quorate:S1\r\n")})
 	if err != nil || o.StateDir != "/s" || !o.realtime || o.InitiatorName != "iqn.2026-11.io.quorate:s1" || log.Core().Enabled(zapcore.InfoLevel) {
-		t.Errorf("%+v, %v", o, err)
+		t.Errorf("options = %+v, %v, want the values of the file and no error", o, err)
 	}
 }
 
-// TestBadOptions: each is refused, and the error names it.
+// TestBadOptions checks that each invalid option is rejected with an error that names it.
 func TestBadOptions(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	for _, c := range []struct{ what, says string }{
@@ -75,7 +75,7 @@ func TestBadOptions(t *testing.T) {
 		{"start", "start"},
 	} {
 		if _, _, err := options([]string{c.what}); err == nil || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("%s: %v", c.what, err)
+			t.Errorf("options(%s) = %v, want an error containing %q", c.what, err, c.says)
 		}
 	}
 	if _, _, err := options([]string{"--help"}); !errors.Is(err, flag.ErrHelp) {
@@ -83,7 +83,7 @@ func TestBadOptions(t *testing.T) {
 	}
 }
 
-// TestCheckStartsNothing: it says whether a noded would start with these settings.
+// TestCheckStartsNothing checks that --check only reports whether noded would start with the settings.
 func TestCheckStartsNothing(t *testing.T) {
 	args := os.Args
 	defer func() { os.Args = args }()

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// TestPackagedFileExplainsEverySetting: the file of the package has a line for each setting, which is
-// valid when its # is removed. As it is, all defaults apply.
+// TestPackagedFileExplainsEverySetting checks that the packaged configuration file has a commented-out line
+// for each setting, that each line is valid when uncommented, and that the unchanged file yields the
+// defaults.
 func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	const name = "../../packaging/noded.yaml"
 	text, err := os.ReadFile(name)

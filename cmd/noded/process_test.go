@@ -26,7 +26,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// asNoded says that this process is noded.
+// asNoded is the environment variable that makes the test binary run as noded.
 const asNoded = "QUORATE_TEST_AS_NODED"
 
 func TestMain(m *testing.M) {
@@ -36,10 +36,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// process is a noded of its own folders, in no cluster.
+// process is a noded with its own directories that belongs to no cluster.
 type process struct {
 	t         *testing.T
-	dir, path string // path is where its program is
+	dir, path string // path is the location of its binary
 	cmd       *exec.Cmd
 
 	mu   sync.Mutex
@@ -58,7 +58,7 @@ func (p *process) text() string {
 	return p.said.String()
 }
 
-// install puts a copy of the program, or something else, where noded is started from.
+// install writes the given bytes to the path from which noded is started.
 func (p *process) install(program []byte) {
 	p.t.Helper()
 	err := os.WriteFile(p.path+".new", program, 0o755)
@@ -107,16 +107,16 @@ func start(t *testing.T, more ...string) *process {
 		_ = p.cmd.Process.Kill()
 		_ = p.cmd.Wait()
 		if h, err := holder.Dial(p.dir + "/run"); err == nil {
-			_ = h.Lease(0) // it has nothing to hold, and ends
+			_ = h.Lease(0) // without a lease, the holder exits
 			_ = h.Close()
 		}
-		<-read // neither process has its end any more
+		<-read // both processes have closed their end of the pipe
 	})
 	return p
 }
 
-// says waits until it has said something so many times.
-func (p *process) says(what string, times int) {
+// waitForLog waits until the log contains the text the given number of times.
+func (p *process) waitForLog(what string, times int) {
 	p.t.Helper()
 	if !wait.True(wait.Limit, func() bool { return strings.Count(p.text(), what) >= times }) {
 		p.t.Fatalf("noded did not say %q %d times:\n%s", what, times, p.text())
@@ -139,14 +139,14 @@ func (p *process) ended(code int) {
 	}
 }
 
-// TestReplaced: told to, noded goes on as the program that is at its path by then, under
-// the same process ID, and ends in good order. What is kept meanwhile: package keeper.
+// TestReplaced checks that on SIGHUP noded re-executes the binary at its path with the same process ID, and
+// later exits cleanly. Package keeper tests the state that survives.
 func TestReplaced(t *testing.T) {
 	p := start(t)
-	p.says("noded is running", 1)
+	p.waitForLog("noded is running", 1)
 	p.install(program(t))
 	p.signal(syscall.SIGHUP)
-	p.says("noded is running", 2)
+	p.waitForLog("noded is running", 2)
 	now, err := os.Stat("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/exe")
 	if err != nil {
 		t.Fatal(err)
@@ -158,36 +158,35 @@ func TestReplaced(t *testing.T) {
 	p.ended(0)
 }
 
-// TestReplacedByNothing: where the new program cannot be run noded says so, and ends for
-// the service manager to start it.
+// TestReplacedByNothing checks that noded reports a new binary that cannot be run and exits, so that the
+// service manager restarts it.
 func TestReplacedByNothing(t *testing.T) {
 	p := start(t)
-	p.says("noded is running", 1)
+	p.waitForLog("noded is running", 1)
 	p.install([]byte("no program"))
 	p.signal(syscall.SIGHUP)
 	p.ended(1)
-	p.says("cannot run", 1)
+	p.waitForLog("cannot run", 1)
 }
 
-// TestBadOptionsEndIt: the exit status tells a mistake in the configuration from a
-// failure.
-func TestBadOptionsEndIt(t *testing.T) {
+// TestBadOptionsExitStatus checks that the exit status distinguishes a configuration error from a failure.
+func TestBadOptionsExitStatus(t *testing.T) {
 	p := start(t, "--listen", "127.0.0.1:70000")
 	p.ended(2)
-	p.says("70000", 1)
+	p.waitForLog("70000", 1)
 }
 
-// TestProtected: each protection is there, or noded says why not.
+// TestProtected checks that each protection is applied, or that noded logs why it is not.
 func TestProtected(t *testing.T) {
 	p := start(t)
-	p.says("noded is running", 1)
+	p.waitForLog("noded is running", 1)
 	proc := "/proc/" + strconv.Itoa(p.cmd.Process.Pid)
 	b, err := os.ReadFile(proc + "/oom_score_adj")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if strings.TrimSpace(string(b)) != neverKilled {
-		p.says("cannot exempt noded from the kernel's out-of-memory killer", 1)
+		p.waitForLog("cannot exempt noded from the kernel's out-of-memory killer", 1)
 	}
 	tasks, err := filepath.Glob(proc + "/task/*/stat")
 	if err != nil || len(tasks) == 0 {
@@ -196,11 +195,11 @@ func TestProtected(t *testing.T) {
 	for _, task := range tasks {
 		b, err := os.ReadFile(task)
 		if err != nil {
-			continue // a thread that has ended
+			continue // the thread has exited
 		}
 		fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 		if nice := fields[16]; nice != strconv.Itoa(highest) {
-			p.says("cannot raise the priority", 1)
+			p.waitForLog("cannot raise the priority", 1)
 		}
 	}
 	status, err := os.ReadFile(proc + "/status")
@@ -208,11 +207,11 @@ func TestProtected(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.Contains(string(status), "VmLck:\t       0 kB") {
-		p.says("cannot lock memory", 1)
+		p.waitForLog("cannot lock memory", 1)
 	}
 }
 
-// status asks noded over its socket.
+// status requests noded's status over its socket.
 func (p *process) status() *keeperpb.StatusResponse {
 	p.t.Helper()
 	hc := &http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -226,11 +225,11 @@ func (p *process) status() *keeperpb.StatusResponse {
 	return res.Msg
 }
 
-// TestFileHasItsEffect: noded runs in real time, and knows its watchdog.
+// TestFileHasItsEffect checks that the configuration file enables real-time scheduling and sets the watchdog.
 func TestFileHasItsEffect(t *testing.T) {
 	const none = "/dev/no-such-watchdog"
 	p := start(t, "--config", config(t, "realtime: true\nwatchdog: "+none+"\nlog-level: debug\n"))
-	p.says("noded is running", 1)
+	p.waitForLog("noded is running", 1)
 	if w := p.status().Watchdog; w.GetDevice() != none {
 		t.Errorf("the watchdog is %v", w)
 	}
@@ -241,11 +240,11 @@ func TestFileHasItsEffect(t *testing.T) {
 	for _, task := range tasks {
 		b, err := os.ReadFile(task)
 		if err != nil {
-			continue // a thread that has ended
+			continue // the thread has exited
 		}
 		fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
 		if policy := fields[38]; policy != strconv.Itoa(unix.SCHED_RR) { // proc_pid_stat(5), field 41
-			p.says("cannot raise the priority", 1)
+			p.waitForLog("cannot raise the priority", 1)
 		}
 	}
 }

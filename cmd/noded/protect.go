@@ -17,8 +17,7 @@ const (
 	mclOnFault  = 4 // MCL_ONFAULT: lock only memory that is used, not all that is reserved
 )
 
-// protect keeps noded running when the node is short of memory or processor time, as far as its
-// privileges allow.
+// protect keeps noded running when the node is short of memory or CPU time, as far as its privileges allow.
 func protect(realtime bool, log *zap.Logger) {
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | mclOnFault); err != nil {
 		log.Info("cannot lock memory", zap.Error(err))
@@ -36,7 +35,7 @@ func protect(realtime bool, log *zap.Logger) {
 		return unix.SchedSetAttr(tid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: rtPriority}, 0)
 	}
 	done := map[string]bool{}
-	for more := true; more; { // threads inherit it, unless they started at the same time
+	for more := true; more; { // new threads inherit the priority, unless they start concurrently with this loop
 		more = false
 		tasks, err := filepath.Glob("/proc/self/task/*")
 		if err != nil {

@@ -14,7 +14,7 @@ import (
 // handOverTimeout limits how long coordinators may take to write their last changes.
 const handOverTimeout = 2 * time.Second
 
-// startHolder starts `noded hold`, which continues when this process ends.
+// startHolder starts `noded hold`, which outlives this process.
 func startHolder(self string, args []string) error {
 	c := exec.Command(self, append([]string{"hold"}, args...)...)
 	c.Stderr = os.Stderr
@@ -26,16 +26,15 @@ func startHolder(self string, args []string) error {
 	return nil
 }
 
-// replaced replaces this process by the program that is now at self. It returns only if that
-// fails.
-func replaced(ctx context.Context, k *keeper.Keeper, self string) error {
+// reexec replaces this process with the binary that is now at the path self. It returns only on failure.
+func reexec(ctx context.Context, k *keeper.Keeper, self string) error {
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeout)
 	defer cancel()
 	if err := k.HandOver(ctx); err != nil {
 		return err
 	}
 	err := syscall.Exec(self, os.Args, os.Environ())
-	// The coordinators have stopped. The next process takes over what the holder keeps.
+	// The coordinators have already stopped, so exit. The next process takes over the holder's mounts.
 	fmt.Fprintf(os.Stderr, "noded: cannot run %s: %v\n", self, err)
 	os.Exit(1)
 	return nil
