@@ -22,7 +22,7 @@ const (
 	Off Consistency = "off"
 )
 
-// Method is how the blocks of a disk were chosen for a point.
+// Method is how the blocks of a disk were selected for a restore point.
 type Method string
 
 // The methods.
@@ -44,7 +44,8 @@ type Point struct {
 	// point's directory.
 	Machine string `json:"machine"`
 	ID      string `json:"id"`
-	// UUID identifies the VM, and Name is the name that it had. Old points have neither in their index.
+	// UUID identifies the VM, and Name is its name at the time. Old restore points have neither in their
+	// index.
 	UUID string `json:"uuid,omitempty"`
 	Name string `json:"name,omitempty"`
 	// Sequence orders the restore points of a VM, independently of the nodes' clocks.
@@ -56,36 +57,36 @@ type Point struct {
 	Warning string `json:"warning,omitempty"`
 	// Mark is the snapshot's Moment.Mark.
 	Mark string `json:"mark,omitempty"`
-	// HoldUntil is the time before which the point is not removed.
+	// HoldUntil is the time before which the restore point cannot be removed.
 	HoldUntil time.Time `json:"hold_until,omitzero"`
-	// Key identifies the recipients to which the point is encrypted. Empty: it is not encrypted.
+	// Key identifies the recipients to which the restore point is encrypted. It is empty without encryption.
 	Key string `json:"key,omitempty"`
 	// Labels are the caller's, such as the name of a schedule. They are never encrypted.
 	Labels map[string]string `json:"labels,omitempty"`
 	Disks  []PointDisk       `json:"disks"`
 	// Files are the names of the small files.
 	Files []string `json:"files,omitempty"`
-	// Checksums has the SHA-256, in hexadecimal, of the files in the point's folder that never change.
+	// Checksums holds the hexadecimal SHA-256 of each immutable file in the restore point's directory.
 	Checksums map[string]string `json:"checksums,omitempty"`
-	// Verified is when the point was last read back, and Damage what was wrong then. They are not in
-	// the index, because that may be immutable.
+	// Verified is when the restore point was last verified, and Damage is the problem found then. They are
+	// not in the index, because the index may be immutable.
 	Verified time.Time `json:"-"`
 	Damage   string    `json:"-"`
 }
 
-// PointDisk describes a disk of a point.
+// PointDisk describes a disk of a restore point.
 type PointDisk struct {
 	// Name is the disk's Disk.Name, and Size its size in bytes.
 	Name string `json:"name"`
 	Size int64  `json:"size"`
-	// File is the name of its files in the point's folder, without their endings.
+	// File is the base name of the disk's files in the restore point's directory.
 	File string `json:"file"`
-	// Parent is the point whose files of the same name have the other blocks. Empty: there is none.
+	// Parent is the restore point whose files of the same name hold the remaining blocks, or empty.
 	Parent string `json:"parent,omitempty"`
 	// Method and Read, in bytes, say how the disk was read. A merge does not change them.
 	Method Method `json:"method"`
 	Read   int64  `json:"read"`
-	// Increments counts the points since the disk was last stored in full, also the removed ones.
+	// Increments counts the restore points since the disk's last full backup, including removed ones.
 	Increments int `json:"increments,omitempty"`
 	// Stored is the size of its image in the store, in bytes. It grows when its parent is removed.
 	Stored int64 `json:"stored"`
@@ -122,7 +123,7 @@ func (p Point) Disk(name string) (PointDisk, bool) {
 // pointID has no colon, because QEMU would take the name of a backing file for a protocol.
 var pointID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// CheckID returns an error if a point cannot have this ID.
+// CheckID returns an error if id is not a valid restore point ID.
 func CheckID(id string) error {
 	if !pointID.MatchString(id) {
 		return fmt.Errorf("%q cannot name a restore point: use up to 64 letters, digits, dots, dashes and underscores, and begin with a letter or digit", id)
@@ -133,7 +134,7 @@ func CheckID(id string) error {
 // maxName is the longest name of a file, in bytes (NAME_MAX of Linux).
 const maxName = 255
 
-// CheckMachine returns an error if the points of a machine cannot be stored under this name.
+// CheckMachine returns an error if a VM's restore points cannot be stored under this name.
 func CheckMachine(name string) error {
 	if name == "" || len(name) > maxName || name[0] == '.' || !utf8.ValidString(name) || strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unicode.IsControl) {
 		return fmt.Errorf("%q cannot name the backups of a VM: use up to %d bytes of text without a slash, and do not begin with a dot", name, maxName)

@@ -32,12 +32,12 @@ func AppendExtent(list []Extent, e Extent) []Extent {
 type Base struct {
 	// Mark is the point's Mark.
 	Mark string
-	// Sizes has the disks for which the changes since then are enough, by name, with their sizes in
-	// bytes. A disk that is missing here, or has another size by now, must be offered whole.
+	// Sizes lists the disks that may be backed up incrementally, by name, with their sizes in bytes. A disk
+	// that is missing here, or whose size has changed, must be offered in full.
 	Sizes map[string]int64
 }
 
-// Source takes a snapshot of a machine. The store calls it once it is ready to write.
+// Source takes a snapshot of a VM. The store calls it once it is ready to write.
 type Source func(ctx context.Context, base Base) (Snapshot, error)
 
 // Moment describes a snapshot.
@@ -46,46 +46,45 @@ type Moment struct {
 	Consistency Consistency
 	// Warning says why a running guest with an agent was not frozen.
 	Warning string
-	// Mark names the record of the changes after this moment. No two snapshots have the same one.
-	// Empty: there is no such record.
+	// Mark is the unique name of the change tracking that starts at this snapshot, or empty if there is none.
 	Mark string
-	// Files are small files of the machine, such as its settings, by any names.
+	// Files holds the VM's small files, such as its settings, by name.
 	Files map[string][]byte
 }
 
-// Snapshot is all disks of a machine as they were at one moment.
+// Snapshot holds all disks of a VM as of one moment.
 type Snapshot interface {
 	Moment() Moment
 	Disks() []Disk
-	// Close ends the snapshot, also while it is being read. stored tells whether it became a point.
+	// Close releases the snapshot, even while it is being read. stored is true if it became a restore point.
 	Close(ctx context.Context, stored bool) error
 }
 
 // Disk is a disk of a snapshot. One goroutine uses it: first Extents, then Read in ascending order.
 type Disk interface {
-	// Name identifies the disk from one point to the next: its path in the machine's settings.
+	// Name identifies the disk across restore points. It is the path in the VM's settings.
 	Name() string
 	// Size is in bytes.
 	Size() int64
 	// Extents returns the ranges to read, in ascending order. If changed is true, the rest equals the Base;
 	// otherwise the rest is zero.
 	Extents(ctx context.Context) (list []Extent, changed bool, err error)
-	// Read fills b from an offset that is a multiple of BlockSize. What lies before that offset will
-	// not be read again.
+	// Read fills b from an offset that is a multiple of BlockSize. Data before that offset will not be read
+	// again.
 	Read(ctx context.Context, b []byte, offset int64) error
 }
 
-// Image is a disk of a stored point, for several goroutines at once.
+// Image is a disk of a stored restore point. It is safe for concurrent use.
 type Image struct {
-	// Name is the name of its files in the store, such as disk0; Disk is the machine's name of it.
+	// Name is the base name of its files in the store, such as disk0. Disk is its name in the VM.
 	Name, Disk string
 	// Size is in bytes.
 	Size int64
 	// Content fails for a block that does not match its checksum.
 	Content io.ReaderAt
-	// Data is what is not zero, in ascending order.
+	// Data lists the non-zero extents in ascending order.
 	Data []Extent
-	// Changed is what differs from an earlier point, by that point's ID.
+	// Changed lists the extents that differ from an earlier restore point, by that restore point's ID.
 	Changed map[string][]Extent
 }
 

@@ -116,7 +116,7 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 			}
 		}
 	}
-	if got := strings.Join(said, ", "); got != "site of s1, fence agent of s1, network LAN, network External of machines, notifications to chat, notifications to mail, policy of sql, policy of web, rule apart" {
+	if got := strings.Join(said, ", "); got != "site of s1, fence agent of s1, network LAN, VM network External, notifications to chat, notifications to mail, policy of sql, policy of web, rule apart" {
 		t.Errorf("restore steps = %q, want site, fence agent, networks, notifications, policies and rule", got)
 	}
 	now.Cluster.Trust = &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна"}}}

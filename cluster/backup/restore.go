@@ -103,7 +103,7 @@ func networks(now, saved *pb.State, nodes map[uint64]uint64) (out []Step) {
 				set.Nodes[to] = bridge
 			}
 		}
-		out = append(out, Step{"network " + name + " of machines", &pb.Command{Kind: &pb.Command_VirtualNetworkSet{VirtualNetworkSet: set}}})
+		out = append(out, Step{"VM network " + name, &pb.Command{Kind: &pb.Command_VirtualNetworkSet{VirtualNetworkSet: set}}})
 	}
 	return out
 }

@@ -56,10 +56,10 @@ const (
 	anyPause = 2_000_000
 )
 
-// bitmapStall notices a migration that only its bitmaps keep from ending. QEMU counts each of their
-// bits as a byte that is left (dirty_bitmap_save_pending in its migration/block-dirty-bitmap.c), sends
-// none before the pause, and pauses only if all that is left fits the limit at its recent rate. Once
-// the memory is sent that rate is low, so it would wait for ever.
+// bitmapStall detects a migration that cannot finish only because of its bitmaps. QEMU counts each bit as a
+// remaining byte (dirty_bitmap_save_pending in its migration/block-dirty-bitmap.c), sends none before the
+// pause, and pauses only if everything remaining fits the downtime limit at the recent rate. Once the memory
+// is sent that rate is low, so it would wait forever.
 type bitmapStall struct {
 	carried atomic.Bool
 	// Used by the watcher's goroutine.

@@ -15,8 +15,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestBackupsStayIncrementalThroughMoves: the bitmaps arrive with all writes, also from a disk that
-// a storage move has renamed, and those of a large disk do not keep a migration from ending.
+// TestBackupsStayIncrementalThroughMoves checks that bitmaps migrate with all writes, also for a disk renamed
+// by a storage move, and that large bitmaps do not stall a migration.
 func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 	l, target := newLab(t, guest.Options{}), store.New(store.Options{Dir: t.TempDir()})
 	must := func(err error) {

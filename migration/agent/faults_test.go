@@ -65,7 +65,7 @@ func refused(context.Context) (migration.Answer, error) {
 	return migration.AnswerRefused, errors.New("no quorum")
 }
 
-// halfWay is a number of bytes of the about 100 MB that a move carries.
+// halfWay is about half of the roughly 100 MB that a migration transfers.
 const halfWay = 40 << 20
 
 // fault is a failure scenario for a migration.

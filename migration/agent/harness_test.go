@@ -34,14 +34,13 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// node is one of the two ends: a host with its machines and its server.
+// node is the source or the target: a host with its VMs and its server.
 type node struct {
 	name   string
 	host   *vm.Host
 	server *agent.Server
 	addr   string
-	// target is the latest process that was made to receive, outcome what the
-	// latest migration to here ended with.
+	// target is the latest receiving process. outcome delivers the result of the latest incoming migration.
 	target  atomic.Pointer[targetQEMU]
 	outcome chan migration.TargetOutcome
 }
@@ -140,8 +139,8 @@ func (l *lab) newNode(name string, i int) *node {
 	return n
 }
 
-// serve lets a node receive machines, by an agent in this process. Calling settle has it accept
-// no more, and waits until what it has accepted is over.
+// serve runs an in-process migration server on a node. settle stops accepting, and waits for accepted
+// migrations to finish.
 func (l *lab) serve(n *node) (settle func()) {
 	l.t.Helper()
 	n.server = l.newServer(n)
@@ -244,7 +243,7 @@ func (l *lab) other(n *node) *node {
 	return l.s1
 }
 
-// start runs the machine on a node, from its disk.
+// start boots the VM on a node.
 func (l *lab) start(n *node) {
 	l.t.Helper()
 	m, err := n.host.Start(l.t.Context(), l.settings, l.common.folder())
@@ -292,7 +291,7 @@ func (l *lab) commit(to *node) func(context.Context) (migration.Answer, error) {
 	}
 }
 
-// source is a migration from a node to the other one. edit changes it.
+// source returns a migration from a node to the other. edit modifies its configuration.
 func (l *lab) source(from *node, edit func(*agent.SourceConfig)) (*agent.Source, *vm.Machine) {
 	l.t.Helper()
 	to := l.other(from)
@@ -327,7 +326,7 @@ func (l *lab) source(from *node, edit func(*agent.SourceConfig)) (*agent.Source,
 	return s, m
 }
 
-// move is a migration that must end in a certain way.
+// move runs a migration and checks its outcome.
 func (l *lab) move(from *node, want migration.Outcome, edit func(*agent.SourceConfig)) agent.Result {
 	l.t.Helper()
 	s, m := l.source(from, edit)
@@ -377,7 +376,7 @@ func (l *lab) runs(on *node, n uint64) {
 	}
 }
 
-// found is the machine's process on a node, or nil. It waits while one is being started or is ending.
+// found returns the VM's process on a node, or nil. It waits while the process is starting or exiting.
 func (l *lab) found(on *node) (m *vm.Machine) {
 	l.t.Helper()
 	until(l.t, "it is known whether a process is on "+on.name, func() bool {
@@ -390,7 +389,7 @@ func (l *lab) found(on *node) (m *vm.Machine) {
 	return m
 }
 
-// gone waits until a node has no process of the machine.
+// gone waits until a node has no process of the VM.
 func (l *lab) gone(n *node) {
 	l.t.Helper()
 	until(l.t, "no process is left on "+n.name, func() bool {
@@ -405,7 +404,7 @@ func (l *lab) gone(n *node) {
 	})
 }
 
-// ended waits for how the latest migration to a node ended.
+// ended waits for the latest migration to a node, and checks its outcome.
 func (l *lab) ended(n *node, want migration.TargetOutcome) {
 	l.t.Helper()
 	select {
@@ -418,7 +417,7 @@ func (l *lab) ended(n *node, want migration.TargetOutcome) {
 	}
 }
 
-// nothingLost stops the machine and compares what it acknowledged with its disk.
+// nothingLost stops the VM, and checks that its disk has every acknowledged write.
 func (l *lab) nothingLost(on *node) guest.Console {
 	l.t.Helper()
 	m, err := on.host.Lookup(l.t.Context(), machine)
@@ -460,7 +459,7 @@ func (l *lab) explain(on *node) {
 	}
 }
 
-// patience is for a guest without KVM on a machine that is busy with other tests.
+// patience is the timeout for a guest without KVM on a busy host.
 const patience = time.Minute
 
 func until(t *testing.T, what string, cond func() bool, explain ...func()) {

@@ -53,7 +53,7 @@ func (l *lab) held() held {
 	return h
 }
 
-// holdsNoMore waits until no more is held than before.
+// holdsNoMore waits until resource use is back at its earlier level.
 func (l *lab) holdsNoMore(before held) {
 	l.t.Helper()
 	now := l.held()

@@ -66,7 +66,7 @@ func phaseNamed(t *testing.T, name string) phase {
 	return phases[i]
 }
 
-// reaching does something when a phase is seen first.
+// reaching returns a progress callback that calls do when a phase is first seen.
 func reaching(p migration.Phase, do func()) func(migration.Progress) {
 	var once sync.Once
 	return func(now migration.Progress) {
@@ -151,7 +151,7 @@ func (m *moving) cut() {
 	}
 }
 
-// fill leaves no room on the target's disk.
+// fill fills the target's disk.
 func (m *moving) fill() {
 	f, err := os.Create(m.filler())
 	if err != nil {
@@ -269,7 +269,7 @@ func (l *lab) broken(b breakage, p phase) (anew bool) {
 	return anew
 }
 
-// breakHere moves the machine by this process's agent on s1, and breaks something.
+// breakHere migrates the VM with the in-process agent on s1, and injects a fault.
 func (l *lab) breakHere(b breakage, p phase) {
 	l.t.Helper()
 	own, die := context.WithCancel(l.t.Context())

@@ -11,7 +11,8 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestMachineMovesWithTheDisksThatItHas now, not with those that it was started with.
+// TestMachineMovesWithTheDisksThatItHas checks that a VM migrates with its current disks, including
+// hot-plugged ones.
 func TestMachineMovesWithTheDisksThatItHas(t *testing.T) {
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -54,7 +55,7 @@ func TestMachineMovesWithTheDisksThatItHas(t *testing.T) {
 	}
 }
 
-// hasDisks has a machine have these disks, closes it, and gives the settings that say so.
+// hasDisks checks a VM's disks, closes the VM, and returns its settings.
 func (l *lab) hasDisks(m *vm.Machine, want []string) vm.Settings {
 	l.t.Helper()
 	s, err := m.Now(l.t.Context())

@@ -13,8 +13,8 @@ import (
 	"quorate/migration"
 )
 
-// QEMU is the part of a machine's process that a migration needs. resources/vm's Machine implements it.
-// If an implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath.
+// QEMU is the part of a VM's process that a migration needs. resources/vm's Machine implements it. If an
+// implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath.
 type QEMU interface {
 	// Monitor returns the QMP connection. The caller must not close it.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)

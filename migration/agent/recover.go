@@ -24,14 +24,13 @@ func announce(ctx context.Context, q QEMU) error {
 	return mon.AnnounceSelf(ctx, announcements)
 }
 
-// Recover handles a process that was found on this node after a restart of the agent, perhaps in
-// the middle of a migration: it resumes it, ends it, or leaves it alone, as migration.Recover
-// decides, and waits as long as nothing can be decided. incoming tells that the process was started
-// as the target of a migration.
+// Recover handles a QEMU process found after a restart of the agent, possibly in the middle of a migration.
+// It resumes the process, kills it or leaves it alone, as migration.Recover decides, and waits until a
+// decision is possible. incoming is true if the process was started as a migration target.
 //
-// owner returns who owns the machine; it must guarantee what migration.Recover demands of
-// OwnerSelf. ActRestart means that the process was ended and the machine has to be started from its
-// disk. If the context ends first, the action is ActWait and nothing was done.
+// owner returns the VM's owner; it must guarantee what migration.Recover demands of OwnerSelf. ActRestart
+// means that the process was killed and the VM has to be started from its disk. If the context ends first,
+// the action is ActWait and nothing was done.
 func Recover(ctx context.Context, q QEMU, incoming bool, owner func(context.Context) (migration.Owner, error)) (migration.Action, error) {
 	w := newWatcher(q)
 	for {

@@ -26,8 +26,8 @@ type ServerConfig struct {
 	// Prepare starts the process that receives a VM: paused, with -incoming defer. It must refuse VMs that
 	// this node may not run.
 	Prepare func(ctx context.Context, o *migrationpb.Offer) (QEMU, error)
-	// Owner returns who owns the machine according to committed data, from the point of view of
-	// this node, for the migration id: OwnerSelf only if this migration's switch was committed.
+	// Owner returns the VM's owner for the migration id, according to committed data. It returns OwnerSelf
+	// only if this migration's switch was committed.
 	Owner func(ctx context.Context, id string, o *migrationpb.Offer) (migration.Owner, error)
 	// Renounce ends the migration id in the database. When it returns nil, its switch is committed
 	// or can no longer be, and Owner never answers OwnerPeer again.

@@ -23,9 +23,9 @@ const tickEvery = 50 * time.Millisecond
 type SourceConfig struct {
 	// ID is the migration's ID; each attempt has a new one.
 	ID string
-	// Offer describes the machine to the target.
+	// Offer describes the VM to the target.
 	Offer *migrationpb.Offer
-	// Machine is the machine's process.
+	// Machine is the VM's QEMU process.
 	Machine QEMU
 	// Dial opens a connection to the target's Server.
 	Dial func(ctx context.Context) (net.Conn, error)
@@ -45,8 +45,8 @@ type SourceConfig struct {
 	Carriage migration.Carriage
 	// Note is called with messages about remedies and the way of transfer; may be nil.
 	Note func(text string)
-	// TrustQEMU copies the memory of a running machine even if QEMU is known to lose some of its
-	// changes. For measurements.
+	// TrustQEMU copies the memory of a running VM even if QEMU is known to lose some changes. It is for
+	// measurements.
 	TrustQEMU bool
 	// PauseBeforeSwitchover makes QEMU wait before the last part. It has no advantage and exists for tests.
 	PauseBeforeSwitchover bool
@@ -120,8 +120,8 @@ type Source struct {
 	phased   time.Time
 }
 
-// NewSource checks the configuration. Nothing happens before Run. A machine may be in only one
-// migration at a time; this package does not check that.
+// NewSource validates the configuration. Nothing happens before Run. A VM may be in only one migration at a
+// time; this package does not check that.
 func NewSource(c SourceConfig) (*Source, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func (s *Source) loop(ctx context.Context) {
 	}
 }
 
-// pauseFirst tells whether the machine must be paused while its memory is copied.
+// pauseFirst reports whether the VM must be paused while its memory is copied.
 func (s *Source) pauseFirst(ctx context.Context) bool {
 	if s.c.TrustQEMU {
 		return false

@@ -93,7 +93,7 @@ func (s *Source) qmp(ctx context.Context, do func(*qmp.Monitor) error) error {
 	return do(mon)
 }
 
-// connect opens the control connection, offers the machine, and listens.
+// connect opens the control connection, offers the VM, and reads the target's messages.
 func (s *Source) connect(ctx context.Context) {
 	conn, err := s.c.Dial(ctx)
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 // changesBitmap is a copy of the base's bitmap at the moment of a snapshot.
 const changesBitmap = "backup-changes"
 
-// maxBits limits the bitmap of a disk, because a migration sends it while the machine is paused.
-// With it, a bit stands for 64 KiB up to 16 GiB, and for 4 MiB at 1 TiB. A coarse bitmap costs reads
-// but no space, because the store compares what it reads.
+// maxBits limits the bitmap of a disk, because a migration sends it while the VM is paused. One bit covers 64
+// KiB for disks up to 16 GiB, and 4 MiB at 1 TiB. A coarse bitmap costs reads but no space, because the store
+// compares the data.
 const maxBits = 1 << 18
 
 func bitmapName(series, mark string) string {
@@ -57,7 +57,7 @@ func forget(ctx context.Context, m Machine, drop func(name string) bool) error {
 	return dropBitmaps(ctx, q, nodes, drop)
 }
 
-// Forget removes the bitmaps of a series that gets no more points.
+// Forget removes the bitmaps of a series that gets no more restore points.
 func Forget(ctx context.Context, m Machine, series string) error {
 	return forget(ctx, m, func(name string) bool { return inSeries(name, series) })
 }

@@ -32,10 +32,9 @@ func hasMarkerNode(ctx context.Context, q *qmp.Monitor, name string) (bool, erro
 	return slices.ContainsFunc(nodes, func(n qmp.BlockNode) bool { return n.Name == name }), err
 }
 
-// Clean removes whatever an interrupted snapshot has left, in QEMU and in the machine's folder, and
-// resumes and thaws the guest if the snapshot had paused or frozen it. Otherwise it changes nothing.
-// It can be repeated, but must not run beside a snapshot of the machine. If the error is ErrFrozen,
-// all else was done.
+// Clean removes the leftovers of an interrupted snapshot from QEMU and from the VM's directory, and resumes
+// and thaws the guest if the snapshot had paused or frozen it. It is idempotent, but must not run
+// concurrently with a snapshot of the VM. If the error is ErrFrozen, everything else succeeded.
 func Clean(ctx context.Context, m Machine) error {
 	q, err := m.Monitor(ctx)
 	if err != nil {

@@ -39,14 +39,14 @@ type disk struct {
 	node string
 	// changesOn is the node with the bitmap of the changes; empty: the disk is offered whole.
 	changesOn string
-	// scratch is the node in which QEMU preserves blocks that the guest overwrites; empty: the machine
-	// is off.
+	// scratch is the node in which QEMU preserves blocks that the guest overwrites. It is empty if the VM is
+	// off.
 	scratch string
-	// top is the node to which the guest writes; empty: the machine is off.
+	// top is the node to which the guest writes. It is empty if the VM is off.
 	top string
 	// raw is the only image of a disk that is off, if that is a raw file: its holes are the disk's.
 	raw *os.File
-	// check adds what has gone wrong with the snapshot to the result of a request.
+	// check adds any failure of the snapshot to the result of a request.
 	check func(error) error
 	// verifyJobs is set if a backup job preserves the disk; node is then the scratch node. It returns an error
 	// if the data that was read so far may be wrong.

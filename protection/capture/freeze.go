@@ -31,7 +31,7 @@ type freezer struct {
 	agent   *qga.Client
 	// asked is set while the guest may be frozen.
 	asked bool
-	// frozen says that it was frozen until it was thawed; otherwise warning may say why not.
+	// frozen is true if the guest stayed frozen until the thaw. Otherwise warning may give the reason.
 	frozen  bool
 	warning string
 }
@@ -122,7 +122,7 @@ func (f *freezer) thawIfFrozen(ctx context.Context) (err error) {
 	if f.asked, err = hasMarkerNode(ctx, f.q, frozenNote); err != nil {
 		return err
 	}
-	if f.asked && !f.hasAgent(ctx) { // it may start again, and then still knows that it has frozen
+	if f.asked && !f.hasAgent(ctx) { // the agent may restart, and then remembers the freeze
 		return ErrFrozen
 	}
 	return f.thaw(ctx)

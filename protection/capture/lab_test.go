@@ -40,7 +40,7 @@ func run(t *testing.T, command ...string) string {
 	return string(out)
 }
 
-// lab is a machine with a backup target.
+// lab is a VM with a backup target.
 type lab struct {
 	t        *testing.T
 	host     *vm.Host
@@ -216,7 +216,8 @@ func (l *lab) scribble() {
 	}
 }
 
-// inside describes what a snapshot could leave in QEMU and in the folder, except for bitmaps that record.
+// inside describes the state in QEMU and in the directory that a snapshot could leak, except for recording
+// bitmaps.
 func (l *lab) inside() string {
 	l.t.Helper()
 	q, ctx := l.monitor(), l.t.Context()

@@ -26,7 +26,7 @@ type Layer struct {
 	Format string
 }
 
-// OffDisk is a disk of a machine that is off.
+// OffDisk is a disk of a stopped VM.
 type OffDisk struct {
 	// Name is its path in the machine's settings.
 	Name string
@@ -34,7 +34,7 @@ type OffDisk struct {
 	Layers []Layer
 }
 
-// ErrInUse means that a machine that should be off has a disk open, or has written to it.
+// ErrInUse means that a VM that should be off has a disk open, or has written to it.
 var ErrInUse = errors.New("the VM was started, or another program writes to its disk")
 
 // Images are read under UIDs without accounts, above those of VMs and their TPMs (resources/vm). Each
@@ -55,12 +55,12 @@ func Off(disks []OffDisk, files map[string][]byte) protection.Source {
 	return OffBy("qemu-system-x86_64", disks, files)
 }
 
-// OffBy is the source of snapshots of a machine that is off. The caller closes the files afterwards.
-// It takes no lock, so the machine can start meanwhile: then reads fail with ErrInUse.
+// OffBy returns the snapshot source for a stopped VM. The caller closes the files afterwards. It takes no
+// lock, so the VM can start meanwhile; reads then fail with ErrInUse.
 //
-// A guest that has taken over its QEMU may have written any image. So a QEMU without a machine reads
-// them, isolated like a machine: as a user without any rights, and without a network. program is
-// that QEMU.
+// A guest that has compromised its QEMU may have written a malicious image. So the images are read by a
+// separate QEMU that is isolated like a VM: as an unprivileged user, and without a network. program is the
+// QEMU binary.
 func OffBy(program string, disks []OffDisk, files map[string][]byte) protection.Source {
 	return func(ctx context.Context, _ protection.Base) (protection.Snapshot, error) {
 		s := &off{program: program, moment: protection.Moment{Time: time.Now(), Consistency: protection.Off, Files: files}}
@@ -73,7 +73,7 @@ func OffBy(program string, disks []OffDisk, files map[string][]byte) protection.
 	}
 }
 
-// off is a snapshot of a machine that is off.
+// off is a snapshot of a stopped VM.
 type off struct {
 	program string
 	moment  protection.Moment

@@ -16,17 +16,17 @@ import (
 	"quorate/protection/capture/nbd"
 )
 
-// Machine is a running machine. resources/vm's Machine implements it.
+// Machine is a running VM. resources/vm's Machine implements it.
 type Machine interface {
 	// Monitor is a connection to its QEMU, which belongs to the machine.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
-	// Folder is its folder on its volume.
+	// Folder returns the VM's directory on its volume.
 	Folder() string
 	// AgentPath is the socket of its guest agent; empty: it has none.
 	AgentPath() string
 }
 
-// Disk is a disk of a running machine.
+// Disk is a disk of a running VM.
 type Disk struct {
 	// Name is its path in the machine's settings.
 	Name string
@@ -34,9 +34,10 @@ type Disk struct {
 	Number int
 }
 
-// Options of a snapshot of a running machine.
+// Options configures a snapshot of a running VM.
 type Options struct {
-	// Series names who stores the points, such as a backup target. Each has its own bitmaps.
+	// Series names the destination of the restore points, such as a backup target. Each series has its own
+	// bitmaps.
 	Series string
 	Disks  []Disk
 	// Files reads the small files, and may be nil. It is called while the guest is frozen, and has
@@ -59,9 +60,9 @@ const (
 // diskNode is the name of the top node of a disk.
 var diskNode = regexp.MustCompile(`^disk(\d+)(-[a-z]\d+)*$`)
 
-// Running is the source of snapshots of a running machine, which may be paused. If its guest cannot
-// be frozen, the snapshot is taken without that. After an error the machine is as it was before,
-// unless the error says otherwise: then Clean must be repeated.
+// Running returns the snapshot source for a running or paused VM. If the guest cannot be frozen, the snapshot
+// is crash-consistent. After an error the VM is unchanged, unless the error says otherwise; Clean must then
+// be retried.
 func Running(m Machine, o Options) protection.Source {
 	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
 		s := &running{machine: m, o: o, moment: protection.Moment{Mark: rand.Text(), Consistency: protection.Crash}}
@@ -76,7 +77,7 @@ func Running(m Machine, o Options) protection.Source {
 	}
 }
 
-// running is a snapshot of a running machine.
+// running is a snapshot of a running VM.
 type running struct {
 	machine Machine
 	o       Options
@@ -85,7 +86,7 @@ type running struct {
 	tops    []qmp.TrackedNode // of each disk
 	// usesJobs is set if QEMU forbids the filter, so that backup jobs preserve the disks.
 	usesJobs bool
-	// alive ends with the snapshot, and says why.
+	// alive is cancelled when the snapshot ends, with the reason as its cause.
 	alive context.Context
 	end   context.CancelCauseFunc
 	// cleaning is held while the snapshot is removed. After closed, a later snapshot may exist.
@@ -221,7 +222,7 @@ func (s *running) atOneMoment(ctx context.Context, q *qmp.Monitor, base protecti
 	}
 }
 
-// filter pauses the machine, because QEMU has no transaction that puts filters on several devices.
+// filter inserts the filters on all disks. It pauses the VM, because QEMU has no transaction for that.
 func (s *running) filter(ctx context.Context, q *qmp.Monitor, runs bool, since string) error {
 	var copies []qmp.Action
 	for i, d := range s.disks {

@@ -155,7 +155,7 @@ func closeScratch(ctx context.Context, q *qmp.Monitor) error {
 	return err
 }
 
-// CleanFolder removes what an interrupted snapshot has left in the folder of a machine that is off.
+// CleanFolder removes the leftovers of an interrupted snapshot from the directory of a stopped VM.
 func CleanFolder(ctx context.Context, folder string) error {
 	_, err := withVolumeTimeout(ctx, func() (*os.File, error) {
 		entries, err := os.ReadDir(folder)

@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mount shows each image as the file NAME.raw in an empty folder, to this user only. A loop device
-// or a machine can use such a file. unmount succeeds even then; their reads fail once the point is
-// closed or this process has ended.
+// Mount exposes each image as the file NAME.raw in an empty directory, to this user only. A loop device or a
+// VM can use such a file. unmount succeeds even then; their reads fail once the restore point is closed or
+// this process has exited.
 func Mount(folder string, images []protection.Image) (unmount func() error, err error) {
 	if entries, err := os.ReadDir(folder); err != nil {
 		return nil, err

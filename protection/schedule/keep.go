@@ -96,8 +96,8 @@ func ParseKeep(text string) (Keep, error) {
 	return k, nil
 }
 
-// Stays says for each point, given by its time, whether it stays. The newest always does. Periods are those
-// of the calendar in a time zone; nil: UTC.
+// Stays reports for each restore point, given by its time, whether it is kept. The newest always is. Periods
+// follow the calendar in zone; nil means UTC.
 func (k Keep) Stays(points []time.Time, zone *time.Location) []bool {
 	stays, newestFirst := make([]bool, len(points)), make([]int, len(points))
 	for i := range points {

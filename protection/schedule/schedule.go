@@ -59,7 +59,7 @@ func EveryText(d time.Duration) string {
 type Plan struct {
 	Every  time.Duration
 	Window Window
-	// Since is when the plan was made. Its first slot is the one in which that lies, or the next.
+	// Since is when the plan was created. The first slot is the one that contains this time, or the next.
 	Since time.Time
 	// Zone is that of the window and of days; nil: UTC.
 	Zone *time.Location
@@ -141,7 +141,7 @@ func (p Plan) slotsOn(d, step int) []Slot {
 	return out
 }
 
-// Verdict is what a plan asks for at a moment.
+// Verdict is the action that a plan requires at a given time.
 type Verdict int
 
 // The verdicts.

@@ -13,8 +13,8 @@ import (
 
 const minutesOfDay = 24 * 60
 
-// Window is the part of each day in which backups may begin, in minutes since midnight. If Until is before
-// From, it lies on the next day. If both are equal, as in the zero value, there is no limit.
+// Window is the part of each day in which backups may start, in minutes since midnight. If Until is before
+// From, it is on the next day. If both are equal, as in the zero value, there is no limit.
 type Window struct{ From, Until int }
 
 // Always reports whether the window is the whole day.
@@ -101,8 +101,8 @@ func minuteOf(hour, minute, half string) (int, bool) {
 // maxLength is how long a typed value may be, in bytes.
 const maxLength = 128
 
-// plain returns a text in small letters, with single ordinary spaces and hyphens. What is pasted comes with
-// dashes, spaces that do not break, and marks that nobody sees.
+// plain normalizes a text to lower case with single ASCII spaces and hyphens, because pasted text may contain
+// dashes, non-breaking spaces and invisible marks.
 func plain(text string) (string, error) {
 	if len(text) > maxLength {
 		return "", fmt.Errorf("a value of %d bytes is too long: the limit is %d", len(text), maxLength)

@@ -63,7 +63,7 @@ func mountedAt(folder string) (source string, err error) {
 	return source, err
 }
 
-// mounting has the folders for which the kernel is at work, which it may be long after ctx has ended.
+// mounting holds the directories with a mount call in progress, which may outlast ctx by far.
 var mounting sync.Map
 
 // Mount mounts the share on a folder, unless it is mounted there. The folder's path must be clean,

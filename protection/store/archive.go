@@ -12,7 +12,7 @@ import (
 	"quorate/protection"
 )
 
-// Archive is a place for copies of points, such as a bucket of S3. Names have slashes, as in
+// Archive stores copies of restore points, for example in an S3 bucket. Names contain slashes, as in
 // MACHINE/POINT/FILE. Its methods return when their context ends.
 type Archive interface {
 	// Indexes returns the folders in a folder that have a file index.json.
@@ -103,7 +103,7 @@ func ArchivedDirectories(ctx context.Context, a Archive, name string) ([]string,
 	return a.Indexes(ctx, path.Join(namesFolder, name))
 }
 
-// needed returns a point after all those on which it is based.
+// needed returns a restore point and its ancestors, oldest first.
 func (d dir) needed(j *job, p protection.Point) (all []protection.Point, err error) {
 	c := chains{job: j, dir: d}
 	defer c.Close()
@@ -156,8 +156,8 @@ func (d dir) put(j *job, p protection.Point, to Archive) error {
 	return nil
 }
 
-// Fetch copies a point from an archive, with all that it needs, to a target that has no other points
-// of the machine, and can be repeated. Restore and Verify then find out whether it is whole.
+// Fetch copies a restore point and its ancestors from an archive to a target that has no other restore points
+// of the VM. It can be repeated. Restore and Verify then detect any damage.
 func (s *Store) Fetch(ctx context.Context, machine, id string, from Archive) error {
 	if err := errors.Join(protection.CheckMachine(machine), protection.CheckID(id)); err != nil {
 		return err
@@ -190,7 +190,7 @@ type fetch struct {
 	dir     dir
 	from    Archive
 	machine string
-	// left are the archive's points that were not begun yet.
+	// left lists the archive's restore points whose download has not started.
 	left []string
 }
 
@@ -202,7 +202,8 @@ func (f *fetch) get(id, folder, file string) error {
 	return f.job.allow(transferTime, func() error { return out.finish(f.from.Get(f.job.ctx, path.Join(f.machine, id, file), out.file)) })
 }
 
-// point publishes a point after its parents. Those are hidden, because some are valid only as parents.
+// point publishes a restore point after its parents. The parents are hidden, because some are valid only as
+// parents.
 func (f *fetch) point(id string, wanted bool) error {
 	if _, err := f.dir.index(id); !errors.Is(err, ErrNotFound) {
 		if gone, _ := f.dir.removed(id); err == nil && wanted && gone {

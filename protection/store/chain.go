@@ -14,18 +14,18 @@ import (
 	"filippo.io/age"
 )
 
-// Limits of a chain of points, after which a full one is written.
+// Limits on the length of a chain, after which a full backup is written.
 const (
 	// maxChain is the most that are open at once; qemu-img opens them recursively.
 	maxChain = 400
-	// maxEncryptedChain is short because encrypted points cannot be merged: their space is free only
-	// when the whole chain was removed.
+	// maxEncryptedChain is short because encrypted restore points cannot be merged: their space is freed only
+	// when the whole chain is removed.
 	maxEncryptedChain = 14
 )
 
 var errLongChain = fmt.Errorf("its chain has more than %d restore points, or a loop", maxChain)
 
-// chains opens the files that disks of points need, and keeps them open.
+// chains opens and holds the files that the disks of restore points need.
 type chains struct {
 	job *job
 	dir dir

@@ -29,8 +29,8 @@ func (d dir) looksLikePoint(id string) bool {
 	})
 }
 
-// describeDamaged fills in what the other files of a point reveal: its approximate time, and its parents. It reports whether
-// the parents are certain.
+// describeDamaged infers a damaged restore point's approximate time and parents from its other files. It
+// reports whether the parents are certain.
 func (d dir) describeDamaged(j *job, e *entry) (certain bool) {
 	begun, timed := timeInID(e.ID)
 	e.Machine, e.Damage, e.Time = path.Base(d.Name()), e.damage.Error(), begun
@@ -55,8 +55,9 @@ func (d dir) describeDamaged(j *job, e *entry) (certain bool) {
 	return len(disks) > 0
 }
 
-// insertDamaged puts a point whose index cannot be read among the sorted points: after its parents, before its children, and
-// otherwise by its time. If its parents are unknown, every earlier point may be one.
+// insertDamaged inserts a restore point with an unreadable index into the sorted list: after its parents,
+// before its children, and otherwise by time. If its parents are unknown, every earlier restore point is
+// treated as one.
 func (d dir) insertDamaged(j *job, all []entry, e entry) []entry {
 	certain := d.describeDamaged(j, &e)
 	at := slices.IndexFunc(all, func(other entry) bool { return other.needs(e.ID) || other.Time.After(e.Time) })
@@ -76,7 +77,7 @@ func (d dir) insertDamaged(j *job, all []entry, e entry) []entry {
 	return slices.Insert(all, at, e)
 }
 
-// markDependents sets Damage in the points that need a point which is missing, or whose index is damaged.
+// markDependents sets Damage on restore points that depend on one that is missing or has a damaged index.
 func markDependents(all []entry) {
 	cause := map[string]string{} // for each point so far: the missing or damaged point that it is or needs, or ""
 	present := map[string]bool{}

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Backups contain all secrets of a machine, so only their owner may read them.
+// Backups contain all secrets of a VM, so only their owner may read them.
 const (
 	fileMode = 0o600
 	dirMode  = 0o700
@@ -28,7 +28,7 @@ const (
 	newSuffix = ".new"
 )
 
-// dir is an open target, or the folder of a machine in it.
+// dir is an open target, or a VM's directory in it.
 type dir struct{ *os.Root }
 
 // machine opens the folder of a machine.
@@ -113,7 +113,7 @@ func (d dir) replaceJSON(j *job, name string, value any) error {
 	})
 }
 
-// discard deletes a folder. It renames it first, so that whoever still writes to it cannot publish it.
+// discard deletes a directory. It renames it first, so that a concurrent writer cannot publish it.
 func (d dir) discard(j *job, folder string) error {
 	trash := trashPrefix + rand.Text()
 	if err := d.move(j, folder, trash); errors.Is(err, fs.ErrNotExist) {
@@ -128,7 +128,7 @@ func (d dir) discard(j *job, folder string) error {
 	return nil
 }
 
-// sweep discards the unfinished points and the trash among these folders.
+// sweep removes the unfinished restore points and the trash among the given directories.
 func (d dir) sweep(j *job, folders []string) error {
 	for _, name := range folders {
 		if strings.HasPrefix(name, trashPrefix) {

@@ -27,8 +27,8 @@ type disk struct {
 // cachedMaps is how many blockMaps a disk keeps, of 400 KiB each.
 const cachedMaps = 32
 
-// blockMap says where the blocks of a window are, and what they should be. If all are zero and
-// should be, it is nil.
+// blockMap holds the locations and expected checksums of a window's blocks. It is nil if all blocks are zero
+// as expected.
 type blockMap struct {
 	sums    *window
 	entries [windowBlocks]qcow2.Entry

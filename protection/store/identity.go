@@ -30,8 +30,8 @@ const settingsFile = "settings.yaml"
 type Identity struct {
 	UUID string `json:"uuid"`
 	Name string `json:"name"`
-	// Since is when the VM got its name, or zero. An old encrypted point does not reveal its UUID: it is considered the VM's if
-	// it is stored under that name and is not older.
+	// Since is when the VM got its name, or zero. An old encrypted restore point does not reveal its UUID,
+	// and is attributed to the VM if it is stored under that name and is not older.
 	Since time.Time `json:"since,omitzero"`
 }
 
@@ -82,8 +82,9 @@ func (d dir) uuidOf(p protection.Point) string {
 	}
 }
 
-// Listed is a point with what is known about its VM. Point.Machine is the name of its directory. Point.UUID is empty only if
-// it is unknown, and Point.Damage is also set if the index of the point, or of one that it needs, cannot be read.
+// Listed is a restore point with information about its VM. Point.Machine is the name of its directory.
+// Point.UUID is empty only if unknown. Point.Damage is also set if the index of the restore point or of an
+// ancestor is unreadable.
 type Listed struct {
 	protection.Point
 	// LastName is the latest name of the VM that the target knows.
@@ -149,8 +150,9 @@ func (d dir) inDirectory(name string, do func(dir) error) error {
 	return err
 }
 
-// Inventory returns the points in some directories, or in all: those of each directory together, the oldest first. Unlike
-// List, it includes damaged points. If a directory cannot be read, it returns the others and the error.
+// Inventory returns the restore points in the given directories, or in all, grouped by directory and oldest
+// first. Unlike List, it includes damaged ones. If a directory is unreadable, it returns the others and the
+// error.
 func (s *Store) Inventory(ctx context.Context, directories ...string) ([]Listed, error) {
 	return runInTarget(ctx, s, Pace{}, func(j *job, target dir) (all []Listed, err error) {
 		if len(directories) == 0 {
@@ -172,8 +174,9 @@ func (s *Store) Inventory(ctx context.Context, directories ...string) ([]Listed,
 	})
 }
 
-// Locate returns the directory for the next point of a VM, for Request.Machine. That is the one with its earlier points,
-// whatever its name was then. A VM without points gets a directory of its own, with its name unless that is taken.
+// Locate returns the directory for a VM's next restore point, for Request.Machine. That is the directory with
+// its earlier restore points, under any former name. A VM without restore points gets a new directory, named
+// after it unless that name is taken.
 func (s *Store) Locate(ctx context.Context, vm Identity) (string, error) {
 	if err := protection.CheckMachine(vm.Name); err != nil {
 		return "", err
@@ -254,7 +257,8 @@ func (d dir) findDirectory(j *job, vm Identity) (found string, err error) {
 	return "", j.step()
 }
 
-// continuesAs reports whether the next point of a VM belongs into the directory of which this is the newest point.
+// continuesAs reports whether a VM's next restore point belongs in the directory whose newest restore point
+// is p.
 func (p Listed) continuesAs(vm Identity) bool {
 	if p.Machine == vm.Name {
 		return p.UUID == vm.UUID || p.UUID == "" && !p.Time.Before(vm.Since)

@@ -19,7 +19,7 @@ import (
 // Files in a point's folder.
 const (
 	indexFile = "index.json"
-	// removedFile hides a point whose blocks later points may still need.
+	// removedFile marks a removed restore point whose blocks later ones may still need.
 	removedFile = "removed"
 	smallFiles  = "files.tar"
 	imageSuffix = ".qcow2"
@@ -109,7 +109,7 @@ func (e entry) needs(id string) bool {
 	return slices.Contains(e.parents, id) || slices.ContainsFunc(e.Disks, func(disk protection.PointDisk) bool { return disk.Parent == id })
 }
 
-// entries returns all points of a machine, the oldest first.
+// entries returns all restore points of a VM, oldest first.
 func (d dir) entries(j *job) (all []entry, err error) {
 	folders, err := d.folders()
 	if err != nil {
@@ -180,7 +180,7 @@ func runInVMDir[T any](ctx context.Context, s *Store, machine string, pace Pace,
 	}, nil)
 }
 
-// Machines returns the names of the machines that have points, sorted.
+// Machines returns the sorted names of the VMs that have restore points.
 func (s *Store) Machines(ctx context.Context) ([]string, error) {
 	return runInTarget(ctx, s, Pace{}, func(j *job, target dir) (names []string, err error) {
 		folders, err := target.folders()
@@ -204,8 +204,8 @@ func (s *Store) Machines(ctx context.Context) ([]string, error) {
 	})
 }
 
-// List returns the points of a machine, the oldest first. If the index of a point is damaged, it
-// returns the others and ErrDamaged.
+// List returns the restore points of a VM, oldest first. If an index is damaged, it returns the others and
+// ErrDamaged.
 func (s *Store) List(ctx context.Context, machine string) ([]protection.Point, error) {
 	all, err := runInVMDir(ctx, s, machine, Pace{}, func(j *job, d dir) ([]entry, error) { return d.entries(j) })
 	if errors.Is(err, ErrNotFound) {

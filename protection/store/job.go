@@ -17,7 +17,7 @@ const maxAbandoned = 16
 // grace is how long a call waits for its goroutine to clean up after its context has ended.
 const grace = 250 * time.Millisecond
 
-// errSourceStalled is ErrStalled for the other end.
+// errSourceStalled is like ErrStalled, for the VM's disks.
 var errSourceStalled = errors.New("the VM's disks do not answer")
 
 type none = struct{}

@@ -58,7 +58,7 @@ func (d *memoryDisk) Read(_ context.Context, b []byte, offset int64) error {
 	return nil
 }
 
-// machine is a source of snapshots, which remembers each.
+// machine is a fake VM that remembers each of its snapshots.
 type machine struct {
 	random *rand.ChaCha8
 	disks  []*memoryDisk
@@ -275,7 +275,7 @@ func equal(t *testing.T, file string, d *memoryDisk) {
 	}
 }
 
-// restores checks that the store gives a point back as it was.
+// restores checks that the store restores a restore point unchanged.
 func (g *target) restores(id string) {
 	t := g.t
 	t.Helper()

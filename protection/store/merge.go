@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// merge makes a point independent of its hidden parent. For each disk it replaces the image, then the
-// checksums, then the index. The point reads the same after each of these steps, and each can be
-// repeated. With last, no other point needs the parent, so its images may be used up.
+// merge makes a restore point independent of its hidden parent. For each disk it replaces the image, then the
+// checksums, then the index. The restore point reads the same after each step, and each can be repeated. If
+// last is set, nothing else needs the parent, so its images may be consumed.
 func (d dir) merge(j *job, parent protection.Point, child *protection.Point, last bool) error {
 	leftovers, _ := fs.Glob(d.FS(), path.Join(child.ID, "*"+newSuffix)) // its only error is a bad pattern
 	for _, name := range leftovers {

@@ -30,8 +30,8 @@ type reader struct {
 	disks []*disk
 }
 
-// openTries is how often a point is opened until it counts as damaged: a merge on another node may
-// move a file between two steps. Once the files are open, merges do not matter.
+// openTries is the number of attempts before a restore point is considered damaged, because a merge on
+// another node may move a file between two steps. Once the files are open, merges do not matter.
 const openTries = 3
 
 // openPoint opens the disks that are wanted.
@@ -147,9 +147,9 @@ func (s *Store) Files(ctx context.Context, r Reading) (map[string][]byte, error)
 	})
 }
 
-// Restore writes disks of a point to new, sparse raw files, durably: paths has a path for the name
-// of each disk that is wanted. It checks each block. After an error it removes the files, but a
-// crash leaves them incomplete.
+// Restore durably writes disks of a restore point to new sparse raw files. paths maps the name of each wanted
+// disk to its path. Each block is verified. After an error the files are removed, but a crash leaves them
+// incomplete.
 func (s *Store) Restore(ctx context.Context, r Reading, paths map[string]string) error {
 	_, err := runInVMDir(ctx, s, r.Machine, r.Pace, func(j *job, d dir) (none, error) {
 		p, err := openPoint(j, d, r, func(name string) bool { return paths[name] != "" })
@@ -230,8 +230,8 @@ func (d *disk) restore(out *output) error {
 	return durable.SyncDir(filepath.Dir(out.file.Name()))
 }
 
-// Opened is a point whose disks can be read. It cannot be removed until Close, but other points can. A
-// read waits as long as the target hangs.
+// Opened is a restore point whose disks can be read. It cannot be removed until Close, but others can. Reads
+// block while the target hangs.
 type Opened struct {
 	Point  protection.Point
 	Images []protection.Image
@@ -241,7 +241,7 @@ type Opened struct {
 // Close closes the files.
 func (o *Opened) Close() error { return o.files.Close() }
 
-// Open opens a point, with what differs from other points, by their IDs.
+// Open opens a restore point, and computes its differences from the restore points in since.
 func (s *Store) Open(ctx context.Context, r Reading, since ...string) (*Opened, error) {
 	return runJob(ctx, s, Pace{}, func(j *job) (*Opened, error) {
 		d, err := s.openMachine(r.Machine)

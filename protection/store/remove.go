@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// lockFile is in a machine's folder. Whoever removes points holds its lock.
+// lockFile is in a VM's directory, and is locked while restore points are removed.
 const lockFile = ".lock"
 
 // Remove is RemovePoints with one error: for the points that were refused, for those whose space a damaged point keeps in
@@ -38,12 +38,12 @@ type Removal struct {
 	Retained map[string]error
 }
 
-// RemovePoints removes points of a machine, and finishes what earlier removals have left. IDs that do not exist are ignored.
-// It discards unfinished points, so a Write for the machine that is in progress fails.
+// RemovePoints removes restore points of a VM, and completes earlier removals. Unknown IDs are ignored. It
+// discards unfinished restore points, so a concurrent Write for the VM fails.
 //
-// A point is hidden first, and then merged into the points that need it. If they are encrypted, held or damaged, or the target
-// lacks the space for a merge, the point stays hidden until a later call can merge it. Meanwhile it is trimmed, which needs
-// no free space.
+// A restore point is first hidden, and then merged into its children. If they are encrypted, held or damaged,
+// or the target lacks space for a merge, it stays hidden until a later call can merge it. Meanwhile it is
+// trimmed, which needs no free space.
 func (s *Store) RemovePoints(ctx context.Context, machine string, ids ...string) (Removal, error) {
 	for _, id := range ids {
 		if err := protection.CheckID(id); err != nil {
@@ -98,7 +98,7 @@ func (d dir) lock(name string, flags int) (*os.File, error) {
 
 func held(p protection.Point) bool { return time.Now().Before(p.HoldUntil) }
 
-// hide makes a point count as removed, durably.
+// hide durably marks a restore point as removed.
 func (d dir) hide(j *job, id string) error {
 	p, err := d.point(id)
 	switch {
@@ -140,7 +140,8 @@ func (d dir) markRemoved(id string) error {
 	return err
 }
 
-// collect deletes the hidden points, the newest first, so that a point can be merged as soon as its hidden child was.
+// collect deletes hidden restore points, newest first, so that each can be merged right after its hidden
+// child.
 func (d dir) collect(j *job, noHoles bool) (retained map[string]error, errs error) {
 	all, err := d.entries(j)
 	if err != nil {
@@ -169,7 +170,8 @@ func (d dir) collect(j *job, noHoles bool) (retained map[string]error, errs erro
 	return retained, errs
 }
 
-// release merges a hidden point into those that need it. If that is not possible now, it returns why.
+// release merges a hidden restore point into its children. If that is not possible now, it returns the
+// reason.
 func (d dir) release(j *job, all []entry, p entry) (why, err error) {
 	var children []*entry
 	for i, e := range all {

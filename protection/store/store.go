@@ -24,7 +24,7 @@ import (
 var (
 	// ErrNoStore means that Init was not called for the directory, or that its share is not mounted.
 	ErrNoStore = errors.New("the directory is not a backup target")
-	// ErrNotFound means that a point was never written, or was removed.
+	// ErrNotFound means that a restore point was never written, or was removed.
 	ErrNotFound = errors.New("there is no such restore point")
 	// ErrExists means that a point with that ID was written before.
 	ErrExists = errors.New("the restore point exists already")
@@ -42,7 +42,7 @@ var (
 	ErrInUse = errors.New("the restore point is being read")
 	// ErrOtherMachine means that a snapshot or an existing point is not of the VM with Request.UUID.
 	ErrOtherMachine = errors.New("it is another VM with the same name")
-	// ErrSuperseded means that a later Write or Remove for the machine has discarded a Write.
+	// ErrSuperseded means that a later Write or Remove for the VM has discarded a Write.
 	ErrSuperseded = errors.New("another job for the VM has discarded the unfinished restore point")
 )
 

@@ -14,8 +14,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// trim frees the blocks of a hidden point that no later point reads. It frees as much as a merge would, except for some
-// tables, and needs no free space itself. Encrypted images cannot be changed.
+// trim frees the blocks of a hidden restore point that no later one reads. It frees as much as a merge would,
+// except for some tables, and needs no free space. Encrypted images cannot be changed.
 func (d dir) trim(j *job, all []entry, p entry, noHoles bool) error {
 	if p.damage != nil || p.Key != "" || slices.ContainsFunc(all, func(e entry) bool { return e.damage != nil && e.needs(p.ID) }) {
 		return nil

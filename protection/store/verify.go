@@ -13,9 +13,9 @@ import (
 	"quorate/protection"
 )
 
-// Verify reads all that a point needs from the target, and returns ErrDamaged if it is not what was
-// written. For an encrypted point without Identities it checks the encrypted files of its chain.
-// It records the result for List. No new point is based on one that it found damaged.
+// Verify reads all data of a restore point, and returns ErrDamaged if it differs from what was written. For
+// an encrypted restore point without Identities it checks the encrypted files of the chain. The result is
+// recorded for List. New restore points are never based on a damaged one.
 func (s *Store) Verify(ctx context.Context, r Reading) error {
 	if err := protection.CheckID(r.ID); err != nil {
 		return err

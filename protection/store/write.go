@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Request describes a new point.
+// Request describes a new restore point.
 type Request struct {
 	// Machine and ID name it; see protection.CheckMachine and protection.CheckID.
 	Machine, ID string
@@ -36,11 +36,11 @@ type Request struct {
 	// Labels and HoldUntil are as in protection.Point.
 	Labels    map[string]string
 	HoldUntil time.Time
-	// Recipients are public keys of age, each of whose private keys can read the point. Without any
-	// it is not encrypted. After a change, the next point is full.
+	// Recipients are age public keys, any of whose private keys can decrypt the restore point. If empty, it
+	// is not encrypted. After a change, the next backup is full.
 	Recipients []string
-	// BeforePublish is called when all is durable, just before the point appears. Its error discards
-	// the point. It may be nil.
+	// BeforePublish, if not nil, is called when all data is durable, just before the restore point becomes
+	// visible. An error discards the restore point.
 	BeforePublish func(context.Context) error
 	Pace
 }
@@ -96,7 +96,7 @@ func (s *Store) existing(ctx context.Context, r Request, err error) (p protectio
 	return p, err
 }
 
-// draft is an unfinished point, in a folder of its own.
+// draft is an unfinished restore point in its own directory.
 type draft struct {
 	chains
 	folder  string
@@ -227,7 +227,7 @@ func (d *draft) base() protection.Base {
 	return b
 }
 
-// close deletes the folder, unless it was published. What remains goes with the next sweep.
+// close deletes the directory unless it was published. The next sweep removes any leftovers.
 func (d *draft) close() {
 	_ = d.Close()
 	_ = d.dir.RemoveAll(d.folder)

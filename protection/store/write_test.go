@@ -90,7 +90,8 @@ func TestWriteIsWholeOrNotAtAll(t *testing.T) {
 	}
 }
 
-// TestLoserPublishesNothing lets another node write the same point, or another one, at each step.
+// TestLoserPublishesNothing checks that a Write publishes nothing if another node writes the same or another
+// restore point at any step.
 func TestLoserPublishesNothing(t *testing.T) {
 	for _, id := range []string{"two", "other"} {
 		base := newTarget(t)

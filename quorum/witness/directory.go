@@ -14,9 +14,9 @@ import (
 // overwritten.
 var ErrUnshared = errors.New("this file system cannot be shared by the nodes")
 
-// Shared refuses a directory with ErrUnshared unless it is on NFSv4, GFS2, OCFS2 or CephFS, mounted
-// in a way that isolates failed nodes: the lock of a machine's disk is broken when its node does
-// not answer, and later writes of that node are refused. It returns the file system.
+// Shared refuses a directory with ErrUnshared unless it is on NFSv4, GFS2, OCFS2 or CephFS, mounted so that
+// failed nodes are isolated: the lock on a VM's disk is broken when its node is unresponsive, and that node's
+// later writes are refused. It returns the file system type.
 func Shared(dir string) (kind string, err error) {
 	real, err := filepath.EvalSymlinks(dir)
 	if err != nil {
@@ -38,7 +38,7 @@ func Shared(dir string) (kind string, err error) {
 	return m.Type, err
 }
 
-// shares returns why a mount cannot be shared by nodes as machines need it, or nil.
+// shares returns the reason why nodes cannot share a mount for VMs, or nil.
 func (m mountPoint) shares() error {
 	refuse := func(format string, a ...any) error {
 		return fmt.Errorf("%w: %s", ErrUnshared, fmt.Sprintf(format, a...))

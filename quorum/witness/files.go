@@ -10,8 +10,7 @@ import (
 // Files is the file system of a share, as one node has it mounted. A simulator replaces it. Each
 // call can be abandoned with its context, and may still take effect later.
 type Files interface {
-	// Mkdir creates a folder, which must not exist, in a directory that is suitable for a witness;
-	// otherwise the error is ErrUnguarded.
+	// Mkdir creates a new directory. It returns ErrUnguarded unless the parent is suitable for a witness.
 	Mkdir(ctx context.Context, dir string) error
 	// Create creates a file with data. When it returns, the file and its folder are durable, with
 	// their names.

@@ -28,12 +28,12 @@ type Hosted struct {
 	Device     disk.Device
 	Journal    journal.Options
 	Generation uint64
-	// Challenged tells that the witness was silent for a whole window before the takeover, so that
-	// its voter need not wait before it votes.
+	// Challenged is true if the witness was silent for a whole window before the takeover, so that its voter
+	// need not wait before voting.
 	Challenged bool
-	// Silent is for how long it has been silent by now, if it was challenged.
+	// Silent is how long the witness has been silent, if it was challenged.
 	Silent time.Duration
-	// Confirm must have returned nil after a message came in and before it is answered.
+	// Confirm must succeed after a message arrives and before the voter responds.
 	Confirm func(context.Context) error
 }
 

@@ -12,11 +12,10 @@ import (
 	"quorate/quorum"
 )
 
-// Share is a folder on a file system that all nodes mount, as the place of a witness. Its holder
-// has the lock on the file "head" and writes the heartbeat through the same descriptor: the file
-// server breaks the lock of a host that does not answer, and that host's writes fail when it
-// returns. Each tenure has its own log file, so that a late write of a former host goes to a file
-// that nobody reads any more.
+// Share stores a witness in a directory on a file system that all nodes mount. The host holds the lock on the
+// file "head" and writes the heartbeat through the same descriptor: the file server breaks the lock of an
+// unresponsive host, whose writes then fail. Each tenure has its own log file, so that a former host's late
+// write goes to a file that is no longer read.
 //
 // A Share exists as long as the node monitors the witness; each session opens it again.
 type Share struct {
@@ -59,8 +58,7 @@ func NewShare(o ShareOptions) *Share {
 	return &Share{folder: o.Folder, cluster: o.ClusterID, logSize: o.LogSize, files: o.Files}
 }
 
-// NewFolder is the folder for a new witness of a cluster in a directory; unique distinguishes
-// several folders.
+// NewFolder returns the path of a new witness's subdirectory in dir. unique distinguishes several of them.
 func NewFolder(dir, clusterID, unique string) string {
 	return filepath.Join(dir, "quorate-witness-"+clusterID+"-"+unique)
 }

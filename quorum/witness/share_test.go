@@ -23,9 +23,8 @@ import (
 	"quorate/quorum"
 )
 
-// export is a file server that treats locks as an NFSv4 server does: a client that was
-// silent for its lease keeps its lock until another asks for it, and is told by an error
-// of each later write through the descriptor that had it.
+// export is a fake file server with NFSv4 lock semantics: a client whose lease has expired keeps its lock
+// until another client requests it, and then each write through the old descriptor fails.
 type export struct {
 	dir    string
 	unsafe bool // its locks do not hold between clients
@@ -308,7 +307,8 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	}
 }
 
-// TestShareWhoseLocksDoNotHoldIsRefused: as a LUN that lies about its reservations is.
+// TestShareWhoseLocksDoNotHoldIsRefused checks that a share whose locks do not work between clients is
+// refused.
 func TestShareWhoseLocksDoNotHoldIsRefused(t *testing.T) {
 	e := newExport(t)
 	a, b := e.mount(t), e.mount(t)
@@ -344,9 +344,8 @@ func TestShareWhoseLocksDoNotHoldIsRefused(t *testing.T) {
 	}
 }
 
-// TestShareIsFoundAgainAfterATakeoverThatDidNotEnd: a host that dies before its first
-// heartbeat leaves the witness as it was. What it leaves is not taken for the log of
-// another incarnation of the cluster, with a witness of the same number.
+// TestShareIsFoundAgainAfterATakeoverThatDidNotEnd checks that a host that dies before its first heartbeat
+// leaves the witness unchanged, and that its leftover log is not used by another incarnation.
 func TestShareIsFoundAgainAfterATakeoverThatDidNotEnd(t *testing.T) {
 	e := newExport(t)
 	a := e.mount(t)

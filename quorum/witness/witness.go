@@ -45,9 +45,8 @@ const (
 // forced on other nodes, and this node's state is older.
 var ErrSuperseded = errors.New("the witness belongs to a later incarnation of the cluster: quorum was forced")
 
-// ErrLater means that the place has a later witness of the cluster, of which this node has not
-// heard yet. It must not take the place: its voter would find no log there, and would start one
-// over that of the later witness.
+// ErrLater means that the LUN or share holds a newer witness, which this node does not know yet. The node
+// must not take it over: its voter would find no log of its own, and would overwrite the newer witness's.
 var ErrLater = errors.New("the LUN or share holds a newer witness of the cluster, which this node does not know yet")
 
 // ErrForeign means that the LUN contains something that does not belong to this cluster.

@@ -12,7 +12,7 @@ import (
 	"quorate/protection/capture/nbd"
 )
 
-// script is a server that says the same whatever it is asked.
+// script is a fake server that replays a fixed response.
 type script struct {
 	net.Conn
 	io.Reader

@@ -70,7 +70,7 @@ func contentOf(image []byte) (content, error) {
 	return c, nil
 }
 
-// crashing is a file of which a power cut keeps any sectors that were not synced.
+// crashing is a fake file in which a power cut keeps a random subset of the unsynced sectors.
 type crashing struct {
 	now, durable []byte
 	beforeSync   func()
