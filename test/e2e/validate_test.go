@@ -34,7 +34,7 @@ func TestValidate(t *testing.T) {
 	if code != 0 || !strings.Contains(out, "nor gossip over UDP") || strings.Count(out, "the probe guest migrated in") != 2 {
 		t.Errorf("with a probe guest: exit %d, %s\n%s", code, errs, out)
 	}
-	if strings.Contains(out, "for machines with a TPM) does not work") {
+	if strings.Contains(out, "for VMs with a TPM) does not work") {
 		t.Errorf("swtpm fails on the volume:\n%s", out)
 	}
 	if left := s.Must("s1", "vm", "list"); strings.Contains(left, "validation-probe") {
