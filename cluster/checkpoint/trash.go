@@ -26,7 +26,7 @@ func TrashID(machine string, base *pb.Checkpoint, revert uint64) string {
 	return trash.IDFor(fmt.Sprint(machine, "/", base.GetId(), "/", base.GetAtMs(), "/", revert))
 }
 
-// BaseOf returns the checkpoint on which an entry of the trash is based, or nil if that was deleted.
+// BaseOf returns the checkpoint on which a trash entry is based, or nil if the checkpoint was deleted.
 func BaseOf(cp *pb.Checkpoints, e trash.Entry) *pb.Checkpoint {
 	usable := cluster.UsableCheckpoints(cp)
 	if i := slices.IndexFunc(usable, func(c *pb.Checkpoint) bool { return c.Id == e.Checkpoint.ID && c.AtMs == e.Checkpoint.AtMS }); i >= 0 {

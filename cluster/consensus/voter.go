@@ -25,7 +25,7 @@ type VoterConfig struct {
 	TickEvery time.Duration
 	// Generation is the hosting generation of a witness, 0 for a node.
 	Generation uint64
-	// Silent is for how long before its start the voter has certainly answered no leader.
+	// Silent is how long before its start the voter is known not to have responded to any leader.
 	Silent time.Duration
 }
 
@@ -38,10 +38,9 @@ type Status struct {
 	// LastQuorum is the last time at which a majority is known to have followed this leader: the start of the
 	// latest round that a majority acknowledged.
 	LastQuorum time.Time
-	// Quiet is for how long before LeaderSince no former leader can have
-	// heard a majority: voters give no vote within an election timeout of a
-	// leader's sign of life, and none so long after their start. It is 0
-	// after an election by transfer.
+	// Quiet is how long before LeaderSince no former leader can have had contact with a majority: voters do
+	// not vote within an election timeout of a leader's heartbeat or of their own start. It is 0 after a
+	// leadership transfer.
 	Quiet time.Duration
 	// Silence is like Quiet, but measured: the shortest time for which any voter that elected this leader had
 	// heard no other leader. Untimed means that one of them runs an earlier version and reported no time, so
@@ -136,8 +135,8 @@ func (v *Voter) Step(m *raftpb.Message, generation uint64) error {
 	return v.Core.Step(m)
 }
 
-// Read asks for the index at which a read is linearizable. It comes in the
-// Output of a later Process with the number that Read returns, or never.
+// Read requests the index at which a read is linearizable. The result appears in the Output of a later
+// Process with the returned ID, unless the request is lost.
 func (v *Voter) Read() uint64 {
 	v.nextID++
 	v.readIndex(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, v.cfg.ID), v.nextID))

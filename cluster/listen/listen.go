@@ -26,14 +26,13 @@ import (
 
 const (
 	handshakeTimeout = 5 * time.Second
-	// maxStrangers is how many connections may be in their handshake, and as many open to
-	// enrol this node. One server has at most maxPerSource of them; a node that connects
-	// again after a restart of this one opens about ten at once.
+	// maxStrangers limits the connections that are in their handshake, and separately those that are open for
+	// enrolment. maxPerSource limits them per address; a node that reconnects after a restart opens about ten
+	// at once.
 	maxStrangers = 256
 	maxPerSource = 32
-	// StrangersIdle is how long a connection for enrolment may be without a request. It is
-	// longer than a creator keeps one (IdleConnTimeout in Open), so that no request
-	// meets a connection that was just closed.
+	// StrangersIdle is the idle timeout of enrolment connections. It is longer than the creator's
+	// (IdleConnTimeout in Open), so that no request is sent on a connection that was just closed.
 	StrangersIdle = 2 * time.Minute
 )
 
@@ -176,7 +175,7 @@ func (q *queueListener) Close() error {
 // Addr implements net.Listener.
 func (q *queueListener) Addr() net.Addr { return q.addr }
 
-// Unix makes the socket that root alone may use.
+// Unix creates the Unix socket, accessible only to root.
 func Unix(path string) (net.Listener, error) {
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err

@@ -173,7 +173,7 @@ type hosting struct {
 	host  *witness.Host
 
 	mu   sync.Mutex
-	inst *consensus.Replica // while this node hosts
+	inst *consensus.Replica // set while this node hosts the witness
 	keep bool               // see Core.SetKeep
 }
 

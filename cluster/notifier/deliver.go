@@ -37,9 +37,9 @@ func Deliver(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	return errors.New(string(text[:min(len(text), maxError)]))
 }
 
-// email sends a message by SMTP. A mail server gets a password only over a connection that is encrypted,
-// with a certificate for its name. Without a password, encryption is used if the server offers it, and
-// whichever certificate it has, as between mail servers (RFC 7435).
+// email sends a message by SMTP. A password is sent only over TLS with a valid certificate for the server's
+// name. Without a password, TLS is used if the server offers it, with any certificate, as between mail
+// servers (RFC 7435).
 func email(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	to := t.Mail
 	msg := mail.NewMsg()

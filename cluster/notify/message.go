@@ -16,7 +16,7 @@ type Message struct {
 	// ID follows from the cluster, the event and the target, so that a repeat can be recognised. It is a
 	// Message-ID without its brackets (RFC 5322, section 3.6.4).
 	ID string
-	// Subject is one line.
+	// Subject is a single line.
 	Subject string
 	Body    string
 	// Event is the reported event or, in a summary, the latest repeat. In a test message it has no ID.

@@ -37,7 +37,7 @@ var Levels = []string{cluster.Info, cluster.Warning, cluster.Error}
 type Step struct {
 	// Message, if not nil, must be delivered before Progress is recorded.
 	Message *Message
-	// Progress is to be recorded; nil: there is nothing to record.
+	// Progress, if not nil, must be recorded.
 	Progress *pb.NotifyProgress
 	// At is when the next summary is due, in Unix ms, or 0 if none is pending. It is set only if there is
 	// nothing to do now.

@@ -12,7 +12,7 @@ const DefaultConsoleListen = ":7443"
 
 // Console configures this node's web console.
 type Console struct {
-	// Listen is host:port, or "off".
+	// Listen is host:port, or "off" to disable the console.
 	Listen string `yaml:"listen"`
 	// Certificate and Key are files in PEM format; empty: the cluster makes a certificate that browsers do
 	// not know.

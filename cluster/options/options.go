@@ -196,13 +196,13 @@ func (o Node) APIPort() (int, error) {
 	return n, nil
 }
 
-// IdentityDir has the node's key and certificates.
+// IdentityDir returns the directory with the node's key and certificates.
 func (o Node) IdentityDir() string { return filepath.Join(o.StateDir, "identity") }
 
 // LogPath is raft's log.
 func (o Node) LogPath() string { return filepath.Join(o.StateDir, "raft.log") }
 
-// UpdatesDir has what commands of updates have printed.
+// UpdatesDir returns the directory with the output of update commands.
 func (o Node) UpdatesDir() string { return filepath.Join(o.StateDir, "updates") }
 
 // IncarnationPath is the file with the cluster incarnation that this node has promised to follow.
@@ -229,7 +229,7 @@ func (o Node) ServicesDir() string { return filepath.Join(o.StateDir, "services"
 // EnrollKeyPath has the key by which servers are enrolled without a line, where there is one.
 func (o Node) EnrollKeyPath() string { return filepath.Join(o.EtcDir, "enroll.key") }
 
-// EnrollKeySpentPath is a file that is there once this server has been a node.
+// EnrollKeySpentPath returns the marker file that exists once this server has been a node.
 func (o Node) EnrollKeySpentPath() string { return filepath.Join(o.StateDir, "enroll-key-spent") }
 
 // Timings returns the timings of the configured profile.

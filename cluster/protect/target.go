@@ -31,7 +31,7 @@ import (
 const (
 	// spaceTimeout limits how long a target may take to report its free space.
 	spaceTimeout = 3 * time.Second
-	// addTimeout is how long all nodes may take to find a new target, and its archive to answer.
+	// addTimeout limits how long all nodes may take to reach a new target, and its archive to respond.
 	addTimeout = 3 * time.Minute
 	// maxHold is the longest hold on restore points, so that a typo cannot fill a target permanently.
 	maxHold = 10 * 366 * 24 * time.Hour

@@ -15,8 +15,9 @@ import (
 // identifyRetry is how long the leader waits until it tries again to give a target an ID.
 const identifyRetry = time.Minute
 
-// unmark removes the marker that a refused `backup target add` has created. The directory may be a bare mount point, which
-// must not pass for the target later. The marker stays if a concurrent request has added the same directory.
+// unmark removes the marker that a refused `backup target add` has created. The directory may be a bare mount
+// point, which must not be mistaken for the target later. The marker stays if a concurrent request has added
+// the same directory.
 func unmark(ctx context.Context, m *member.Member, st *store.Store, t *pb.BackupTarget) {
 	others, _ := targetsNamed(m, "") // it fails only if there is none
 	for _, other := range others {
@@ -32,8 +33,9 @@ func unmark(ctx context.Context, m *member.Member, st *store.Store, t *pb.Backup
 	}
 }
 
-// IdentifyTargets gives an ID to each target that was added before the database had IDs, while this node leads, until ctx
-// ends. Any node may see an old marker in a bare mount point, so all nodes must be up and find the same ID.
+// IdentifyTargets assigns an ID to each target that was added before the database had IDs. It works while
+// this node is the leader, until ctx ends. Any node may see an old marker in a bare mount point, so all nodes
+// must be up and find the same ID.
 func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
 	tried, reported := map[string]time.Time{}, map[string]bool{}
 	tick := time.NewTicker(time.Second)

@@ -12,8 +12,9 @@ import (
 	"quorate/resources"
 )
 
-// CheckName refuses to give the name of a standby replica to anything but the VM of that replica, which has the UUID uuid. Another VM
-// would pass for its stale copy: it would neither start nor be backed up, and would be in the way of a failover.
+// CheckName refuses the name of a standby replica for anything but that replica's VM, identified by uuid.
+// Another VM would be mistaken for the replica's stale copy: it would neither start nor be backed up, and
+// would block a failover.
 func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 	var taken string
 	m.DB.View(func(s *pb.State) {
@@ -38,7 +39,8 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 		if err != nil {
 			return rpcerr.Refusedf("%s is the name of a replica from the cluster %s, which cannot be read now: %s", name, p.Name, errorMessage(err))
 		}
-		// No point has arrived yet after a failover, and an earlier version did not record the UUID of the copy that it removed.
+		// Right after a failover no restore point has arrived yet, and earlier versions did not record the
+		// UUID of the copy that they removed.
 		known := cmp.Or(storedUUID(ctx, st, name), r.RemovedUuid)
 		if strings.EqualFold(known, uuid) || known == "" && r.LocalNewest {
 			return nil

@@ -21,19 +21,22 @@ const (
 	// link, repeating the transfer is cheaper than writing everything twice.
 	slowLine    = 50 << 20
 	measureLine = 2 * time.Second
-	// partialReserve is the free space, in bytes, that kept data leaves on the volume besides what the point still needs.
+	// partialReserve is the free space, in bytes, that kept data must leave on the volume in addition to what
+	// the restore point still needs.
 	partialReserve = 1 << 30
 )
 
-// partial keeps what a slow transfer of whole disks has received, in sparse files beside the replicas. The first transfer of a VM may
-// take days, and every backup or migration of the VM interrupts it. The next transfer offers the checksums of the kept data, so the line
-// does not carry it again. Nothing depends on the files: the sender compares each block, so every error here is ignored.
+// partial keeps the data of a slow full transfer in sparse files next to the replicas. The first transfer of
+// a VM may take days, and every backup or migration of the VM interrupts it. The next transfer offers the
+// checksums of the kept data, so that it is not sent again. Nothing depends on the files, because the sender
+// compares each block, so all errors are ignored.
 type partial struct {
 	dir   string
 	began time.Time
 	// received and total are the bytes of the disks that are sent whole.
 	received, total int64
-	// resumed: an earlier transfer has left files. full: the volume has no space for them.
+	// resumed means that an earlier transfer has left files. full means that the volume has no space for
+	// them.
 	resumed, full bool
 
 	mu    sync.Mutex
@@ -62,7 +65,7 @@ func (p *partial) file(disk string, flags int) *os.File {
 	return p.files[disk]
 }
 
-// close ends the transfer. Its files are removed if its point was stored.
+// close ends the transfer. Its files are removed if the restore point was stored.
 func (p *partial) close(stored bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +105,7 @@ func (l layered) ReadAt(b []byte, offset int64) (int, error) {
 
 func isZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
 
-// keeping returns a source whose disks also keep what is read from them.
+// keeping wraps a source so that data read from its disks is also saved.
 func (p *partial) keeping(source protection.Source) protection.Source {
 	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
 		s, err := source(ctx, base)

@@ -25,8 +25,8 @@ import (
 // lineLife is how long an enrolment line can be used.
 const lineLife = time.Hour
 
-// ownSide returns the addresses under which a peer reaches this cluster, and the volume for its replicas.
-// By default those are the addresses of all nodes on the networks for clients, and the only volume.
+// ownSide returns the addresses at which a peer reaches this cluster, and the volume for its replicas. The
+// defaults are the addresses of all nodes on client networks, and the only volume.
 func ownSide(m *member.Member, asked []string, volume string) (addresses []string, _ string, err error) {
 	if addresses, err = sitelink.Addresses(asked); err != nil {
 		return nil, "", invalid(err)

@@ -82,7 +82,7 @@ func partialOf(m *member.Member, p *pb.Peer, machine string) string {
 	return partialDir(filepath.Join(m.Folder(p.Volume, replicasFolder), p.Name), machine)
 }
 
-// storedUUID returns the UUID of the VM whose points a replica has, or an empty string.
+// storedUUID returns the UUID of the VM in a replica's restore points, or an empty string.
 func storedUUID(ctx context.Context, st *store.Store, machine string) (uuid string) {
 	points, _ := st.Inventory(ctx, machine) // the Write that follows reports the fault
 	for _, p := range points {
@@ -98,7 +98,7 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	if err != nil {
 		return err
 	}
-	// The time of a damaged point is a guess, and must not make the point that has just arrived expire.
+	// The time of a damaged restore point is a guess, and must not expire the one that has just arrived.
 	for len(points) > 0 && points[len(points)-1].Damage != "" {
 		points = points[:len(points)-1]
 	}

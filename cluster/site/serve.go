@@ -114,7 +114,7 @@ func (h *Sites) handlePeerRequest(m *member.Member, c *sitelink.Conn, state tls.
 	return a, after, err
 }
 
-// join makes the cluster that has the secret of the invitation a peer.
+// join adds the cluster that knows the invitation's secret as a peer.
 func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitepb.Join) (*sitepb.Answer, error) {
 	addresses, err := sitelink.Addresses(j.Addresses)
 	if err != nil {
@@ -122,7 +122,7 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 	}
 	secret, a := sha256.Sum256(j.Secret), &sitepb.Answer{}
 	m.DB.View(func(s *pb.State) {
-		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) { // so that a stranger adds nothing to the log
+		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) { // checked first, so that an unauthenticated client cannot grow the log
 			err = errors.New("the secret in the enrolment line is wrong: copy the whole line again")
 		}
 	})

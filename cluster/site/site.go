@@ -133,7 +133,7 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 // name.
 const replicasFolder = ".replicas"
 
-// storeOf returns the store with the points of a peer, and makes it if it does not exist.
+// storeOf returns the store with a peer's restore points, and creates it if necessary.
 func storeOf(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {
 	var err error
 	m.DB.View(func(s *pb.State) {

@@ -38,7 +38,7 @@ const (
 	dialTimeout = 5 * time.Second
 	// dialNext is the delay before the next address is tried in parallel.
 	dialNext = 500 * time.Millisecond
-	// stall is how long a message may take, unless the caller waits for something that takes longer.
+	// stall is the default timeout for one message.
 	stall = 3 * time.Minute
 	// maxMessage is the size limit of a message in bytes, and maxMoment that of the message with a VM's small
 	// files.
@@ -79,8 +79,8 @@ func KeyOf(cs tls.ConnectionState) []byte {
 	return key
 }
 
-// TLS is the configuration of either side of a connection with a peer. If the peer has no key yet, any
-// is accepted. The certificates only carry the keys: nothing else in them is looked at.
+// TLS returns the configuration for either side of a peer connection. If the peer's key is not known yet, any
+// key is accepted. The certificates only carry the keys; their other fields are ignored.
 func TLS(p *pb.Peer) (*tls.Config, error) {
 	key, err := private(p.OwnKey)
 	if err != nil {

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// maxDisks is the most disks of a point, and maxExtents the most extents of all of them together.
+	// maxDisks limits the disks of a restore point, and maxExtents their total number of extents.
 	maxDisks   = 32
 	maxExtents = 8 << 20
-	// sumsAhead is for how many chunks the receiver sends sums before the first of them arrives. It keeps
-	// a line of 5 Gbit/s with a round trip of 50 ms busy.
+	// sumsAhead is the number of chunks for which the receiver sends checksums in advance. It saturates a 5
+	// Gbit/s link with a round trip of 50 ms.
 	sumsAhead = 32
 )
 
@@ -87,7 +87,7 @@ type disk struct {
 	r     Receiving
 	about *sitepb.Disk
 	done  <-chan struct{}
-	// coming has the chunks in the order in which they arrive, each with the data whose sums were sent.
+	// coming queues the expected chunks in order, each with the local data whose checksums were sent.
 	coming chan part
 	// arrived is the unread rest of the last chunk.
 	arrived part

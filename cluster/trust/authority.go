@@ -9,8 +9,7 @@ import (
 	"net/url"
 )
 
-// Authority is the cluster's certificate authority with its key. Only a few members have it; the
-// others ask them to sign.
+// Authority is the cluster's CA with its key. Only a few members hold the key; the others ask them to sign.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey

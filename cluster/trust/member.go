@@ -28,8 +28,7 @@ type Identity struct {
 	//
 	// Deprecated: use Gossip.
 	GossipKey []byte
-	// Authority is the authority from when the identity was loaded, or nil if this node did not
-	// sign certificates.
+	// Authority is the CA at the time the identity was loaded, or nil if this node did not sign certificates.
 	//
 	// Deprecated: use Signer.
 	Authority *Authority

@@ -36,8 +36,8 @@ func (m Members) Admits(node uint64, key []byte) error {
 	return nil
 }
 
-// Known refuses a node that is not a known member. It is for callers with the complete list of
-// members: otherwise the authority's key alone would admit a node with an unused number.
+// Known rejects a node that is not a known member. It is for callers with the complete member list; without
+// it, the CA key alone would admit a node with an unused ID.
 func (m Members) Known(node uint64) error {
 	if _, member := m.Keys[node]; !member && m.Next > 0 {
 		return fmt.Errorf("node %d: %w", node, ErrUnknown)

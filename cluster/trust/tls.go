@@ -13,7 +13,7 @@ import (
 func (id *Identity) ServerTLS(alpn ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13, GetCertificate: id.serverCertificate, NextProtos: alpn,
-		// check verifies the chain with the authorities that are valid at that time.
+		// check verifies the chain against the CAs that are trusted at that time.
 		ClientAuth:       tls.RequireAnyClientCert,
 		VerifyConnection: func(cs tls.ConnectionState) error { return id.check(cs, 0) },
 	}

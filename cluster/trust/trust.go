@@ -1,18 +1,17 @@
-// Package trust has the cluster's certificate authority, the identity of its nodes, and the
+// Package trust implements the cluster's certificate authority (CA), the identity of its nodes, and the
 // enrolment that gives a new node its identity.
 //
-// Every node has one key of its own, which it creates at its first start. Before it joins a
-// cluster, it uses a self-signed certificate, which is pinned by its enrolment line. After that it
-// uses one that the cluster's authority signed, with a URI that names cluster and node:
-// quorate://CLUSTER/node/ID. All traffic between nodes is TLS 1.3 with certificates on both sides,
-// and both check that URI. An administrator has a client certificate, quorate://CLUSTER/admin/USER,
-// which is valid for the API and nothing else.
+// Every node creates its own key at its first start. Before it joins a cluster, it uses a self-signed
+// certificate, which its enrolment line pins. Afterwards it uses a certificate signed by the cluster's CA,
+// with a URI that names cluster and node: quorate://CLUSTER/node/ID. All traffic between nodes is mutual TLS
+// 1.3, and both sides check that URI. An administrator has a client certificate,
+// quorate://CLUSTER/admin/USER, which is valid only for the API.
 //
-// cluster/node and the daemons call it. It opens no connection and decides nothing about the
-// cluster: it makes configurations for crypto/tls.
+// cluster/node and the daemons call it. It opens no connections and makes no cluster decisions; it builds
+// configurations for crypto/tls.
 //
-// Traps: a certificate proves the identity of a node, but not that it is still a member. The
-// function given to Admit checks that in the database.
+// Caveats: a certificate proves the identity of a node, but not that it is still a member. The function given
+// to Admit checks that in the database.
 package trust
 
 import (
@@ -36,7 +35,7 @@ import (
 // ErrUnjoined is returned by Load for a node that is not in a cluster.
 var ErrUnjoined = errors.New("this node is not in a cluster")
 
-// validity is how long authorities and certificates of nodes are valid. They are replaced before that.
+// validity is the lifetime of CA and node certificates. They are replaced before they expire.
 const validity = 20 * 365 * 24 * time.Hour
 
 // adminValidity is how long an administrator's certificate is valid.
@@ -45,7 +44,7 @@ const adminValidity = 365 * 24 * time.Hour
 // backdate allows for differences between the clocks of nodes.
 const backdate = 24 * time.Hour
 
-// RenewableFrom returns from when on a certificate is renewed: when a third of its time is left.
+// RenewableFrom returns when a certificate becomes due for renewal: when a third of its lifetime is left.
 func RenewableFrom(cert *x509.Certificate) time.Time {
 	return cert.NotAfter.Add(-cert.NotAfter.Sub(cert.NotBefore) / 3)
 }
@@ -84,7 +83,7 @@ func PeerNode(cert *x509.Certificate) (clusterID string, nodeID uint64, err erro
 	return "", 0, fmt.Errorf("certificate %q does not belong to a node: it has no quorate:// name", cert.Subject.CommonName)
 }
 
-// adminURI identifies an administrator in his certificate.
+// adminURI identifies an administrator in a certificate.
 func adminURI(clusterID, user string) *url.URL {
 	return &url.URL{Scheme: "quorate", Host: clusterID, Path: "/admin/" + user}
 }

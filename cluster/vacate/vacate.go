@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// Timeout bounds the emptying of a LUN, the reset included, for which a target
-	// may wait until the writes of others have ended.
+	// Timeout bounds erasing a LUN, including the reset, during which a target may wait for other initiators'
+	// writes to finish.
 	Timeout = 60 * time.Second
 	// edge is how much of each end of a LUN is emptied, in bytes: volumes and partition
 	// tables keep copies of their labels within the last two MiB.

@@ -32,7 +32,7 @@ echo "only in the cache" > /mnt/note
 /bin/writer records /dev/vda /dev/sda /dev/sdb
 `
 
-// newGuest runs Linux with QEMU's own guest agent.
+// newGuest boots Linux with the QEMU guest agent.
 func newGuest(t *testing.T) *lab {
 	_, cache := minivm.ForTest(t.Context(), t)
 	k, err := minivm.FetchUsual(t.Context(), cache)
@@ -67,7 +67,7 @@ func newGuest(t *testing.T) *lab {
 
 var wrote = regexp.MustCompile(`wrote (\d+)\r?\n`)
 
-// acknowledged is a number that is on all disks.
+// acknowledged returns a record number that has been written to all disks.
 func (l *lab) acknowledged() (n uint64) {
 	text, _ := os.ReadFile(l.m.ConsoleLog())
 	if all := wrote.FindAllSubmatch(text, -1); len(all) > 0 {

@@ -23,7 +23,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestPointHasItsMoment writes to disks of all kinds while they are read.
+// TestPointHasItsMoment checks that a restore point has the data as of its snapshot, while disks of all kinds
+// are being written.
 func TestPointHasItsMoment(t *testing.T) { withEachQEMU(t, pointHasItsMoment) }
 
 func pointHasItsMoment(t *testing.T, restricted bool) {

@@ -1,10 +1,10 @@
-// Package rclone keeps copies of points in a bucket of S3, with the program rclone. A Remote is an
-// Archive of protection/store.
+// Package rclone stores copies of restore points in an S3 bucket, using the program rclone. Remote implements
+// the Archive of protection/store.
 //
-// clusterd calls it. It never deletes an object, so the bucket's key needs no right to do that.
+// clusterd calls it. It never deletes an object, so the bucket's key needs no delete permission.
 //
-// Traps: rclone gets its keys by its environment, because every user can read a command line. It gets
-// each file as a descriptor, so that it opens no path of a target.
+// Caveats: the keys are passed in rclone's environment, because every user can read a command line. Files are
+// passed as descriptors, so that rclone opens no path in a target.
 package rclone
 
 import (
@@ -25,7 +25,7 @@ import (
 	"quorate/internal/child"
 )
 
-// Remote is a folder in a bucket.
+// Remote is a directory in a bucket.
 type Remote struct {
 	// URL is s3://BUCKET or s3://BUCKET/FOLDER.
 	URL string
@@ -39,7 +39,7 @@ type Remote struct {
 // address has the rules for the names of buckets (Amazon S3 User Guide, "Bucket naming rules").
 var address = regexp.MustCompile(`^(?i:s3)://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(/[^\x00-\x1f]*)?$`)
 
-// Validate returns what is wrong with it, without asking the server.
+// Validate checks the settings without contacting the server.
 func (r Remote) Validate() error {
 	switch {
 	case !address.MatchString(strings.TrimSpace(r.URL)):
@@ -103,7 +103,7 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 	}
 }
 
-// Indexes returns the folders in a folder that have a file index.json.
+// Indexes returns the subdirectories of folder that contain an index.json.
 func (r Remote) Indexes(ctx context.Context, folder string) (names []string, err error) {
 	var out bytes.Buffer
 	if err := r.run(ctx, folder, nil, &out, "lsjson", "--recursive", "--files-only", "--no-modtime", "--no-mimetype", "--include", "/*/index.json"); err != nil {

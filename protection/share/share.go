@@ -1,10 +1,10 @@
 // Package share mounts the NFS export of a backup target that is given as nfs://SERVER/PATH.
 //
-// clusterd calls it before it uses protection/store. It speaks only NFS version 4, which needs no
-// helper programs and has the locks that the store needs.
+// clusterd calls it before it uses protection/store. It supports only NFSv4, which needs no helper programs
+// and has the locks that the store needs.
 //
-// Traps: the mount is hard, so an access waits as long as the server is away. Its state is therefore
-// read from the table of mounts, and never from the folder.
+// Caveats: the mount is hard, so any access blocks while the server is unreachable. Its state is therefore
+// read from the mount table, never from the directory.
 package share
 
 import (
@@ -30,7 +30,7 @@ type Share struct{ Host, Port, Path string }
 // usualPort is that of NFS (RFC 7530, 3.1).
 const usualPort = "2049"
 
-// Parse reads nfs://SERVER[:PORT]/PATH. It also takes nfs://SERVER:/PATH, as people write it who know fstab.
+// Parse parses nfs://SERVER[:PORT]/PATH. It also accepts the fstab-like nfs://SERVER:/PATH.
 func Parse(text string) (Share, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
 	if err != nil || u.Scheme != "nfs" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?#") || strings.ContainsRune(u.Path, 0) {
@@ -39,7 +39,7 @@ func Parse(text string) (Share, error) {
 	return Share{strings.ToLower(u.Hostname()), cmp.Or(u.Port(), usualPort), path.Clean("/" + u.Path)}, nil
 }
 
-// source is its name in the table of mounts.
+// source returns the share's name in the mount table.
 func (s Share) source() string {
 	if strings.Contains(s.Host, ":") {
 		return "[" + s.Host + "]:" + s.Path
@@ -52,7 +52,7 @@ func (s Share) String() string {
 	return (&url.URL{Scheme: "nfs", Host: strings.TrimSuffix(net.JoinHostPort(s.Host, s.Port), ":"+usualPort), Path: s.Path}).String()
 }
 
-// mountedAt returns what is mounted on a folder; empty if nothing is.
+// mountedAt returns the source that is mounted on a directory, or "".
 func mountedAt(folder string) (source string, err error) {
 	all, err := mounttable.Read()
 	for _, m := range all {
@@ -66,8 +66,8 @@ func mountedAt(folder string) (source string, err error) {
 // mounting holds the directories with a mount call in progress, which may outlast ctx by far.
 var mounting sync.Map
 
-// Mount mounts the share on a folder, unless it is mounted there. The folder's path must be clean,
-// absolute and without links; it is created. The mount outlives this process.
+// Mount mounts the share on a directory, unless it is already mounted there. The path must be clean, absolute
+// and without symlinks; the directory is created. The mount outlives this process.
 func (s Share) Mount(ctx context.Context, folder string) error {
 	if source, err := mountedAt(folder); err != nil || source == s.source() {
 		return err
@@ -130,7 +130,8 @@ func (s Share) mount(folder string, server, own net.IP) error {
 	return err
 }
 
-// Unmount takes a share off a folder, also if its server is away. It does nothing if none is there.
+// Unmount detaches the share from a directory, even if its server is unreachable. It does nothing if no share
+// is mounted.
 func Unmount(folder string) error {
 	if source, err := mountedAt(folder); err != nil || source == "" {
 		return err

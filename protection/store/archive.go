@@ -15,14 +15,14 @@ import (
 // Archive stores copies of restore points, for example in an S3 bucket. Names contain slashes, as in
 // MACHINE/POINT/FILE. Its methods return when their context ends.
 type Archive interface {
-	// Indexes returns the folders in a folder that have a file index.json.
+	// Indexes returns the subdirectories of folder that contain an index.json.
 	Indexes(ctx context.Context, folder string) ([]string, error)
 	// Put stores a file, whole or not at all, and Get writes one to a new file.
 	Put(ctx context.Context, name string, from *os.File) error
 	Get(ctx context.Context, name string, to *os.File) error
 }
 
-// filesOf returns the names of the files in a point's folder, without the index.
+// filesOf returns the names of the files in a restore point's directory, except the index.
 func filesOf(p protection.Point) []string {
 	files, images := []string{smallFiles}, []string{imageSuffix}
 	if p.Key != "" {
@@ -36,7 +36,7 @@ func filesOf(p protection.Point) []string {
 	return files
 }
 
-// transferTime is how long one file may take. An Archive has timeouts of its own for a line that hangs.
+// transferTime limits the transfer of one file. An Archive has its own timeouts for a stalled link.
 const transferTime = 30 * 24 * time.Hour
 
 // Archive copies a VM's restore points that the archive lacks, with their parents, and returns their IDs. The

@@ -54,7 +54,7 @@ func (c *chains) file(name string) (*os.File, int64, error) {
 	return f, info.Size(), nil
 }
 
-// link is a disk of a point.
+// link is one disk of one restore point in a chain.
 type link struct {
 	point protection.Point
 	disk  protection.PointDisk

@@ -31,7 +31,7 @@ const (
 // dir is an open target, or a VM's directory in it.
 type dir struct{ *os.Root }
 
-// machine opens the folder of a machine.
+// machine opens the directory of a VM.
 func (d dir) machine(name string) (dir, error) {
 	root, err := d.OpenRoot(name)
 	return dir{root}, err
@@ -51,7 +51,7 @@ func (d dir) isLarger(name string, bytes int64) bool {
 	return err == nil && info.Size() > bytes
 }
 
-// folders returns the names of the folders in it.
+// folders returns the names of the subdirectories.
 func (d dir) folders() (names []string, err error) {
 	entries, err := fs.ReadDir(d.FS(), ".")
 	for _, e := range entries {
@@ -62,7 +62,7 @@ func (d dir) folders() (names []string, err error) {
 	return names, err
 }
 
-// sync makes the names in a folder durable.
+// sync makes the entries of a directory durable.
 func (d dir) sync(folder string) error {
 	f, err := d.Open(folder)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"quorate/protection/store/qcow2"
 )
 
-// disk is an open disk of a point. It checks each block that it reads.
+// disk is an open disk of a restore point. It verifies each block that it reads.
 type disk struct {
 	protection.PointDisk
 	point  string

@@ -34,7 +34,7 @@ type encryption struct {
 	sumsKey []byte
 }
 
-// id is Point.Key.
+// id returns the value for Point.Key.
 func (e encryption) id() string {
 	if e.sumsKey == nil {
 		return ""
@@ -77,7 +77,8 @@ func newEncryption(recipients []string) (e encryption, err error) {
 	return e, nil
 }
 
-// identitiesFor reads the private keys for a point; nil if it is not encrypted.
+// identitiesFor parses the private keys for a restore point. It returns nil if the restore point is not
+// encrypted.
 func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 	if p.Key == "" {
 		return nil, nil
@@ -99,7 +100,7 @@ func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 // maxSmallFiles limits the archive of a point's small files, in bytes.
 const maxSmallFiles = 128 << 20
 
-// smallFile reads a file of a point that never changes, checks it, and decrypts it if it must.
+// smallFile reads, verifies and, if necessary, decrypts an immutable file of a restore point.
 func (c *chains) smallFile(p protection.Point, file string) ([]byte, error) {
 	if p.Key != "" {
 		file += ageSuffix
@@ -124,7 +125,7 @@ func (c *chains) smallFile(p protection.Point, file string) ([]byte, error) {
 	return io.ReadAll(plain)
 }
 
-// decrypted is an encrypted file. What cannot be decrypted is damaged, unless the target failed.
+// decrypted reads an encrypted file. A decryption error means damage, unless the target's I/O failed.
 type decrypted struct {
 	name  string
 	plain io.ReaderAt

@@ -219,7 +219,8 @@ func (s *Store) Rename(ctx context.Context, vm Identity, name string) error {
 	return err
 }
 
-// findDirectory returns the directory that a VM owns, or else one without an owner whose newest point is the VM's, or "".
+// findDirectory returns the directory that a VM owns, else an unowned directory whose newest restore point
+// belongs to the VM, else "".
 func (d dir) findDirectory(j *job, vm Identity) (found string, err error) {
 	all, err := d.folders()
 	if err != nil {

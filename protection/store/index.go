@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Files in a point's folder.
+// Files in a restore point's directory.
 const (
 	indexFile = "index.json"
 	// removedFile marks a removed restore point whose blocks later ones may still need.
@@ -74,8 +74,9 @@ func parseIndex(text []byte) (p protection.Point, err error) {
 	return p, nil
 }
 
-// removed reads the folder, because a client of NFS remembers for a minute that a name did not exist,
-// but asks the server whenever a folder is opened (nfs(5), "Directory entry caching").
+// removed reports whether a restore point is marked as removed. It lists the directory, because an NFS client
+// caches negative lookups for a minute but revalidates whenever a directory is opened (nfs(5), "Directory
+// entry caching").
 func (d dir) removed(id string) (bool, error) {
 	files, err := fs.ReadDir(d.FS(), id)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -84,7 +85,7 @@ func (d dir) removed(id string) (bool, error) {
 	return slices.ContainsFunc(files, func(f fs.DirEntry) bool { return f.Name() == removedFile }), err
 }
 
-// point is index for a point that was not removed.
+// point is like index, but returns ErrNotFound for a removed restore point.
 func (d dir) point(id string) (protection.Point, error) {
 	if gone, err := d.removed(id); err != nil {
 		return protection.Point{}, err
@@ -94,7 +95,7 @@ func (d dir) point(id string) (protection.Point, error) {
 	return d.index(id)
 }
 
-// entry is the folder of a point.
+// entry is the directory of a restore point.
 type entry struct {
 	protection.Point
 	removed bool
@@ -104,7 +105,7 @@ type entry struct {
 	parents []string
 }
 
-// needs reports whether the point is based directly on another one.
+// needs reports whether the restore point is based directly on id.
 func (e entry) needs(id string) bool {
 	return slices.Contains(e.parents, id) || slices.ContainsFunc(e.Disks, func(disk protection.PointDisk) bool { return disk.Parent == id })
 }
@@ -151,7 +152,7 @@ func (d dir) entries(j *job) (all []entry, err error) {
 	return all, nil
 }
 
-// openMachine opens the folder of a machine; ErrNotFound if it has none.
+// openMachine opens the directory of a VM, or returns ErrNotFound.
 func (s *Store) openMachine(name string) (dir, error) {
 	if err := protection.CheckMachine(name); err != nil {
 		return dir{}, err
@@ -224,7 +225,7 @@ func (s *Store) List(ctx context.Context, machine string) ([]protection.Point, e
 	return points, err
 }
 
-// Point returns one point.
+// Point returns one restore point.
 func (s *Store) Point(ctx context.Context, machine, id string) (protection.Point, error) {
 	if err := protection.CheckID(id); err != nil {
 		return protection.Point{}, err

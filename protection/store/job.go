@@ -31,7 +31,7 @@ type job struct {
 	// active is when it last made progress, in nanoseconds after began. It is in the future while
 	// the job waits for its rate.
 	active atomic.Int64
-	// atSource is set while it waits for a machine's disk.
+	// atSource is set while the job waits for a VM's disk.
 	atSource atomic.Bool
 	// paid is the time at which the data read so far is within the rate limit. One goroutine reads at a time.
 	paid time.Time

@@ -84,9 +84,9 @@ func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
 	return info.Size(), nil
 }
 
-// commitImage writes an image into its backing image, which then takes its place. That takes as long
-// as the upper one is large, and little space. The name of the next backing file is right in both
-// folders.
+// commitImage merges an image into its backing image, which then replaces it. The time is proportional to the
+// upper image's size, and little space is needed. The relative name of the next backing file is valid in both
+// directories.
 func (c *chains) commitImage(top layer, base string) error {
 	// If an NFS server has given this lock to another node, it refuses the writes to this descriptor.
 	f, err := c.dir.lock(base, 0)

@@ -15,7 +15,7 @@ import (
 	"quorate/protection/store/qcow2"
 )
 
-// Reading names a point that is read.
+// Reading identifies a restore point to read.
 type Reading struct {
 	Machine, ID string
 	// Identities is the text of a file with private keys of age, for an encrypted point.

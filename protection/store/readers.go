@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Readers of a point share a lock on its archive of small files, which no merge replaces. The file system carries the lock
-// to the other nodes, and releases it when a reader or its node dies.
+// Readers of a restore point hold a shared lock on its archive of small files, which no merge replaces. The
+// file system propagates the lock to the other nodes, and releases it when a reader or its node dies.
 
 // lockRetry is how often a reader tries to get the lock.
 const lockRetry = 50 * time.Millisecond
@@ -27,7 +27,8 @@ func (d dir) openSmallFiles(id string, flags int) (*os.File, error) {
 	return nil, nil //nolint:nilnil // see above
 }
 
-// lockForReading keeps a point from being removed until Close. The caller checks afterwards that it was not removed before.
+// lockForReading prevents the removal of a restore point until Close. The caller must then check that it was
+// not already removed.
 func (c *chains) lockForReading(id string) error {
 	f, err := c.dir.openSmallFiles(id, os.O_RDONLY)
 	if f == nil {

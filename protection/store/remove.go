@@ -18,8 +18,8 @@ import (
 // lockFile is in a VM's directory, and is locked while restore points are removed.
 const lockFile = ".lock"
 
-// Remove is RemovePoints with one error: for the points that were refused, for those whose space a damaged point keeps in
-// use, and for a failure.
+// Remove is like RemovePoints, but returns one error that covers refused restore points, space retained for a
+// damaged one, and failures.
 func (s *Store) Remove(ctx context.Context, machine string, ids ...string) error {
 	r, err := s.RemovePoints(ctx, machine, ids...)
 	for _, id := range ids {
@@ -32,9 +32,9 @@ func (s *Store) Remove(ctx context.Context, machine string, ids ...string) error
 
 // Removal is the result of RemovePoints.
 type Removal struct {
-	// Refused has ErrHeld or ErrInUse for each point that stays.
+	// Refused has ErrHeld or ErrInUse for each restore point that was not removed.
 	Refused error
-	// Retained says, by ID, why points that were removed now or earlier still take space.
+	// Retained explains, by ID, why removed restore points still take space.
 	Retained map[string]error
 }
 

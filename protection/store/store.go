@@ -72,7 +72,7 @@ type Store struct {
 	noHoles bool
 }
 
-// New does no I/O.
+// New returns a Store. It does no I/O.
 func New(o Options) *Store {
 	if o.Stall <= 0 {
 		o.Stall = 2 * time.Minute

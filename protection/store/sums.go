@@ -32,7 +32,8 @@ var (
 	zeroBlock [blockSize]byte
 )
 
-// sumOf is keyed for an encrypted point, so that a reader of the target cannot test guesses.
+// sumOf returns a block's checksum. It is keyed for an encrypted restore point, so that a reader of the
+// target cannot test guesses.
 func sumOf(key, block []byte) sum {
 	switch {
 	case bytes.Equal(block, zeroBlock[:]):

@@ -22,13 +22,13 @@ import (
 
 // Request describes a new restore point.
 type Request struct {
-	// Machine and ID name it; see protection.CheckMachine and protection.CheckID.
+	// Machine and ID name the restore point; see protection.CheckMachine and protection.CheckID.
 	Machine, ID string
 	// Name is the VM's name, if Machine is a directory from Locate.
 	Name string
 	// UUID makes Write fail with ErrOtherMachine if the snapshot is of another VM. Empty: any is accepted.
 	UUID string
-	// Full makes a point that needs no other one.
+	// Full requests a restore point that depends on no other.
 	Full bool
 	// FullAfter stores a disk in full again after so many increments; 0: no limit. A target with an
 	// Archive needs it, because chains are never merged there.

@@ -71,7 +71,7 @@ func ceil(n, unit int64) int64 { return (n + unit - 1) / unit }
 // Tables is how many L2 tables the disk can have.
 func (h Header) Tables() int64 { return ceil(h.Size, Cluster*TableBlocks) }
 
-// countTableClusters leaves room for twice the clusters of a full image, so that the refcount table
+// countTableClusters returns a refcount table size for twice the clusters of a full image, so that the table
 // never has to move.
 func (h Header) countTableClusters() int64 {
 	return ceil(2*(ceil(h.Size, Cluster)+counted), counted*TableBlocks)
