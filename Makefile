@@ -25,7 +25,7 @@ LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST))
 
 # The product's packages that start goroutines or use locks, in their code or in their tests.
-CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\(|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
+CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\b|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
 RACE_FLAGS ?= -short
 
 # npm is installed from Debian only where there is none: it comes with Node.js, which many have from elsewhere.

@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/test/lab/guest"
 )
@@ -51,9 +52,7 @@ func abandon(t *testing.T, n *testNode) {
 // TestGuest runs a real guest from the volume on node 2 while the coordinator is moved and killed in turn,
 // and checks that the guest sees no error and loses no write.
 func TestGuest(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs a guest")
-	}
+	skip.IfShort(t)
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("needs qemu-system-x86_64 (Debian package qemu-system-x86)")
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/protection"
 	"quorate/protection/capture"
@@ -18,6 +19,7 @@ import (
 // TestBackupsStayIncrementalThroughMoves checks that bitmaps migrate with all writes, also for a disk renamed
 // by a storage move, and that large bitmaps do not stall a migration.
 func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
+	skip.IfShort(t)
 	l, target := newLab(t, guest.Options{}), store.New(store.Options{Dir: t.TempDir()})
 	must := func(err error) {
 		t.Helper()

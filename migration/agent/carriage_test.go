@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/test/lab/guest"
@@ -17,6 +18,7 @@ import (
 // TestCarriages checks that a VM arrives intact with multiple streams, compression and a limit, and that no
 // option carries over to the next migration.
 func TestCarriages(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	on := l.s1
@@ -46,6 +48,7 @@ func TestCarriages(t *testing.T) {
 // TestBandwidthLimit checks that a migration respects its bandwidth limit, and speeds up when the limit is
 // lifted.
 func TestBandwidthLimit(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	const limit = 4 << 20
@@ -76,6 +79,7 @@ func TestBandwidthLimit(t *testing.T) {
 }
 
 func TestMeasure(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	dial := func(ctx context.Context) (net.Conn, error) {
 		d := tls.Dialer{Config: l.tls}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/test/lab/guest"
@@ -252,6 +253,7 @@ func faultUnknownThenCommitted(t *testing.T, l *lab) {
 
 // TestDeathsAfterTheSwitch kills components after ownership has passed or may have passed.
 func TestDeathsAfterTheSwitch(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	for _, f := range []fault{
@@ -342,6 +344,7 @@ func faultTargetKilledAfterTheCommit(t *testing.T, l *lab) {
 
 // TestTargetThatCannot checks that a migration to an unsuitable target fails before any data is sent.
 func TestTargetThatCannot(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	r := l.move(l.s1, migration.Stayed, func(c *agent.SourceConfig) {

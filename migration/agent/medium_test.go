@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
@@ -14,6 +15,7 @@ import (
 // TestMachineMovesWithWhatIsInItsDrive checks that a VM migrates with its current ISO image, even if an
 // ejected image is gone, and that the target still has the drive.
 func TestMachineMovesWithWhatIsInItsDrive(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	first, second := filepath.Join(t.TempDir(), "first.iso"), filepath.Join(t.TempDir(), "second.iso")
 	for _, path := range []string{first, second} {

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/test/lab/guest"
 )
@@ -12,6 +13,7 @@ import (
 // TestPauseIsWhatTheGuestShows timestamps a guest's millisecond ticks from outside, and checks that the
 // observed pause is no longer than the reported one.
 func TestPauseIsWhatTheGuestShows(t *testing.T) {
+	skip.IfShort(t)
 	// What a tick waits on a busy machine until its thread and its reader run.
 	const tolerance = 250 * time.Millisecond
 	l := newLab(t, guest.Options{Pulse: true})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/migration"
 	"quorate/migration/agent"
 	"quorate/resources/vm"
@@ -14,6 +15,7 @@ import (
 // TestMachineMovesWithTheDisksThatItHas checks that a VM migrates with its current disks, including
 // hot-plugged ones.
 func TestMachineMovesWithTheDisksThatItHas(t *testing.T) {
+	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
 	on := l.s1

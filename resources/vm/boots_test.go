@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/resources/vm/appliance"
@@ -16,6 +17,7 @@ import (
 // TestImportedMachineBoots boots an imported VM from SATA. The guest has only virtio drivers, so it reports a
 // missing disk, which shows that the firmware loaded it from there.
 func TestImportedMachineBoots(t *testing.T) {
+	skip.IfShort(t)
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
 		t.Skipf("no guest; it needs Debian's %v and a network: %v", guest.Packages, err)

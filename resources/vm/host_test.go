@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/test/lab/guest"
@@ -61,6 +62,7 @@ func newLab(t *testing.T) lab {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
+	skip.IfShort(t)
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
 		t.Skipf("no guest; it needs Debian's %v and a network: %v", guest.Packages, err)

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 	"quorate/test/lab/guest"
@@ -241,6 +242,7 @@ func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
 // TestKernelThatOnlyRootMayRead boots, without a boot loader.
 func TestKernelThatOnlyRootMayRead(t *testing.T) {
 	l := newLab(t)
+	skip.IfShort(t)
 	img, err := guest.Build(t.Context(), guest.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -40,6 +40,14 @@ func Slow(t testing.TB) {
 	}
 }
 
+// IfShort skips a test that mostly waits for an emulated guest, if `go test` has the flag -short.
+func IfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		OnRequest(t, "the test boots a guest; run it without -short")
+	}
+}
+
 // IsMarked reports whether the message of a skipped test comes from this package.
 func IsMarked(message string) bool {
 	return strings.HasPrefix(message, onRequest) || strings.HasPrefix(message, notApplicable)
