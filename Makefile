@@ -1,4 +1,4 @@
-# Quorate. `make` shows what there is.
+# Quorate. `make` lists the targets.
 GO      ?= go
 BIN     := bin
 OUT     := .
@@ -58,7 +58,7 @@ package: deps ## build the packages: bin/quorate_VERSION_amd64.deb and bin/quora
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 
 .PHONY: demo
-demo: lab-deps build ## the main job, for real, on this one machine: create, move, pull the plug
+demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM, cut the power
 	@$(GO) build -o $(BIN)/demo ./test/demo
 	@$(BIN)/demo
 
@@ -82,7 +82,7 @@ fuzz: deps ## run all fuzzers, for MINUTES=10 together
 	@test/fuzz $(or $(MINUTES),10)
 
 .PHONY: scenarios
-scenarios: lab-deps build ## failures played on the lab and told as stories; RUN=name for some of them
+scenarios: lab-deps build ## failure scenarios on the lab, with a log of each step; RUN=name for some of them
 	@.ci/packages --tests
 	$(GO) test -v -count=1 -timeout 120m ./test/scenarios -all -run 'TestScenarios/($(RUN))'
 
@@ -111,34 +111,34 @@ check: deps ## format, vet, lint, types of scripts, import directions, package d
 	cd cluster/console/web && npm ci --ignore-scripts --silent && npm run --silent check
 
 .PHONY: sim
-sim: ## simulate clusters: the fixed seeds, or SEED=n with its story
+sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
 	$(GO) run ./test/sim/run $(if $(SEED),-seed $(SEED))
 
 .PHONY: sim-mutants
-sim-mutants: ## break the product on purpose, one rule at a time: the simulator must notice
+sim-mutants: ## inject one bug at a time into the product: the simulator must detect each
 	$(GO) test -tags mutants ./test/sim -run TestMutantsAreCaught -v -timeout 60m
 
-# What decides is pure, and is covered by its own tests and by the simulator's fixed seeds.
+# The decision logic is pure, and is covered by its own tests and by the simulator's fixed seeds.
 PURE  := ./cluster ./quorum ./migration ./csv ./csv/volume ./resources
 empty :=
 space := $(empty) $(empty)
 comma := ,
 
 .PHONY: cover
-cover: ## how much of what decides its tests and the simulator run: 90 % at least; MISSING=1 names the rest
+cover: ## coverage of the decision logic by its tests and the simulator: at least 90 %; MISSING=1 lists uncovered lines
 	@mkdir -p $(BIN)
 	$(GO) test -coverprofile=$(BIN)/cover-own.out $(PURE)
 	$(GO) test -run '^TestSeeds$$' -coverpkg=$(subst $(space),$(comma),$(PURE)) -coverprofile=$(BIN)/cover-sim.out ./test/sim
 	$(GO) run ./test/cover $(if $(MISSING),-missing) $(BIN)/cover-own.out $(BIN)/cover-sim.out
 
 .PHONY: sim-soak
-sim-soak: ## simulate fresh seeds on all processors, for HOURS=h simulated hours
+sim-soak: ## simulate fresh seeds on all CPUs, for HOURS=h simulated hours
 	@mkdir -p $(BIN)
 	$(GO) build -o $(BIN)/sim ./test/sim/run
 	$(BIN)/sim -hours $(or $(HOURS),100)
 
 .PHONY: bench
-bench: lab-deps build ## figures beside what a user would pick instead
+bench: lab-deps build ## benchmarks against the alternatives
 	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
 	$(GO) build -o $(BIN)/bench-volume ./test/bench/volume
 	$(BIN)/bench-volume
@@ -151,17 +151,17 @@ bench: lab-deps build ## figures beside what a user would pick instead
 	$(GO) test -run '^$$' -bench Balance ./cluster
 
 .PHONY: bench-failover
-bench-failover: lab-deps build ## from power cut to machine started, beside Pacemaker; CUTS=n of each, 15 minutes for 50
+bench-failover: lab-deps build ## time from power cut to VM start, compared with Pacemaker; CUTS=n of each, 15 minutes for 50
 	@.ci/packages corosync fence-agents pacemaker pacemaker-cli-utils resource-agents
 	$(GO) build -o $(BIN)/bench-failover ./test/bench/failover
 	$(BIN)/bench-failover -cuts $(or $(CUTS),50)
 
 .PHONY: test-nfs
-test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a machine of QEMU's: 5 minutes
+test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a QEMU VM: 5 minutes
 	QUORATE_NFS=1 $(GO) test -count=1 -v -timeout 20m ./test/nfs
 
 .PHONY: test-package
-test-package: lab-deps ## the package from a clone, in a new Debian: a cluster, a volume, a machine that runs
+test-package: lab-deps ## the package from a clone, in a new Debian: a cluster, a volume, a running VM
 	QUORATE_FRESH=1 $(GO) test -count=1 -v -timeout 30m -run TestInFreshDebian ./test/installed
 
 .PHONY: test-ansible
@@ -169,11 +169,11 @@ test-ansible: lab-deps ## the Ansible role on the lab: a cluster from an invento
 	QUORATE_ANSIBLE=1 $(GO) test -count=1 -v -timeout 30m ./test/ansible
 
 .PHONY: test-dashboard
-test-dashboard: lab-deps ## the dashboard's queries on a lab with a move and a failover; PROMETHEUS=its program: 2 minutes
+test-dashboard: lab-deps ## the dashboard's queries on a lab with a migration and a failover; PROMETHEUS=its program: 2 minutes
 	QUORATE_PROMETHEUS=$(or $(PROMETHEUS),prometheus) $(GO) test -count=1 -v -timeout 20m ./test/e2e -run TestDashboardOnALab
 
 .PHONY: test-systemd
-test-systemd: lab-deps ## units as resources of groups on a real systemd, in a machine of QEMU's: 5 minutes
+test-systemd: lab-deps ## units as resources of groups on a real systemd, in a QEMU VM: 5 minutes
 	QUORATE_SYSTEMD=1 $(GO) test -count=1 -v -timeout 20m ./test/systemd
 
 .PHONY: test-servers
@@ -181,25 +181,25 @@ test-servers: lab-deps package ## the package on two emulated Debian 13 servers 
 	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 180m ./test/servers -run 'TestServers/($(RUN))'
 
 .PHONY: test-nvme
-test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a machine of QEMU's: 8 minutes
+test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes
 	QUORATE_NVME=1 $(GO) test -count=1 -v -timeout 35m ./test/nvme
 
-# The tests that have a target, on one that is stricter than tgt.
+# The tests that use an iSCSI target, run against LIO, which is stricter than tgt.
 .PHONY: test-lio
-test-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a machine of QEMU's: 8 minutes
+test-lio: lab-deps ## the gate, fences, validation, witness and volumes on Linux's own iSCSI target, in a QEMU VM: 8 minutes
 	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m ./disk/iscsi ./disk/san
 	QUORATE_LIO=1 $(GO) test -count=1 -p 1 -v -timeout 20m -run '^(TestTarget|TestWokenHostOnTgt|TestLIO)$$' ./quorum/witness ./cluster/validate ./cluster/keeper ./test/lab
 
 .PHONY: soak-load
-soak-load: lab-deps build ## ten minutes with every processor busy: nobody may be taken for dead
+soak-load: lab-deps build ## ten minutes with every CPU busy: no node may be declared dead
 	$(GO) test -count=1 -v -timeout 20m ./test/scenarios -run TestSoakLoad -args -soak-load 10m
 
 .PHONY: soak-moves
-soak-moves: lab-deps ## move a busy machine back and forth MOVES=200 times, and break a move in every way at every phase: 20 minutes
+soak-moves: lab-deps ## migrate a busy VM back and forth MOVES=200 times, and break a migration in every way at every phase: 20 minutes
 	QUORATE_ALL=1 $(GO) test -count=1 -v -timeout 60m ./migration/agent -run 'TestManyMoves|TestEveryPhase' -moves $(or $(MOVES),200)
 
 .PHONY: soak-volumes
-soak-volumes: lab-deps build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a machine: 7 minutes
+soak-volumes: lab-deps build ## two nodes write to one file of a volume, and its coordinator is lost 20 times under a running VM: 7 minutes
 	@.ci/packages --tests
 	$(GO) test -count=1 -v -timeout 40m ./test/scenarios -run TestSoakVolumes -args -soak-volumes $(or $(TIMES),20)
 
@@ -212,7 +212,7 @@ soak-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, st
 	QUORATE_FENCE_RUNS=$(or $(RUNS),100) $(GO) test -count=1 -v -timeout 60m ./disk/iscsi -run TestLateWrites
 
 .PHONY: lab
-lab: lab-deps build ## raise a cluster in a box and leave it up
+lab: lab-deps build ## start a lab cluster on this host and leave it running
 	$(BIN)/clusterlab up
 
 .PHONY: generate
@@ -226,7 +226,7 @@ generate: ## generate the protobuf code and docs/api.md
 	$(GO) build -o $(BIN)/tools/protoc-gen-apidoc ./test/apidoc
 	@protoc -I . --plugin=$(BIN)/tools/protoc-gen-apidoc --apidoc_out=$(OUT)/docs cluster/api/apipb/api.proto
 
-# The version of protoc is in a comment of what it writes, and does not count.
+# protoc writes its version into a comment of the generated code, which the comparison ignores.
 .PHONY: fresh
 fresh:
 	@rm -rf $(BIN)/_fresh && $(MAKE) --no-print-directory generate OUT=$(BIN)/_fresh && \

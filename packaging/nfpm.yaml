@@ -1,4 +1,4 @@
-# What is in the packages, for nfpm. `make package` builds them, with FILES as the folder of built files.
+# The contents of the packages, for nfpm. `make package` builds them, with FILES as the directory of built files.
 name: quorate
 arch: amd64
 version: ${VERSION}

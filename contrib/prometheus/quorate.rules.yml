@@ -1,5 +1,5 @@
 # Alerts for Quorate. Load this file with rule_files in prometheus.yml; docs/monitoring.md has the rest.
-# What all nodes know of the cluster is taken from the one that leads.
+# Cluster-wide metrics, which every node exports, are taken from the leader.
 groups:
   - name: quorate
     rules:

@@ -41,7 +41,7 @@ tests:
               summary: The cluster has no quorum
               description: No node sees a majority and a leader. Nothing fails over until it is back. See `clusterctl status`.
   - interval: 5m
-    input_series: # the machine moves, and its new node tells the same
+    input_series: # the VM migrates, and its new node reports the same
       - {series: 'quorate_backup_overdue{job="quorate", instance="s1", vm="sql"}', values: '0 1 1 stale'}
       - {series: 'quorate_backup_overdue{job="quorate", instance="s2", vm="sql"}', values: '_ _ _ 1 1 1'}
     alert_rule_test:
@@ -54,7 +54,7 @@ tests:
               summary: Machine sql has no recent backup
               description: See `clusterctl backup status` and `clusterctl backup jobs`.
   - interval: 1m
-    input_series: # all nodes tell the same, and there is one alert
+    input_series: # all nodes report the same, and there is one alert
       - {series: 'quorate_replica_late{job="quorate", instance="s1", vm="sql", role="primary"}', values: '0 1 1 1 0'}
       - {series: 'quorate_replica_late{job="quorate", instance="s2", vm="sql", role="primary"}', values: '0 1 1 1 0'}
     alert_rule_test:

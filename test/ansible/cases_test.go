@@ -12,7 +12,7 @@ import (
 	"quorate/internal/testkit/skip"
 )
 
-// TestRole makes a cluster of two servers, and then changes the inventory as an administrator would.
+// TestRole creates a cluster of two servers, and then changes the inventory as an administrator would.
 func TestRole(t *testing.T) {
 	if os.Getenv(wantedEnv) == "" {
 		skip.OnRequest(t, "set %s=1 (make test-ansible) to run the Ansible role on the lab: it takes minutes", wantedEnv)
@@ -89,7 +89,7 @@ dpkg-deb -Znone --build "$1/tree" "$1/newer.deb"`, "sh", dir)
 	return filepath.Join(dir, "old.deb"), filepath.Join(dir, "newer.deb")
 }
 
-// stands checks that the cluster is as the inventory says, with so many nodes.
+// stands checks that the cluster matches the inventory and has the given number of nodes.
 func (p *play) stands(nodes int) {
 	p.t.Helper()
 	var s struct {
@@ -117,7 +117,7 @@ func (p *play) stands(nodes int) {
 	}
 }
 
-// oneAfterTheOther checks that no two nodes were without their clusterd at once, and that noded went on.
+// oneAfterTheOther checks that clusterd was never down on two nodes at once, and that noded kept running.
 func (p *play) oneAfterTheOther() {
 	p.t.Helper()
 	type pause struct{ from, to int64 }

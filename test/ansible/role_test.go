@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// wantedEnv has the test run, which takes minutes.
+	// wantedEnv enables the test, which takes minutes.
 	wantedEnv = "QUORATE_ANSIBLE"
-	// labEnv is set where this program is Ansible's ssh, to the folder of the lab.
+	// labEnv is set to the lab's directory when this program runs as Ansible's ssh.
 	labEnv = "QUORATE_ANSIBLE_LAB"
 )
 
@@ -56,7 +56,7 @@ type play struct {
 	vars map[string]any
 }
 
-// raise brings up servers that have no Quorate yet.
+// raise starts servers without Quorate.
 func raise(t *testing.T) *play {
 	t.Helper()
 	dir, err := os.MkdirTemp("/var/tmp", "qa")
@@ -112,7 +112,7 @@ func (p *play) run(hosts []string, args ...string) (string, error) {
 	return string(out), err
 }
 
-// changed is run for what has to work. It returns how much was changed, or would be.
+// changed runs the playbook, which must succeed, and returns the number of changes.
 func (p *play) changed(hosts []string, args ...string) (changes int) {
 	p.t.Helper()
 	out, err := p.run(hosts, args...)

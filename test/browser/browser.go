@@ -1,7 +1,7 @@
-// Package browser drives Chromium as a person uses it, for tests of web pages.
+// Package browser drives Chromium like a user, for tests of web pages.
 //
-// It is called by tests. Every failure of a script, everything that a security policy blocks, and every request
-// to another server than those of the test fails the test.
+// Any script error, any security policy violation, and any request to a server other than the test's fails
+// the test.
 package browser
 
 import (
@@ -26,7 +26,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// Patience is how long something in a page is waited for. Other tests may use the same processors.
+// Patience is the timeout for conditions on a page. It allows for other tests on the same CPUs.
 const Patience = 2 * time.Minute
 
 // Browser is a window of Chromium.
@@ -38,9 +38,9 @@ type Browser struct {
 
 // Options are those of a browser.
 type Options struct {
-	// Hosts are those to which requests may go.
+	// Hosts lists the hosts to which requests are allowed.
 	Hosts []string
-	// Dial connects to them. nil: from this host.
+	// Dial connects to those hosts. If it is nil, the connections are direct.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Width and Height of the window; 0: 1280 by 800.
 	Width, Height int
@@ -114,7 +114,7 @@ func (b *Browser) Until(what, expression string) {
 	ctx, cancel := context.WithTimeout(b.ctx, Patience)
 	defer cancel()
 	for {
-		// While a page loads there may be none to ask.
+		// While a page loads, there may be no context to evaluate in.
 		is, err := chromedp.Run(ctx, chromedp.Evaluate[bool]("!!("+expression+")"))
 		if is {
 			return
@@ -174,7 +174,7 @@ func (b *Browser) Insert(text string) {
 	}
 }
 
-// Text is what the page says.
+// Text returns the text of the page.
 func (b *Browser) Text() string {
 	text, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("document.body?.innerText ?? ''"))
 	if err != nil {
@@ -201,7 +201,7 @@ func quoted(text string) string {
 	return string(b)
 }
 
-// Number is what an expression in the page is. It may be a promise.
+// Number evaluates an expression in the page as a number. It may be a promise.
 func (b *Browser) Number(expression string) float64 {
 	b.t.Helper()
 	n, err := chromedp.Run(b.ctx, chromedp.Evaluate[float64](expression, chromedp.EvalAwaitPromise))
@@ -211,8 +211,8 @@ func (b *Browser) Number(expression string) float64 {
 	return n
 }
 
-// ProcessorTime returns for how long the main thread of the page has a processor while a function runs. Unlike the
-// time on a clock, that hardly depends on what else the machine does.
+// ProcessorTime returns the CPU time of the page's main thread while a function runs. Unlike wall time, it
+// hardly depends on other load.
 func (b *Browser) ProcessorTime(while func()) time.Duration {
 	b.t.Helper()
 	if _, err := chromedp.Call(b.ctx, performance.Enable, performance.EnableParams{}); err != nil {

@@ -39,7 +39,7 @@ func (b *Browser) fits(v view) {
 	}
 }
 
-// Shots writes pictures of the page in all views into the folder that the variable SHOTS names, if it is set.
+// Shots writes screenshots of the page in all views to the directory in the variable SHOTS, if it is set.
 func (b *Browser) Shots(name string) {
 	b.t.Helper()
 	dir := os.Getenv("SHOTS")

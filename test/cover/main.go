@@ -1,9 +1,7 @@
-// Command cover judges how much of each package is covered by several runs of its
-// tests: it puts profiles of `go test -coverprofile` together, prints for each package
-// the part of its statements that any of them ran, and fails where one is below the
-// bound. With -missing it also names the lines that none did.
+// Command cover merges the profiles of several `go test -coverprofile` runs, prints each package's statement
+// coverage, and fails if one is below the limit. With -missing it also lists the uncovered lines.
 //
-// It is used by `make cover`.
+// `make cover` uses it.
 package main
 
 import (
@@ -78,7 +76,7 @@ type total struct {
 
 func (t *total) percent() float64 { return 100 * float64(t.ran) / float64(max(t.all, 1)) }
 
-// read takes a profile in. A line of it is file:from,to statements runs.
+// read parses a coverage profile. Each line is "file:from,to statements runs".
 func read(name string, into map[string]block) error {
 	f, err := os.Open(name)
 	if err != nil {

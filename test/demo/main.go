@@ -1,18 +1,13 @@
-// Command demo does the main job for real on this one machine, as an
-// administrator would: it raises a lab of two nodes and a SAN, makes a cluster
-// with a witness, puts a machine on a shared volume, moves it to the other node
-// while it runs, cuts that node's power, and shows that the machine runs again
-// and that none of its acknowledged writes was lost.
+// Command demo demonstrates Quorate on a single host. It starts a lab with two nodes and a SAN, creates a
+// cluster with a witness, puts a VM on a shared volume, live-migrates it, cuts the power of its node, and
+// shows that the VM restarts without losing an acknowledged write.
 //
-// It is run by `make demo`, as root, with the programs of cmd in its own folder.
-// Every command is printed as it would be typed, with what it answered, and
-// checked. When a step fails, the demo says what went wrong, shows the ends of
-// the daemons' logs and exits with 1. The lab is taken down at the end, on
-// failure and on an interrupt too.
+// `make demo` runs it as root, with the programs of cmd in the same directory. Every command is printed with
+// its output, and checked. If a step fails, the demo prints the error and the tails of the daemons' logs, and
+// exits with 1. The lab is always taken down, also after an interrupt.
 //
-// Traps: its lab has a folder of its own, and one that an earlier run left there
-// is taken down first. A node's console logs are in memory and die with the node,
-// so they are followed from the machine's start on.
+// Caveats: the lab has its own directory, and a lab that an earlier run left there is taken down first. A
+// node's console logs are in memory and are lost with the node, so they are followed from the VM's start.
 package main
 
 import (

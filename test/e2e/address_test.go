@@ -106,7 +106,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 	s.StartDaemon(owner, "noded")
 	atHome("noded of its owner restarted", "")
 	if _, errs, code := exec(s, lab.Admin, "clusterctl", "--cluster", "elsewhere", "status"); code != 3 || !strings.Contains(errs, "config export") {
-		t.Fatalf("the command exited with status %d, want 0: %s", code, errs)
+		t.Fatalf("the command exited with status %d, want 3 and a hint at config export: %s", code, errs)
 	}
 }
 

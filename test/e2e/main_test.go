@@ -1,6 +1,4 @@
-// Package e2e tests from outside, on a lab, what an administrator does with the
-// product when nothing fails. What happens when something does is in
-// test/scenarios.
+// Package e2e has black-box tests of normal administration on a lab. Failures are tested in test/scenarios.
 package e2e
 
 import (

@@ -8,9 +8,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestValidate: servers and a SAN without a cluster have no errors; nor has a cluster that is well,
-// with its disks in use; a probe guest moves there and back, and is deleted; a switch that drops
-// large packets is found; and what would keep the processors busy is refused at once.
+// TestValidate checks that unclustered servers and a healthy cluster pass validation, that a probe VM
+// migrates both ways and is deleted, that a switch that drops large packets is detected, and that
+// CPU-intensive requests are rejected immediately.
 func TestValidate(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)

@@ -48,7 +48,8 @@ var files = []string{
 	"/usr/lib/quorate/drain", "/etc/needrestart/conf.d/quorate.conf", "/usr/lib/systemd/network/50-quorate-tap.link",
 }
 
-// TestPackages: both packages have all files, and name what they depend on as their distribution does.
+// TestPackages checks that both packages contain all files, and name their dependencies as their distribution
+// does.
 func TestPackages(t *testing.T) {
 	deb, rpm := built(t)
 	unpacked := t.TempDir()
@@ -107,8 +108,7 @@ func runsEverywhere(t *testing.T, root string) {
 	}
 }
 
-// TestManPagesHaveAllFlags: the pages of the daemons, which are written by hand, have each flag that the
-// program has, and no other.
+// TestManPagesHaveAllFlags checks that the hand-written man pages list exactly the daemons' flags.
 func TestManPagesHaveAllFlags(t *testing.T) {
 	for _, daemon := range []string{"clusterd", "noded"} {
 		source, err := os.ReadFile("../../cmd/" + daemon + "/options.go")

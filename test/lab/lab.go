@@ -1,21 +1,18 @@
-// Package lab raises a cluster in a box on this machine: nodes s1, s2, ..., each a
-// server with processes, mounts, hostname and networks of its own, a SAN with
-// LUNs, and the networks of a real installation between them.
+// Package lab runs a whole cluster on one host: nodes s1, s2, ..., each with its own processes, mounts, host
+// name and networks, a SAN with LUNs, and the networks of a real installation.
 //
-// It is called by cmd/clusterlab, the end-to-end tests, the demo and the
-// benches. The product knows nothing of it.
+// cmd/clusterlab, the end-to-end tests, the demo and the benchmarks use it. The product does not depend on
+// it.
 //
-// How it looks: every node, the SAN and the switch is a box (test/lab/box). The
-// networks are bridges in the switch's namespace, so nothing is on the host's own
-// network and several labs live side by side. A node has three interfaces:
-// clients, enslaved to a bridge br0 that carries its address and that its guests
-// join; storage; migration. What a lab is lies in its folder: lab.json, one
-// folder per box, the LUNs as sparse files.
+// Every node, the SAN and the switch is a box (test/lab/box). The networks are bridges in the switch's
+// namespace, so nothing touches the host's network and several labs can coexist. A node has three interfaces:
+// clients (a port of the bridge br0, which has the node's address and which guests join), storage and
+// migration. A lab's state is in its directory: lab.json, one directory per box, and the LUNs as sparse
+// files.
 //
-// Traps: it needs root. A program that uses it must call box.MaybeInit first in
-// main. A power cut takes the node off the networks before its processes are
-// killed, so that no peer sees a connection close. Two programs must not change
-// one lab at the same moment: the folder is locked while they do.
+// Caveats: it needs root, and main must call box.MaybeInit first. A power cut disconnects the node before
+// killing its processes, so that no peer sees a connection close. The directory is locked while a program
+// changes the lab.
 package lab
 
 import (

@@ -33,8 +33,8 @@ func (d oneDisk) Read(_ context.Context, b []byte, offset int64) error {
 	return nil
 }
 
-// backups: two nodes write and remove points of one machine, each with its own cache of the share,
-// and a third one, which has mounted it by itself, restores them.
+// backups lets two nodes write and remove restore points of one VM, each with its own cache of the share. A
+// third node mounts the share itself and restores them.
 func backups(t *testing.T, a, b *client) {
 	ctx, folder := t.Context(), "/mounted/копии 1"
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "копии 1"), 0o700))

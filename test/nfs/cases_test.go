@@ -2,12 +2,10 @@ package nfs
 
 import "testing"
 
-// plain is how an administrator mounts, with an earlier end to what waits for a server
-// that is away.
+// plain holds typical mount options, with a shorter timeout for an unavailable server.
 const plain = "vers=4.2,hard,timeo=50,retrans=2"
 
-// inside is all that is tried in the machine. Where the server restarts, nothing else
-// may be under way.
+// inside runs all cases in the VM. Cases that restart the server must run alone.
 func inside(t *testing.T) {
 	s := &server{}
 	s.start(t)

@@ -23,7 +23,7 @@ type client struct {
 	jobs        chan func()
 }
 
-// newClient makes the number-th one. Its thread lives as long as the machine.
+// newClient creates the client with the given number. Its thread lives as long as the VM.
 func newClient(t *testing.T, number int, hostname string) *client {
 	t.Helper()
 	c := &client{

@@ -16,8 +16,7 @@ import (
 // clusterShare is where every node has the share.
 const clusterShare = "/share"
 
-// as runs a program as on the node that a client is: in its namespaces, with the share
-// at the place where all have it.
+// as runs a program in a client's namespaces, with the share mounted at the cluster-wide path.
 func (c *client) as(argv ...string) *exec.Cmd {
 	cmd := exec.Command("/bin/busybox", append([]string{"sh", "-c", `mount --bind "$0" ` + clusterShare + ` && exec "$@"`, filepath.Join(c.dir, "cluster")}, argv...)...)
 	cmd.Env = []string{"PATH=/bin:/sbin", "HOME=/"}
@@ -50,7 +49,7 @@ func (c *client) ctl(args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// standing is what a node says of quorum.
+// standing is a node's quorum status.
 type standing struct {
 	Stale               bool
 	Mode, State, Leader string
@@ -78,14 +77,13 @@ func (c *client) whole(t *testing.T, hosts ...string) (s standing, took time.Dur
 	return s, took
 }
 
-// clusterOnAShare: a real cluster of two nodes with its witness on the share. The node
-// that hosts the witness is cut off everything; the other one goes on alone once the file
-// server has broken the lock.
+// clusterOnAShare runs a real two-node cluster with its witness on the share. The witness's host is isolated,
+// and the other node continues alone once the file server has broken the lock.
 func clusterOnAShare(t *testing.T, a, b *client) {
 	must(t, os.MkdirAll(clusterShare, 0o755))
 	must(t, os.MkdirAll("/etc/quorate", 0o755))
 	must(t, os.WriteFile("/etc/quorate/enroll.key", []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n"), 0o600))
-	// A machine that is emulated answers late.
+	// An emulated VM responds slowly.
 	must(t, os.WriteFile("/etc/quorate/clusterd.yaml", []byte("profile: wan\n"), 0o600))
 	for _, c := range []*client{a, b} {
 		c.mount(t, "cluster", plain, 0)

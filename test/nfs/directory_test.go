@@ -19,7 +19,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 		return directory.New(path)
 	}
 	onA, onB, other := adopted(a, "adopted"), adopted(b, "adopted"), adopted(b, "another")
-	// Whatever was looked up before must not be believed later.
+	// Cached lookups must not be trusted later.
 	if err := onB.Marked(ctx, "id"); err == nil {
 		t.Error("it is not marked yet")
 	}
@@ -46,7 +46,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	if err != nil || size <= 0 || free <= 0 || free > size {
 		t.Errorf("%d of %d bytes are free, %v", free, size, err)
 	}
-	// Taken out and taken in again, it is at once to the other client what it is.
+	// After the directory is removed and added again, the other client must see that immediately.
 	for _, again := range []string{"id3", "id4"} {
 		must(t, onA.Unmark(ctx))
 		if err := onB.Marked(ctx, "id"); err == nil {

@@ -117,8 +117,7 @@ func (c *client) takesStep(t *testing.T, step string) time.Duration {
 	return time.Since(began)
 }
 
-// groupMoves: a client that has a file open neither keeps the group's disk where it was, nor
-// loses the file.
+// groupMoves checks that a client with an open file neither blocks the group's move nor loses the file.
 func groupMoves(t *testing.T, a, one, other *client) {
 	must(t, os.MkdirAll(disksDir, 0o755))
 	must(t, unix.Mount("disks", disksDir, "tmpfs", 0, ""))

@@ -14,18 +14,17 @@ import (
 )
 
 const (
-	// outsideEnv has the tests boot the machine, insideEnv tells them that they
-	// are in it.
+	// outsideEnv makes the tests boot the VM, and insideEnv is set inside it.
 	outsideEnv = "QUORATE_NFS"
 	insideEnv  = "QUORATE_NFS_INSIDE"
-	// bootLimit is for the whole machine.
+	// bootLimit is the timeout for the whole run of the VM.
 	bootLimit = 12 * time.Minute
 	memoryMiB = 1536
 )
 
 var modules = []string{"bridge", "veth", "fuse", "loop", "nfsd", "nfsv3", "nfsv4", "crc32c_generic", "md5"}
 
-// TestOverNFS boots the machine, has all cases run there, and tells what they said.
+// TestOverNFS boots the VM, runs all cases in it, and relays their output.
 func TestOverNFS(t *testing.T) {
 	if os.Getenv(insideEnv) != "" {
 		inside(t)
@@ -46,11 +45,10 @@ func TestOverNFS(t *testing.T) {
 	})
 }
 
-// packages are Debian's whose programs run in the machine beside the product's.
+// packages lists the Debian packages whose programs run in the VM.
 var packages = []string{"nfs-kernel-server", "e2fsprogs"}
 
-// files are what runs in the machine: the test's own binary, the product's programs, and
-// those of a file server.
+// files returns the VM's programs: the test binary, the product, and the file server's tools.
 func files(ctx context.Context, t *testing.T, cache string) map[string][]byte {
 	t.Helper()
 	root := filepath.Join(cache, "nfs")

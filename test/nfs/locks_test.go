@@ -14,11 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What the witness on a share builds on, tried without it: of a lock on NFSv4, and of
-// the writes through the descriptor that has it.
+// These tests check the NFSv4 behavior that a share witness relies on: locks, and writes through the
+// descriptor that holds a lock.
 
-// patience is for what waits for a lease, a grace period and the connections of clients
-// whose cable was out.
+// patience is the timeout for waits that span a lease, a grace period and the reconnection of clients.
 const patience = 2 * time.Minute
 
 // head opens a file of the share as the witness opens its own.
@@ -51,7 +50,7 @@ func holds(t *testing.T, f *os.File, letter string) {
 	}
 }
 
-// until waits for what is polled here, and returns how long that took.
+// until polls a condition, and returns how long that took.
 func until(t *testing.T, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -64,7 +63,7 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 // taken is a lock that another has.
 func taken(err error) bool { return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) }
 
-// takes waits until a lock is got, past answers that another has it.
+// takes retries until it acquires a lock.
 func takes(t *testing.T, f *os.File) time.Duration {
 	t.Helper()
 	return until(t, "the lock on "+f.Name()+" is to be had", func() bool {
@@ -76,8 +75,8 @@ func takes(t *testing.T, f *os.File) time.Duration {
 	})
 }
 
-// locksEndWithTheirHolder: a lock refuses the other client, and is free at once when it
-// is let go, or the process that had it is no more.
+// locksEndWithTheirHolder checks that a lock excludes the other client, and is free as soon as it is released
+// or its process exits.
 func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 	fa, fb := a.head(t, "ends"), b.head(t, "ends")
 	t.Log("the first lock, past the grace period of a server that is new: ", takes(t, fa))
@@ -95,8 +94,8 @@ func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 	must(t, lock(fa, unix.F_WRLCK))
 }
 
-// lockIsBrokenAndLost: the lock of a client that is silent is broken when another asks
-// for it and its lease is over. What it had under way, and what it writes later, fails.
+// lockIsBrokenAndLost checks that a silent client's lock is broken when its lease has expired and another
+// client requests it. Its pending and later writes must fail.
 func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	fa, fb := a.head(t, "broken"), b.head(t, "broken")
 	takes(t, fa)
@@ -131,8 +130,8 @@ func lost(t *testing.T, what string, err error) {
 	}
 }
 
-// lockIsReclaimed: a server that restarts gives the lock to the client that had it, and
-// to no other, and a write that waited for it is done.
+// lockIsReclaimed checks that a restarted server returns a lock only to its previous holder, and that a
+// pending write completes.
 func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 	fa, fb := a.head(t, "reclaimed"), b.head(t, "reclaimed")
 	takes(t, fa)

@@ -15,8 +15,8 @@ import (
 // version3 mounts NFS 3 without asking rpcbind, which knows nothing here.
 const version3 = "vers=3,hard,port=2049,mountport=20048,mountproto=tcp"
 
-// mounts tries each kind of mount of the export: what is refused as a witness's place is
-// refused as a volume.
+// mounts tries each kind of mount of the export. A mount that is rejected for a witness must be rejected for
+// a volume too.
 func mounts(t *testing.T, c *client) {
 	for _, m := range []struct {
 		name, options, why string
@@ -26,7 +26,7 @@ func mounts(t *testing.T, c *client) {
 		{"4.1", "vers=4.1,hard", "", 0},
 		{"4.0", "vers=4.0,hard", "", 0},
 		{"synchronous", plain + ",noac,nosharecache", "", unix.MS_SYNCHRONOUS},
-		// Version 4 knows neither option: its locks are the server's all the same.
+		// Version 4 ignores both options: its locks are always held by the server.
 		{"nolock", plain + ",nosharecache,nolock", "", 0},
 		{"local locks", plain + ",nosharecache,local_lock=all", "", 0},
 		{"soft", "vers=4.2,soft", "not mounted hard", 0},
@@ -57,7 +57,7 @@ func mounts(t *testing.T, c *client) {
 	refused(t, "locks that are not", good, "")
 }
 
-// refused compares what is said of a directory with a reason; an empty one is none.
+// refused compares a directory's error with the expected reason. An empty reason means no error.
 func refused(t *testing.T, what, dir, why string) {
 	t.Helper()
 	_, shared := witness.Shared(dir)

@@ -50,7 +50,7 @@ func (r *recovery) serve() {
 	}
 }
 
-// one answers one message, if there is one, and tells whether the pipe is still there.
+// one handles one message, if there is any, and reports whether the pipe still exists.
 func (r *recovery) one(f *os.File) bool {
 	fds := []unix.PollFd{{Fd: int32(f.Fd()), Events: unix.POLLIN}}
 	if _, err := unix.Poll(fds, 100); err != nil || fds[0].Revents&unix.POLLIN == 0 {

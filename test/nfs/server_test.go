@@ -12,8 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Where the kernel's server is told what to do. See Documentation/filesystems/nfs of
-// Linux; the caches' lines are those of nfs-utils.
+// The control files of the kernel's NFS server. See Documentation/filesystems/nfs of Linux; the cache line
+// formats are those of nfs-utils.
 const (
 	nfsdDir    = "/proc/fs/nfsd"
 	cachesDir  = "/proc/net/rpc"
@@ -72,8 +72,8 @@ func (s *server) prepare() (err error) {
 	return err
 }
 
-// answerAll answers the kernel's questions about one cache. Where it has none, a read
-// says that the file is at its end, so it is asked first whether there is one.
+// answerAll responds to the kernel's upcalls for one cache. A read returns EOF if none is pending, so it
+// polls first.
 func answerAll(cache string, f *os.File) {
 	line := make([]byte, 8192)
 	for {
@@ -87,7 +87,7 @@ func answerAll(cache string, f *os.File) {
 	}
 }
 
-// answer is what the kernel is told: everybody may have the one export.
+// answer returns the response to an upcall: every client may use the single export.
 func answer(cache string, q []string) string {
 	const flags = insecurePort | noSubtreeCheck | fsid0
 	switch {
@@ -105,7 +105,7 @@ func answer(cache string, q []string) string {
 	return ""
 }
 
-// start begins to serve; what clients had of a server that stopped they may reclaim.
+// start starts the server. Clients may reclaim their state from a stopped server.
 func (s *server) start(t *testing.T) {
 	t.Helper()
 	s.once.Do(func() { must(t, s.prepare()) })

@@ -40,7 +40,7 @@ func (v *voter) Done() <-chan struct{} { return v.done }
 func (v *voter) Err() error            { return nil }
 func (v *voter) Stop()                 { v.stopped.Store(true) }
 
-// says acknowledges a record: it is durable, and the place confirms.
+// says acknowledges a record once it is durable and the witness's place has confirmed it.
 func (v *voter) says(ctx context.Context, record string) error {
 	if err := v.j.Append(ctx, []byte(record)); err != nil {
 		return err
@@ -104,9 +104,9 @@ func (h host) hosts(t *testing.T, records string) *voter {
 	}
 }
 
-// shareChangesHands: a host that is cut off the file server keeps the witness until its
-// lease there is over. The next one has all that it acknowledged, and what it writes
-// when it is back counts no more.
+// shareChangesHands checks that a host that is cut off from the file server keeps the witness until its NFS
+// lease expires. The next host must have all acknowledged records, and later writes of the old host must have
+// no effect.
 func shareChangesHands(t *testing.T, a, b *client) {
 	must(t, a.share("hands").Format(t.Context(), 0))
 	var leader atomic.Uint64
@@ -171,8 +171,8 @@ func shareOutlivesItsServer(t *testing.T, s *server, a, b *client) {
 	must(t, next.says(t.Context(), "two"))
 }
 
-// sameNameIsRefused: two clients of one host name are one to the server, which drops the
-// locks of the one when it meets the other.
+// sameNameIsRefused covers two clients with the same host name. The server treats them as one, and drops the
+// locks of the first when it sees the second.
 func sameNameIsRefused(t *testing.T, a, twin *client) {
 	must(t, a.share("twins").Format(t.Context(), 0))
 	place, err := a.share("twins").Open(t.Context())

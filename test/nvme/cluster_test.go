@@ -82,7 +82,7 @@ func says(t *testing.T, out string, all ...string) {
 	}
 }
 
-// cluster: two nodes find their LUNs without being told, and leave one with data alone.
+// cluster checks that two nodes discover their LUNs, and leave a LUN with data untouched.
 func cluster(t *testing.T) {
 	s := newTarget(t)
 	foreign := s.add(t, 600<<20, 0, true) // the smallest

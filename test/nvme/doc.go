@@ -1,10 +1,10 @@
-// Package nvme has the tests of NVMe over Fabrics on Linux's own target, in a machine of QEMU's with a
-// recent kernel: `make test-nvme`.
+// Package nvme tests NVMe over Fabrics against the Linux target, in a QEMU VM with a recent kernel: `make
+// test-nvme`.
 //
-// The machine is target and hosts at once, connected by TCP over its loopback. It starts twice: without
-// the kernel's multipathing each connection has a device of its own, and stands for a host; with it, two
-// connections are the paths of one host.
+// The VM is both target and hosts, connected by TCP over its loopback. It boots twice: without native
+// multipathing, each connection has its own device and represents a host; with it, two connections are the
+// paths of one host.
 //
-// Traps: the kernel is downloaded once, from the backports for Debian 13. There is no udev, so the
-// tests make the names below /dev/disk/by-id.
+// Caveats: the kernel is downloaded once from the Debian 13 backports. There is no udev, so the tests create
+// the names in /dev/disk/by-id.
 package nvme

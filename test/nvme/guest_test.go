@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// outsideEnv has the tests boot the machine, insideEnv tells them that they are in it.
+	// outsideEnv makes the tests boot the VM, and insideEnv is set inside it.
 	outsideEnv = "QUORATE_NVME"
 	insideEnv  = "QUORATE_NVME_INSIDE"
 	bootLimit  = 10 * time.Minute
@@ -48,7 +48,7 @@ func TestCluster(t *testing.T) {
 	}
 }
 
-// inside tells whether the test runs in the machine. If not, it boots one that runs it.
+// inside reports whether the test runs in the VM. If not, it boots a VM that runs it.
 func inside(t *testing.T, parameters string, programs ...string) bool {
 	if os.Getenv(insideEnv) != "" {
 		return true

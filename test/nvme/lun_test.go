@@ -96,8 +96,8 @@ func basics(t *testing.T) {
 	}
 }
 
-// lateWrites: the victim has 32 writes in a slow target. The fence is also repeated after its Preempt and
-// Abort was given up, and made by another host meanwhile.
+// lateWrites fences a victim that has 32 writes pending in a slow target. The fence is also retried after its
+// Preempt and Abort timed out, and performed by another host meanwhile.
 func lateWrites(t *testing.T) {
 	const writers, runs = 32, 12
 	ctx, s := t.Context(), newTarget(t)
@@ -170,7 +170,7 @@ func witnessMoves(t *testing.T) {
 	}
 }
 
-// restarts: the kernel connects again without a word, and the target has forgotten the keys.
+// restarts checks a target restart: the kernel reconnects silently, and the target has lost the keys.
 func restarts(t *testing.T) {
 	ctx, s := t.Context(), newTarget(t)
 	s.add(t, 1<<20, 0, true)
@@ -231,8 +231,8 @@ func refusals(t *testing.T) {
 	}
 }
 
-// pathIsLost: a write is held up in the network. The host goes on over its other path, with its key, but not
-// before that write can no longer land.
+// pathIsLost delays a write in the network. The host must continue on its other path with its key, but only
+// once that write can no longer land.
 func pathIsLost(t *testing.T) {
 	ctx, s := t.Context(), newTarget(t)
 	file := s.add(t, 1<<20, 0, true)

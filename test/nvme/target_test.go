@@ -99,8 +99,8 @@ func (s *target) restart(t *testing.T) {
 	s.serve(t)
 }
 
-// path is a connection of a host, over a wire that can be cut: what is on its way then waits, and arrives
-// when the wire is whole again.
+// path is a host's connection over a wire that can be cut. Data in transit is then held until the wire is
+// restored.
 type path struct {
 	target     *target
 	controller string // such as nvme0

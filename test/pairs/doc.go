@@ -1,5 +1,6 @@
-// Package pairs tests every ordered pair of operations on one VM with the real daemons: the second is asked for while the first is
-// held in its middle. It checks the answer against the table of operations, and then the effects of both and the guest's data.
+// Package pairs tests every ordered pair of operations on one VM with the real daemons: the second is
+// requested while the first is paused midway. It checks the response against the table of operations, and
+// then the effects of both and the guest's data.
 //
-// It runs with `make test-pairs`, as root. The daemons are built with the tag `holds` (see internal/hold).
+// Run it as root with `make test-pairs`. The daemons are built with the tag `holds` (see internal/hold).
 package pairs

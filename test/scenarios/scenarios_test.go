@@ -1,9 +1,8 @@
-// Package scenarios plays what can happen to a cluster, each failure as the world
-// makes it, on a lab with a machine running, and tells it as a story: `make
-// scenarios RUN=name` plays one, `make scenarios` all of them.
+// Package scenarios injects realistic failures into a lab cluster with a running VM, and logs each step.
+// `make scenarios RUN=name` runs one scenario, and `make scenarios` all of them.
 //
-// Each scenario begins with everything well and ends so; at the end of a row of
-// them the machine's disk is compared with what it said was written.
+// Each scenario starts and ends with a healthy cluster. After a sequence of scenarios, the VM's disk is
+// compared with its acknowledged writes.
 package scenarios
 
 import (

@@ -1,10 +1,8 @@
-// Package stage is where scenarios and end-to-end tests play: a lab with a real
-// cluster on it, a machine that writes numbers and says which were acknowledged,
-// the faults that the world makes, and a log that reads as a story.
+// Package stage is the harness for scenarios and end-to-end tests: a lab with a real cluster, a VM that
+// writes numbers and reports which were acknowledged, fault injection, and a readable progress log.
 //
-// It is called by the tests of test/e2e and test/scenarios. It knows the product
-// by its command line alone.
+// test/e2e and test/scenarios use it. It accesses the product only through its command line.
 //
-// It needs root and what the lab needs. Main skips a package's tests, with the
-// reason, where that is missing.
+// It needs root and the lab's prerequisites. Without them, Main skips a package's tests and prints the
+// reason.
 package stage

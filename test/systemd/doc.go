@@ -1,11 +1,11 @@
-// Package systemd tries on a real systemd what otherwise is tried on a twin: units as resources
-// of groups, which start by a permit alone and end with the node's lease, whoever hangs. It
-// runs the daemons by the units of the package, too.
+// Package systemd tests against a real systemd what other tests cover with a fake: units as resources of
+// groups, which start only with a permit and stop with the node's lease, whichever process hangs. It also
+// runs the daemons from the package's units.
 //
-// It boots Debian's cloud kernel in QEMU, with Debian's systemd as process 1: on a machine that
-// has another one, systemd must never be started, for it clears away what is not its own. The
-// package's own test binary runs there as a unit, and `make test-systemd` is the way to run it.
+// It boots Debian's cloud kernel in QEMU with systemd as process 1. systemd must never be started on a host
+// with another init, because it cleans up what it does not own. The package's test binary runs in the VM as a
+// unit; start it with `make test-systemd`.
 //
-// Traps: what runs in the machine is emulated, and many times slower. Nothing is installed; the
-// packages are downloaded and unpacked into a cache.
+// Caveats: the VM is emulated, and many times slower than the host. Nothing is installed; the packages are
+// downloaded and unpacked into a cache.
 package systemd

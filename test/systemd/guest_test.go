@@ -14,16 +14,15 @@ import (
 )
 
 const (
-	// outsideEnv has the tests boot the machine, insideEnv tells them that they
-	// are in it.
+	// outsideEnv makes the tests boot the VM, and insideEnv is set inside it.
 	outsideEnv = "QUORATE_SYSTEMD"
 	insideEnv  = "QUORATE_SYSTEMD_INSIDE"
-	// bootLimit is for the whole machine.
+	// bootLimit is the timeout for the whole run of the VM.
 	bootLimit = 12 * time.Minute
 	memoryMiB = 2048
 )
 
-// TestOnSystemd boots the machine, has all cases run there, and tells what they said.
+// TestOnSystemd boots the VM, runs all cases in it, and relays their output.
 func TestOnSystemd(t *testing.T) {
 	if os.Getenv(insideEnv) != "" {
 		inside(t)
@@ -45,15 +44,15 @@ func TestOnSystemd(t *testing.T) {
 	})
 }
 
-// packaged are files of the package that are taken as they are, each also with what is behind
-// a star. What else would run at boot is left out.
+// packaged lists the files that are copied unchanged from the package; a star is a wildcard. Other boot-time
+// units are omitted.
 var packaged = []string{
 	"lib/systemd/systemd", "lib/systemd/systemd-journald", "lib/systemd/systemd-shutdown", "bin/systemctl", "bin/journalctl", "bin/systemd-notify",
 	"lib/systemd/system/*.target", "lib/systemd/system/*.slice", "lib/systemd/system/systemd-journald*.s*",
 }
 
-// files are those of the machine: the package's, the product's programs, this very test, and
-// the libraries of all.
+// files returns the VM's files: those of the package, the product's programs, this test binary, and their
+// libraries.
 func files(ctx context.Context, t *testing.T, root string) map[string][]byte {
 	t.Helper()
 	m := minivm.Files{Roots: []string{root}}
@@ -100,7 +99,7 @@ var units = map[string]string{
 	"tests.service": "[Service]\nStandardOutput=tty\nTTYPath=/dev/ttyS0\nEnvironment=" + insideEnv + "=1 HOME=/\n" +
 		fmt.Sprintf(`ExecStart=/bin/busybox sh -c "/bin/systemd.test -test.v -test.run '^TestOnSystemd$$' -test.timeout %v; echo %s $?; poweroff -f"`, bootLimit-time.Minute, minivm.Ended) + "\n",
 
-	// Those that groups have. The first one goes on by itself where it can.
+	// The units of groups. The first restarts by itself whenever it can.
 	"web.service": "[Service]\nExecStart=/bin/sleep 100000\nRestart=always\nRestartSec=50ms\n[Install]\nWantedBy=multi-user.target\n",
 	"web.timer":   "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n",
 	"pg@.service": "[Service]\nType=forking\nExecStart=/bin/busybox sh -c 'echo %i >/run/pg; sleep 100000 &'\n",
@@ -113,6 +112,6 @@ var units = map[string]string{
 	"table.service":  "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/busybox touch /run/table\nExecStop=/bin/busybox rm /run/table\n",
 	"once.service":   "[Service]\nType=oneshot\nExecStart=/bin/true\n",
 	"broken.service": "[Service]\nType=notify\nExecStart=/bin/busybox sh -c 'echo no such database; exit 4'\n",
-	// It is long in starting, and says when it has.
+	// This unit starts slowly, and notifies systemd when it is ready.
 	"slow.service": "[Service]\nExecStartPre=/bin/busybox sh -c 'touch /run/begins; while ! test -e /run/go; do sleep 0.05; done'\nExecStart=/bin/busybox sh -c 'touch /run/ran; exec sleep 100000'\n",
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// address is the node's.
 	address = "10.0.0.1"
-	// patience is for how long is waited for anything.
+	// patience is the timeout for every wait.
 	patience = 90 * time.Second
 )
 
@@ -36,7 +36,7 @@ func run(name string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// does is run for what has to work.
+// does is like run, but fails the test on error.
 func does(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	out, err := run(name, args...)
@@ -51,7 +51,7 @@ func ctl(t *testing.T, args ...string) string {
 	return does(t, "/usr/bin/clusterctl", args...)
 }
 
-// until waits for what is polled here, and returns how long that took.
+// until polls a condition, and returns how long that took.
 func until(t *testing.T, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -69,7 +69,7 @@ func property(t *testing.T, unit, name string) string {
 	return does(t, "systemctl", "show", "--property="+name, "--value", unit)
 }
 
-// processes are those of a unit, whatever systemd believes.
+// processes returns a unit's actual processes, regardless of systemd's view.
 func processes(unit string) []string {
 	var out []string
 	for _, slice := range []string{"quorate.slice", "system.slice"} {
@@ -116,7 +116,7 @@ func serves(t *testing.T) time.Duration {
 	})
 }
 
-// hang stops a daemon's main process, until it is told to go on, or the case is over.
+// hang freezes a daemon's main process until it is resumed or the case ends.
 func hang(t *testing.T, daemon string) (goOn func()) {
 	t.Helper()
 	pid, err := strconv.Atoi(property(t, daemon, "MainPID"))
@@ -127,7 +127,7 @@ func hang(t *testing.T, daemon string) (goOn func()) {
 	return goOn
 }
 
-// inside is all that is tried in the machine, one after the other.
+// inside runs all cases in the VM, in sequence.
 func inside(t *testing.T) {
 	does(t, "systemctl", "start", "noded", "clusterd", "quorate-drain")
 	until(t, "clusterd is there", func() bool { _, err := run("/usr/bin/clusterctl", "node", "enroll"); return err == nil })
@@ -209,7 +209,7 @@ func startAndStop(t *testing.T) {
 	ctl(t, "group", "stop", "db")
 }
 
-// endsAndStarts: Restart=always in a unit is not for systemd to follow, but for the cluster.
+// endsAndStarts checks that the cluster, not systemd, restarts a unit with Restart=always.
 func endsAndStarts(t *testing.T) {
 	ctl(t, "group", "start", "shop")
 	serves(t)
@@ -232,8 +232,8 @@ func gone(t *testing.T) time.Duration {
 	})
 }
 
-// leaseEnds: the node's lease is over since a daemon hangs: clusterd, which is the leader that
-// gives it, or noded itself.
+// leaseEnds lets the node's lease expire because a daemon hangs: either clusterd, the leader that grants it,
+// or noded.
 func leaseEnds(t *testing.T, hangs string) {
 	serves(t)
 	goOn := hang(t, hangs)
@@ -243,8 +243,8 @@ func leaseEnds(t *testing.T, hangs string) {
 	t.Log("serves again after ", serves(t))
 }
 
-// systemdHangs: nobody asks systemd when the lease is over, and what it does when it wakes is
-// refused.
+// systemdHangs checks that lease expiry does not depend on systemd, and that systemd cannot restart the unit
+// when it wakes.
 func systemdHangs(t *testing.T) {
 	serves(t)
 	goOn := hang(t, "clusterd")
@@ -260,7 +260,7 @@ func systemdHangs(t *testing.T) {
 	t.Log("serves again after ", serves(t))
 }
 
-// lateStart: the lease ends while systemd is starting a unit. What is left of the start never runs.
+// lateStart lets the lease expire while systemd is starting a unit. The rest of the start must never run.
 func lateStart(t *testing.T) {
 	ctl(t, "group", "create", "late")
 	ctl(t, "resource", "add", "late", "slow", "--type", "service", "unit=slow.service")

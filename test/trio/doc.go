@@ -1,16 +1,15 @@
-// Package trio runs a cluster of three nodes in one test process. Each is a real cluster/node with
-// its own state, addresses and ports: consensus, the API, TLS and the agent are those of the product.
-// Tests need neither root's rights nor a lab, and take seconds.
+// Package trio runs a three-node cluster in one test process. Each node is a real cluster/node with its own
+// state, addresses and ports, and with the product's consensus, API, TLS and agent. Tests need neither root
+// nor a lab, and take seconds.
 //
-// What lies outside clusterd is replaced:
+// Everything outside clusterd is faked:
 //
-//   - noded is a keepertest.Noded, which requests its lease from the real nodes;
-//   - the SAN is a directory that all nodes share, with the cluster's only volume;
-//   - machines are no processes of QEMU's, but entries in memory (machine.go). They start, run and
-//     stop. They cannot move while they run, and cannot be saved.
+//   - noded is a keepertest.Noded, which requests its lease from the real nodes.
+//   - The SAN is a directory that all nodes share, with the cluster's only volume.
+//   - VMs are in-memory fakes (machine.go). They start, run and stop, but cannot be migrated or saved.
 //
-// A machine that runs on two nodes at once, where both have a lease, fails the test.
+// The test fails if a VM runs on two nodes that both have a lease.
 //
-// It is used by its own tests, and is for others that need several nodes and no faults of networks
-// or disks: those are simulated by test/sim, and made in a lab by test/scenarios.
+// The package is for tests that need several nodes but no network or disk faults. test/sim simulates those,
+// and test/scenarios injects them in a lab.
 package trio

@@ -7,5 +7,5 @@ require (
 	quorate v0.0.0
 )
 
-// The folder with the source code of Quorate.
+// The directory with the source code of Quorate.
 replace quorate => ../../..

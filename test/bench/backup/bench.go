@@ -24,7 +24,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// bench is a running machine, and what was measured.
+// bench holds a running VM and the measurements.
 type bench struct {
 	dataMiB int64
 	rate    int
@@ -33,12 +33,12 @@ type bench struct {
 	dir     string
 	volume  string
 
-	work     string // a folder of its own in dir
-	home     string // and one in volume, or in dir, with the machine's folder
+	work     string // a private directory in dir
+	home     string // a directory in volume or dir that holds the VM's directory
 	settings vm.Settings
 	machine  *vm.Machine
 	rows     []row
-	// rests has how long the guest's writes took in each time without a backup.
+	// rests holds the guest's write latencies for each period without a backup.
 	rests [][]time.Duration
 }
 
@@ -135,7 +135,7 @@ func wait(ctx context.Context, d time.Duration) error {
 
 var tookLine = regexp.MustCompile(`took ([\d ]+)\r?\n`)
 
-// writes is how long each write of the guest has taken so far.
+// writes returns the latency of each of the guest's writes so far.
 func (b *bench) writes() (all []time.Duration) {
 	text, _ := os.ReadFile(b.machine.ConsoleLog()) // none: there are no writes
 	for _, line := range tookLine.FindAllStringSubmatch(string(text), -1) {
@@ -147,7 +147,7 @@ func (b *bench) writes() (all []time.Duration) {
 	return all
 }
 
-// space is what the files below a folder take, in bytes.
+// space returns the disk usage of a directory, in bytes.
 func space(folder string) (bytes int64) {
 	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, _ error) error { // a missing one takes none
 		var st syscall.Stat_t
@@ -159,7 +159,7 @@ func space(folder string) (bytes int64) {
 	return bytes
 }
 
-// busy is the processor time of this program, of those that it has run, and of QEMU with its guest.
+// busy returns the CPU time of this program, its children, and QEMU with its guest.
 func (b *bench) busy() (sum time.Duration) {
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var u syscall.Rusage
@@ -173,7 +173,7 @@ func (b *bench) busy() (sum time.Duration) {
 	return sum
 }
 
-// measure adds a row for a job that writes to a folder.
+// measure adds a row for a job that writes to a directory.
 func (b *bench) measure(what, folder string, job func() error) error {
 	first, before, wasBusy, began := len(b.writes()), space(folder), b.busy(), time.Now()
 	if err := job(); err != nil {

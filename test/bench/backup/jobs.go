@@ -26,7 +26,8 @@ type step struct {
 	do   func() error
 }
 
-// steps measures jobs that write to a folder, and deletes it. The guest writes undisturbed before each.
+// steps measures jobs that write to a directory, and then deletes it. The guest writes undisturbed before
+// each job.
 func (b *bench) steps(ctx context.Context, folder string, all ...step) error {
 	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return err

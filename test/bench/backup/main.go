@@ -1,10 +1,10 @@
-// Command backup measures backups of a running machine: their time, their space and how long the
-// guest's writes take meanwhile, beside qemu-img convert and restic; and the same writes while the
-// target is slow, hangs and is full. It needs root, QEMU and /dev/fuse.
+// Command backup benchmarks backups of a running VM against qemu-img convert and restic: their duration,
+// their size, and the guest's write latency meanwhile. It also measures that latency while the target is
+// slow, hung and full. It needs root, QEMU and /dev/fuse.
 //
-// The guest writes blocks of 64 KiB to random places of its data all the time. All data compresses
-// to a half. The other programs read the disk's file while it changes, so their copies are of no
-// one moment. restic is left out, with a word, where it is not installed.
+// The guest continuously writes 64 KiB blocks at random offsets. All data compresses by 50%. The other
+// programs read the disk file while it changes, so their copies are not consistent. restic is skipped with a
+// notice if it is not installed.
 package main
 
 import (

@@ -16,7 +16,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// States of a sick target, in their order.
+// The states of a degraded target, in order.
 const (
 	slow = iota
 	hung
@@ -29,7 +29,7 @@ var sickRows = []string{slow: "the target takes 1 MiB/s", hung: "the target hang
 // slowRate is in bytes per second.
 const slowRate = 1 << 20
 
-// sickNode is a folder or file of a target whose writes follow its state.
+// sickNode is a directory or file of a degraded target, whose writes depend on the target's state.
 type sickNode struct {
 	*fs.LoopbackNode
 	state *atomic.Int32
@@ -77,7 +77,8 @@ func (b *bench) sickTarget(ctx context.Context) (err error) {
 	return err
 }
 
-// sickRound runs one backup to folder, which keeps its files in behind, and rests.
+// sickRound runs one backup to folder, which stores its files in behind, followed by a period without a
+// backup.
 func (b *bench) sickRound(ctx context.Context, folder, behind string, state *atomic.Int32) (err error) {
 	state.Store(slow)
 	ended := make(chan error, 1)

@@ -1,6 +1,5 @@
-// Package balance is a made-up cluster whose nodes have to do unevenly much, and how long a
-// plan takes that evens that out. The benchmark of package cluster runs it, and so can any
-// program: testing.Benchmark(balance.Rebalance).
+// Package balance benchmarks rebalancing on a synthetic cluster with uneven load. The benchmark of package
+// cluster runs it, and so can any program: testing.Benchmark(balance.Rebalance).
 package balance
 
 import (
@@ -13,15 +12,14 @@ import (
 	"quorate/resources"
 )
 
-// What is measured, and how many moves a full rebalance of that has at least.
+// The size of the cluster, and the minimum number of migrations in a full rebalance.
 const (
 	nodes    = 64
 	machines = 8000
 	full     = 500
 )
 
-// Rebalance plans a full rebalance of 64 nodes with 8,000 machines, a quarter of which do
-// nearly all the work.
+// Rebalance plans a full rebalance of 64 nodes with 8,000 VMs, a quarter of which cause nearly all the load.
 func Rebalance(b *testing.B) {
 	s, load := Uneven(nodes, machines)
 	moves := 0
@@ -34,8 +32,8 @@ func Rebalance(b *testing.B) {
 	}
 }
 
-// Uneven is a cluster whose machines are spread evenly by their memory and not by what they
-// do, with rules and preferred owners, and room that is kept for the loss of a node.
+// Uneven returns a cluster whose VMs are spread evenly by memory but not by load, with rules, preferred
+// owners, and reserved capacity for one node loss.
 func Uneven(nodes, machines int) (*pb.State, map[uint64]cluster.NodeLoad) {
 	s := &pb.State{
 		Cluster: &pb.Cluster{Id: "c", Format: cluster.Format, Placement: &pb.PlacementSettings{Reserve: 1}, Balance: &pb.BalanceSettings{Level: pb.BalanceLevel_BALANCE_LEVEL_HIGH}},

@@ -71,7 +71,7 @@ func committer(system string, n, value int) (commit, error) {
 	return nil, fmt.Errorf("there is no system %q", system)
 }
 
-// etcdLeads tells whether the node's etcd leads.
+// etcdLeads reports whether the node's etcd is the leader.
 func etcdLeads(ctx context.Context) (bool, error) {
 	c := connect.NewClient[etcdpb.StatusRequest, etcdpb.StatusResponse](etcdClient(), etcdURL+"/etcdserverpb.Maintenance/Status", connect.WithGRPC())
 	res, err := c.CallUnary(ctx, connect.NewRequest(&etcdpb.StatusRequest{}))
@@ -81,7 +81,7 @@ func etcdLeads(ctx context.Context) (bool, error) {
 	return res.Msg.Leader != 0 && res.Msg.Leader == res.Msg.Header.GetMemberId(), nil
 }
 
-// load is the program as a client.
+// load runs the program in client mode.
 func load(args []string) error {
 	set := flag.NewFlagSet(loadCommand, flag.ContinueOnError)
 	system := set.String("system", "", "")
@@ -121,10 +121,9 @@ func load(args []string) error {
 	return json.NewEncoder(os.Stdout).Encode(r)
 }
 
-// many lets clients commit, each one thing after the other, for a time that begins
-// when each is connected and has committed once. At a rate, of so many a second, a commit
-// is timed from when it was due: whatever falls behind, all that wait show it. What has not
-// begun as long again after the end is left out, and shows in how many a second there were.
+// many lets clients commit sequentially for a period that starts when each has connected and committed once.
+// At a fixed rate, latency is measured from the scheduled time, so a backlog is visible. Commits that have
+// not started after twice the period are omitted, which lowers the reported throughput.
 func many(each time.Duration, system string, clients, value, rate int) (report, error) {
 	all := make([][]time.Duration, clients)
 	var failed atomic.Int64
@@ -182,7 +181,7 @@ func many(each time.Duration, system string, clients, value, rate int) (report, 
 	return r, nil
 }
 
-// attempt is after how long an unanswered commit is begun anew.
+// attempt is the timeout after which a commit is retried.
 const attempt = 100 * time.Millisecond
 
 // untilFirst tries to commit until it works.

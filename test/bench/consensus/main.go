@@ -1,10 +1,8 @@
-// Command consensus measures the cluster's database beside etcd: how long one
-// durable commit takes, how many a second there can be, and how soon after the
-// leader's death the next one is there. Both have three members on the nodes of
-// one lab, on the same disks, with values of the same size, in the same run, turn
-// by turn; clients of both are on the leader's node.
+// Command consensus benchmarks the cluster's database against etcd: commit latency, commit throughput, and
+// the time from the leader's death to the next commit. Both systems have three members on the same lab nodes
+// and disks, use values of the same size, and alternate within one run. The clients run on the leader's node.
 //
-// It needs root, what a lab needs, and Debian's package etcd-server.
+// It needs root, the lab's prerequisites, and Debian's package etcd-server.
 package main
 
 import (
@@ -20,7 +18,7 @@ import (
 	"quorate/test/lab/box"
 )
 
-// settings are what the run is about.
+// settings are the benchmark's parameters.
 type settings struct {
 	rounds, clients, value, kills, rate int
 	each                                time.Duration

@@ -58,8 +58,8 @@ func run(ctx context.Context, s settings) error {
 	return nil
 }
 
-// one measures with one timing, on a lab of its own; commits are measured with
-// the first alone, for timers do not change them.
+// one measures one timing on its own lab. Commits are measured only with the first timing, because timers do
+// not affect them.
 func one(ctx context.Context, s settings, self string, t timing, commits bool) (err error) {
 	bed, err := testbed.Raise(ctx, members)
 	if err != nil {
@@ -177,7 +177,7 @@ func (b *bench) quorateLeader(ctx context.Context) (string, error) {
 	return quorum.Leader, nil
 }
 
-// commits measures how long commits take and how many there can be.
+// commits measures commit latency and throughput.
 func (b *bench) commits(ctx context.Context) error {
 	type figures struct{ p50, p99, rate []float64 }
 	fmt.Printf("commits of %d bytes, %d members, %d rounds of %v; medians\n", b.value, members, b.rounds, b.each)
@@ -220,7 +220,7 @@ func (b *bench) commits(ctx context.Context) error {
 	return nil
 }
 
-// failovers kills the leaders, and measures how soon the next commit is there.
+// failovers kills the leaders, and measures the time to the next commit.
 func (b *bench) failovers(ctx context.Context, t timing) error {
 	fmt.Printf("from the leader's death to the next commit: %s (etcd %d/%d ms), %d each\n", t.name, t.beat, t.election, b.kills)
 	got := map[string][]float64{}

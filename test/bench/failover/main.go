@@ -1,14 +1,13 @@
-// Command failover measures how long a machine is away when its node loses power: from the
-// cut until the machine's process runs on another node. Beside the cluster,
-// at each sensitivity, stands Pacemaker on Corosync, on labs of the same nodes, with the
-// same guest. The cuts take turns between the node that leads and one that does not, and each
-// kind has its own line. Two nodes have a witness, which the leader usually hosts.
+// Command failover measures the time from a node's power loss until its VM's process runs on another node. It
+// compares each sensitivity of Quorate with Pacemaker on Corosync, on identical labs with the same guest.
+// Power cuts alternate between the leader and a follower, which are reported separately. A two-node cluster
+// has a witness, which the leader usually hosts.
 //
-// What Pacemaker is spared: its machine's disk is a local file that all nodes see, and its
-// fence agent (fence_dummy) says at once that the node is off, which it is.
+// Pacemaker has two advantages: its VM's disk is a local file that all nodes see, and its fence agent
+// (fence_dummy) confirms immediately that the node is off.
 //
-// It needs root, what a lab needs, and Debian's packages pacemaker, corosync,
-// resource-agents and fence-agents.
+// It needs root, the lab's prerequisites, and Debian's packages pacemaker, corosync, resource-agents and
+// fence-agents.
 package main
 
 import (
@@ -64,7 +63,7 @@ type options struct {
 	each        bool
 }
 
-// victim is the node where the machine runs, and what else that node does in the cluster.
+// victim is the node that runs the VM, with its role in the cluster.
 type victim struct{ node, kind string }
 
 func kindOf(leader, witnessHost bool) string {
@@ -79,14 +78,14 @@ func kindOf(leader, witnessHost bool) string {
 	return "other node"
 }
 
-// system keeps a machine running on a bed.
+// system is a cluster manager under test, which keeps a VM running.
 type system interface {
-	// begin founds it, with a machine of that image.
+	// begin creates the cluster, with a VM from the image.
 	begin(ctx context.Context, image string) error
-	// owner is the node where the machine runs, once all nodes are well. If the system can
-	// arrange it, that is the leader, or is not.
+	// owner returns the node that runs the VM once all nodes are healthy. If possible, the system places the
+	// VM on or off the leader, as requested.
 	owner(ctx context.Context, leader bool) (victim, error)
-	// parts is what the system says about its latest failover.
+	// parts returns the system's own breakdown of its latest failover.
 	parts(ctx context.Context) (string, error)
 	// back is called when a node has power again.
 	back(ctx context.Context, node string) error
@@ -181,7 +180,7 @@ func lastWords(bed *testbed.Bed) string {
 	return b.String()
 }
 
-// cut takes the power of the machine's node, and gives it back when the machine runs elsewhere.
+// cut powers off the VM's node, and powers it on again once the VM runs elsewhere.
 func cut(ctx context.Context, bed *testbed.Bed, s system, node string) (time.Duration, error) {
 	// Without this the cut would always come at the same moment between two heartbeats.
 	time.Sleep(rand.N(time.Second))

@@ -19,8 +19,8 @@ type pacemaker struct {
 	token time.Duration
 }
 
-// own gives a node folders of its own for what both daemons keep, from $1, and their
-// configuration; what is under $1 outlives a power cut.
+// own gives a node private state directories under $1 for both daemons, and their configuration. The data
+// under $1 survives a power cut.
 const own = `set -e
 mount -t tmpfs -o mode=1777 shm /dev/shm
 for d in /etc/corosync /var/lib/corosync /var/lib/pacemaker /var/log/pacemaker; do
@@ -105,7 +105,7 @@ to_stderr: yes
 `, p.token.Milliseconds(), nodes.String())
 }
 
-// power is what Pacemaker is to believe: that a node that it has switched off is off.
+// power makes Pacemaker's fence agent confirm that a fenced node is off.
 func power(nodes []string) string {
 	return `<primitive id="power" class="stonith" type="fence_dummy"><instance_attributes id="power-with">
 <nvpair id="power-hosts" name="pcmk_host_list" value="` + strings.Join(nodes, " ") + `"/><nvpair id="power-check" name="pcmk_host_check" value="static-list"/>

@@ -14,7 +14,7 @@ type quorate struct {
 	sensitivity string
 }
 
-// machine is the name of the one that is measured.
+// machine is the name of the measured VM.
 const machine = "sql"
 
 func (q *quorate) begin(ctx context.Context, image string) error {
@@ -35,7 +35,7 @@ func (q *quorate) begin(ctx context.Context, image string) error {
 	return nil
 }
 
-// owner moves the machine to the leader, or away from it.
+// owner migrates the VM to the leader, or away from it.
 func (q *quorate) owner(ctx context.Context, leader bool) (victim, error) {
 	node, err := q.running(ctx)
 	if err != nil {
@@ -90,7 +90,7 @@ func (q *quorate) parts(ctx context.Context) (string, error) {
 	return text, nil
 }
 
-// running is the node where the machine runs, once all nodes are well.
+// running returns the node that runs the VM, once all nodes are healthy.
 func (q *quorate) running(ctx context.Context) (string, error) {
 	var s struct {
 		Stale  bool

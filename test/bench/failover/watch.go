@@ -13,10 +13,10 @@ import (
 	"quorate/test/bench/testbed"
 )
 
-// watchCommand is the argument by which the program waits for the machine's process, on a node.
+// watchCommand is the argument that makes the program wait for the VM's process on a node.
 const watchCommand = "watch"
 
-// watch prints when the machine's process is there, by the host's clock in nanoseconds.
+// watch prints the host time, in nanoseconds, at which the VM's process appears.
 func watch() error {
 	for ; ; time.Sleep(5 * time.Millisecond) {
 		lines, err := filepath.Glob("/proc/[0-9]*/cmdline")
@@ -34,7 +34,7 @@ func watch() error {
 	}
 }
 
-// runs is when the machine runs on another node than the one that was lost.
+// runs returns the time at which the VM runs on a node other than the lost one.
 func runs(ctx context.Context, bed *testbed.Bed, lost string) (time.Time, error) {
 	self, err := os.Executable()
 	if err != nil {

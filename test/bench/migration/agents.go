@@ -15,8 +15,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// agents moves the guest as the product does, over TLS on the loopback, with a
-// switch that is committed at once.
+// agents migrates the guest as the product does, over TLS on the loopback, with an immediate switchover
+// commit.
 func agents(trust bool, how migration.Carriage) func(context.Context, *bench) (figures, error) {
 	return func(ctx context.Context, b *bench) (figures, error) {
 		l, err := tls.Listen("tcp", "127.0.0.1:0", b.tls)

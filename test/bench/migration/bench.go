@@ -29,7 +29,7 @@ type bench struct {
 	client   *client // may be nil
 }
 
-// newBench makes the guest, in MiB of memory, with a card on each of the networks.
+// newBench creates the guest with the given MiB of memory and a NIC on each network.
 func newBench(ctx context.Context, memory int64, image string, networks ...string) (b *bench, err error) {
 	b = &bench{}
 	if b.dir, err = os.MkdirTemp("", "qb-"); err != nil {
@@ -87,7 +87,7 @@ func (b *bench) last(host int) (uint64, error) {
 	return c.Last(), err
 }
 
-// alive sees to it that the guest runs and counts, starting it anew if need be.
+// alive makes sure that the guest is running and counting, and restarts it if necessary.
 func (b *bench) alive(ctx context.Context, before string) error {
 	if b.machine != nil {
 		if b.counts(ctx, 15, 5*time.Second) {
@@ -109,8 +109,8 @@ func (b *bench) alive(ctx context.Context, before string) error {
 	return nil
 }
 
-// boot is what a guest of so many MiB may take until it counts: it fills much of its memory
-// first, and without KVM slowly.
+// boot returns the boot timeout for a guest with the given MiB. The guest first fills much of its memory,
+// which is slow without KVM.
 func boot(memory int64) time.Duration {
 	return 3*time.Minute + time.Duration(memory/32)*time.Second
 }
@@ -131,7 +131,7 @@ func (b *bench) arrived(m *vm.Machine) {
 	b.machine, b.at = m, 1-b.at
 }
 
-// follow listens to the console of the process that the guest comes to.
+// follow follows the console of the migration's target process.
 func (b *bench) follow(ctx context.Context, target *vm.Machine) error {
 	mon, err := target.Monitor(ctx)
 	if err != nil {
@@ -142,8 +142,7 @@ func (b *bench) follow(ctx context.Context, target *vm.Machine) error {
 	return err
 }
 
-// measured does a move, and adds what the guest's ticks show of it, and what this
-// process took.
+// measured runs a migration, and adds the downtime seen in the guest's ticks and this process's CPU time.
 func (b *bench) measured(ctx context.Context, m move) (figures, error) {
 	leaving, err := guest.Follow(b.machine.ConsolePath())
 	if err != nil {
@@ -182,8 +181,8 @@ func (b *bench) measured(ctx context.Context, m move) (figures, error) {
 	return f, err
 }
 
-// unanswered is for how long the client got no answer until the guest gave one that runs
-// since then; 0 where there is no client, or no answer within some seconds.
+// unanswered returns how long the client got no reply during the migration. It is 0 without a client, or if
+// no reply arrives within some seconds.
 func (b *bench) unanswered(ctx context.Context, since time.Time) (longest time.Duration) {
 	for start := time.Now(); b.client != nil && time.Since(start) < 5*time.Second && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
 		lost, last := b.client.lost()

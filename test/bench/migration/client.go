@@ -37,8 +37,7 @@ func raiseBridge() error {
 	return nil
 }
 
-// client asks the guest for an echo each millisecond (RFC 792), and keeps for how long no
-// answer came.
+// client pings the guest every millisecond (RFC 792), and records the gaps between replies.
 type client struct {
 	conn net.PacketConn
 	wg   sync.WaitGroup
@@ -102,8 +101,7 @@ func (c *client) hear(from net.IP) {
 	}
 }
 
-// lost is for how long no answer came at the longest since it was asked for last, and when
-// the latest one came.
+// lost returns the longest gap between replies since the last call, and the time of the latest reply.
 func (c *client) lost() (longest time.Duration, last time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

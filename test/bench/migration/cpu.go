@@ -14,8 +14,7 @@ import (
 // tick is the unit of /proc/PID/stat, USER_HZ, which is 100 on all of Linux.
 const tick = time.Second / 100
 
-// used is the processor time of a QEMU process but for what its guest took: the threads of
-// its virtual processors are left out, which QEMU names.
+// used returns the CPU time of a QEMU process without its vCPU threads, which it identifies by name.
 func used(pid string) (time.Duration, error) {
 	total, err := cpuTime("/proc/" + pid + "/stat")
 	names, _ := filepath.Glob("/proc/" + pid + "/task/*/comm") // the pattern is sound
@@ -44,7 +43,7 @@ func cpuTime(path string) (time.Duration, error) {
 	return time.Duration(user+system) * tick, errors.Join(err, err2)
 }
 
-// own is the processor time of this process, which the agents are part of.
+// own returns the CPU time of this process, which includes the agents.
 func own() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {

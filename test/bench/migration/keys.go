@@ -17,8 +17,8 @@ import (
 // hostname is what the certificate of both ends is for.
 const hostname = "bench"
 
-// keys makes one authority and one certificate, for the agents' TLS and, in a folder
-// as its tls-creds-x509 wants it, for QEMU's.
+// keys creates a CA and a certificate for the agents' TLS, and a directory with them for QEMU's
+// tls-creds-x509.
 func keys(dir string) (*tls.Config, error) {
 	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -16,16 +16,15 @@ import (
 	"time"
 )
 
-// libvirt is two daemons of it, each as on a host of its own, and a guest as the bench has
-// one: started by it, from a copy of the same image.
+// libvirt is two libvirt daemons on simulated hosts, with a guest from a copy of the benchmark's image.
 type libvirt struct {
 	dir     string
 	daemons [2]*exec.Cmd
 	at      int // where the guest is
 }
 
-// hostScript makes a host of a shell in namespaces of its own: a name, and folders where
-// libvirt keeps what it knows.
+// hostScript turns a shell in private namespaces into a host, with its own name and libvirt state
+// directories.
 const hostScript = `set -e
 hostname "$1"
 mount --make-rprivate /
@@ -173,7 +172,7 @@ func (v *libvirt) close() error {
 	return errors.Join(errs...)
 }
 
-// end ends the guest on a host, if it is there: a daemon that was just moving it may not do so.
+// end kills the guest on a host, if it is there. A daemon that was just migrating it may fail to.
 func (v *libvirt) end(host int) {
 	text, err := os.ReadFile(v.root(host, "/run/libvirt/qemu/guest.pid"))
 	if err != nil {
@@ -246,8 +245,8 @@ func (v *libvirt) move(ctx context.Context, trust bool, f *figures, flags []stri
 	return nil
 }
 
-// during is the processor time of both QEMUs, but for the guest, and of both daemons while do
-// lasts. The QEMU that the guest leaves ends with it: what it had is looked at meanwhile.
+// during returns the CPU time of both QEMUs (without the guest) and both daemons while do runs. The source
+// QEMU exits at the end, so its time is sampled meanwhile.
 func (v *libvirt) during(do func() error) (time.Duration, error) {
 	var spent [4]time.Duration
 	look := func() {

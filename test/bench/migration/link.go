@@ -11,8 +11,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// within runs this program anew in a network namespace of its own, which ends with it,
-// and where the loopback carries so many bits in a second; 0: all that it can.
+// within re-executes this program in a private network namespace whose loopback is limited to the given bits
+// per second; 0 means no limit.
 func within(ctx context.Context, bits uint64) error {
 	self, err := os.Executable()
 	if err != nil {

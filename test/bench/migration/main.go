@@ -1,25 +1,22 @@
-// Command migration measures live migration through the agents beside plain QEMU
-// to QEMU over TCP, bare and with QEMU's own TLS, of the same guest in the same run:
-// total time, pause, processor time, and their ratios.
+// Command migration compares live migration through Quorate's agents with plain QEMU-to-QEMU migration over
+// TCP, with and without QEMU's TLS, for the same guest in the same run. It reports total time, downtime, CPU
+// time, and their ratios.
 //
-// The guests are a table: of several sizes, at rest, and changing memory slower and
-// faster than the limited link carries; each on the loopback as it is and limited to
-// 1 Gbit/s, in network namespaces of the bench's own, for which it must be root. The
-// pause is told by the mover, and shown by the guest: it ticks each millisecond, and
-// what is counted is how long nothing arrived outside.
+// The guests have several sizes, and are idle or dirty memory slower or faster than the limited link can
+// carry. Each runs on an unlimited loopback and on one limited to 1 Gbit/s, in private network namespaces,
+// which requires root. Downtime is both reported by the migration and observed from outside: the guest prints
+// every millisecond, and the longest gap is measured.
 //
-// Both QEMUs run on this machine. Without KVM, a QEMU before 9.0 loses what a
-// running guest changes while it is copied (qmp.Version.LosesChanges), so the
-// agents pause it for that time, and the plain moves here do the same. With
-// -trust neither does, to measure what a sound QEMU would take; the guest then
-// often does not survive, and is started anew.
+// Both QEMUs run on this host. Without KVM, QEMU before 9.0 can lose memory writes during a migration
+// (qmp.Version.LosesChanges), so the agents and the plain migrations pause the guest. With -trust neither
+// does, to measure what a fixed QEMU would take; the guest then often crashes and is restarted.
 //
-// With -pauses N only pauses are measured, on both links: N moves by each of plain
-// QEMU and the agents, over three kinds of small guests, as percentiles, what a pause that the
-// guest shows is made of, and for how long a client on its network got no answer.
+// With -pauses N only downtime is measured, on both links: N migrations each by plain QEMU and by the agents,
+// over three kinds of small guests. The output has percentiles, a breakdown of the observed downtime, and the
+// time for which a network client got no response.
 //
-// libvirt's moves, over its own TLS and tunnelled, are measured after the others where it is
-// installed: its guest is one of its own, from the same image.
+// If libvirt is installed, its native TLS and tunnelled migrations are measured last, with a separate guest
+// from the same image.
 package main
 
 import (
@@ -40,7 +37,7 @@ import (
 // limited is the slower link, in bits a second.
 const limited = 1_000_000_000
 
-// room is what is left free beside the guests' memory, in MiB.
+// room is the memory that must remain free besides the guests', in MiB.
 const room = 1 << 10
 
 func main() {
@@ -73,16 +70,16 @@ func main() {
 	}
 }
 
-// move is one way to move a machine from one host to the other.
+// move is one method of migrating a VM between the hosts.
 type move struct {
 	name string
 	do   func(ctx context.Context, b *bench) (figures, error)
 }
 
-// figures are what one move took. pause is as its mover tells it, shown as the guest's ticks
-// do; halt and wake are the parts of that before QEMU stopped the guest and after it let it
-// run, and again is what wake is without a move. client is for how long one on the network got
-// no answer. cpu is that of both QEMUs but for the guest itself, and of this process.
+// figures are the measurements of one migration. pause is the reported downtime, and shown the downtime seen
+// in the guest's ticks. halt and wake are the parts of shown before QEMU stopped the guest and after it
+// resumed it, and again is wake without a migration. client is the time for which a network client got no
+// reply. cpu is the CPU time of both QEMUs without the guest, plus this process.
 type figures struct {
 	total, pause, shown, cpu time.Duration
 	halt, wake, client       time.Duration
@@ -90,7 +87,7 @@ type figures struct {
 	bytes                    int64
 }
 
-// loads are how the guests change their memory, beside a link of 119 MiB/s.
+// loads are the guests' dirty rates, relative to a link of 119 MiB/s.
 var loads = []struct {
 	name         string
 	dirtyMiB     int
@@ -139,8 +136,8 @@ func available() (int64, error) {
 	return available << 10, err
 }
 
-// run moves one guest back and forth in turn, so that all kinds see the same
-// machine in the same mood.
+// run migrates one guest back and forth with each method in turn, so that all methods see the same
+// conditions.
 func run(ctx context.Context, rounds int, memory int64, trust bool, o guest.Options, title string) error {
 	image, err := guest.Build(ctx, o)
 	if err != nil {

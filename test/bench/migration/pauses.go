@@ -24,7 +24,7 @@ var mixed = []struct {
 	{"busy", guest.Options{Busy: true}},
 }
 
-// pauses moves guests n times in each way, in turn, and prints how long they stood still.
+// pauses migrates guests n times with each method in turn, and prints their downtimes.
 func pauses(ctx context.Context, n int, trust bool) error {
 	if err := raiseBridge(); err != nil {
 		return err
@@ -92,8 +92,8 @@ func pausesOf(ctx context.Context, o guest.Options, moves []move, n int) ([][]fi
 	return all, b.machine.Kill(ctx)
 }
 
-// again stops the guest, lets it run on in the same process, and is how long it took until it
-// ticked: what it takes longer after a move is owed to the process being new.
+// again pauses and resumes the guest in the same process, and returns the time until its next tick. Any extra
+// time after a migration is due to the new process.
 func (b *bench) again(ctx context.Context) (time.Duration, error) {
 	mon, err := b.machine.Monitor(ctx)
 	if err != nil {
@@ -143,8 +143,7 @@ func printPauses(load, way string, fs []figures) {
 	fmt.Printf(" %8s %8s %8s\n", seconds(part.halt), seconds(part.wake), seconds(part.again))
 }
 
-// percentile is the smallest of a sorted row that so many of a hundred do not exceed; 0 of
-// none.
+// percentile returns the given percentile of sorted values, or 0 if there are none.
 func percentile(ds []time.Duration, p int) time.Duration {
 	if len(ds) == 0 {
 		return 0

@@ -10,8 +10,8 @@ import (
 	"quorate/internal/qmp"
 )
 
-// plain is QEMU to QEMU, as by hand: the target started with -S as well, and
-// let run as soon as both are complete.
+// plain migrates directly between two QEMUs. The target is started with -S too, and resumed as soon as both
+// sides are complete.
 func plain(trust, encrypted bool) func(context.Context, *bench) (figures, error) {
 	return func(ctx context.Context, b *bench) (figures, error) {
 		start := time.Now()
@@ -120,7 +120,7 @@ func encrypt(ctx context.Context, b *bench, params map[string]any, from, to *qmp
 		to.MigrateSetParameters(ctx, map[string]any{"tls-creds": "arriving"}))
 }
 
-// hold pauses the guest where QEMU would lose what it changes.
+// hold pauses the guest if this QEMU would lose its memory writes.
 func hold(ctx context.Context, from *qmp.Monitor, trust bool) error {
 	kvm, err := from.QueryKVM(ctx)
 	if err != nil || trust || !from.Version().LosesChanges(kvm) {

@@ -1,9 +1,9 @@
-// Command planner measures what deciding costs in a large cluster: how long it takes to
-// plan where the groups of a lost node go, beside Pacemaker's scheduler on the same
-// made-up cluster, how many status changes a second a replica takes, and what it weighs.
+// Command planner measures the cost of decisions in a large synthetic cluster: the time to plan the failover
+// of a lost node's groups, compared with Pacemaker's scheduler, and a replica's rate of status changes and
+// memory use.
 //
-// Pacemaker's part needs crm_simulate (Debian package pacemaker-cli-utils), and is left
-// out, with a word, where there is none.
+// The comparison needs crm_simulate (Debian package pacemaker-cli-utils), and is skipped with a notice
+// without it.
 package main
 
 import (
@@ -75,7 +75,7 @@ func alone(l layout, rounds, changes int) error {
 	return nil
 }
 
-// besidePacemaker measures both in turn, so that what else the machine does meets them alike.
+// besidePacemaker measures both systems alternately, so that other load on the host affects them alike.
 func besidePacemaker(ctx context.Context, l layout, rounds int) error {
 	p, err := newPacemaker(l)
 	if errors.Is(err, exec.ErrNotFound) {

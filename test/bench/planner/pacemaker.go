@@ -17,7 +17,7 @@ import (
 // would happen.
 const scheduler = "crm_simulate"
 
-// pacemaker is the made-up cluster as Pacemaker knows one.
+// pacemaker is the synthetic cluster in Pacemaker's format.
 type pacemaker struct{ dir, cib string }
 
 // newPacemaker writes the cluster's file. The error is exec.ErrNotFound where there is no
@@ -43,8 +43,8 @@ func (p *pacemaker) close() { _ = os.RemoveAll(p.dir) }
 // placedLine is what the scheduler says of a group that runs elsewhere now.
 var placedLine = regexp.MustCompile(`(?m)^\s*\*\s+(Start|Move|Recover)\s+vm\d+`)
 
-// planLoss is the processor's time that the scheduler takes, without what it takes to read the file,
-// and for how many groups it found a place.
+// planLoss returns the scheduler's CPU time, excluding the time to read the file, and the number of groups
+// that it placed.
 func (p *pacemaker) planLoss(ctx context.Context, lost uint64) (time.Duration, int, error) {
 	read, _, err := p.simulate(ctx)
 	if err != nil {

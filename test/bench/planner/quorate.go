@@ -11,7 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// What each node of the made-up cluster has, and each machine needs.
+// The capacity of each synthetic node, and the needs of each VM.
 const (
 	nodeMiB, nodeCPUs   = 1 << 20, 512
 	groupMiB, groupCPUs = 2048, 2
@@ -96,7 +96,7 @@ func status(name string, node uint64, s pb.GroupState) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: s, Node: node, Epoch: 1}}}}
 }
 
-// planLoss is the processor's time to plan for the loss of a node, and for how many groups.
+// planLoss returns the CPU time to plan for a node loss, and the number of groups.
 func planLoss(db *cluster.Database, lost uint64) (time.Duration, int, error) {
 	began := used()
 	losses, err := cluster.PlanLoss(db.State(), []uint64{lost}, time.Now())
@@ -110,7 +110,7 @@ func planLoss(db *cluster.Database, lost uint64) (time.Duration, int, error) {
 	return took, n, err
 }
 
-// apply is the processor's time for so many status changes: machines that stop and run again.
+// apply returns the CPU time for the given number of status changes, in which VMs stop and start.
 func apply(db *cluster.Database, changes int) (time.Duration, error) {
 	var names []string
 	for name := range db.State().Groups {
@@ -125,7 +125,7 @@ func apply(db *cluster.Database, changes int) (time.Duration, error) {
 	return used() - began, a.err
 }
 
-// used is the processor's time that this process has taken.
+// used returns the CPU time of this process.
 func used() time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {

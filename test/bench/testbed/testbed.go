@@ -1,8 +1,8 @@
-// Package testbed is a lab for benches that compare the cluster with another system: both
-// have the same nodes, networks and disks, in one run.
+// Package testbed provides a lab for benchmarks that compare Quorate with another system on the same nodes,
+// networks and disks in one run.
 //
-// It is called by the benches of commits and of failovers. It needs root and what a lab needs;
-// a program that uses it must call box.MaybeInit first in main.
+// The commit and failover benchmarks use it. It needs root and the lab's prerequisites, and main must call
+// box.MaybeInit first.
 package testbed
 
 import (
@@ -29,7 +29,7 @@ type Bed struct {
 	running sync.WaitGroup
 }
 
-// Raise makes a lab of so many nodes, in a folder of its own. Close takes it down.
+// Raise starts a lab with the given number of nodes in its own directory. Close takes it down.
 func Raise(ctx context.Context, nodes int) (*Bed, error) {
 	dir, err := os.MkdirTemp("/var/tmp", "qb")
 	if err != nil {
@@ -87,8 +87,8 @@ func (b *Bed) Ask(ctx context.Context, node string, into any, args ...string) er
 	return json.Unmarshal(out, into)
 }
 
-// Run starts a program on a node, which ends with the node. What it says is in a log of its
-// name until Close.
+// Run starts a program on a node, which ends with the node. Its output goes to a log of the same name until
+// Close.
 func (b *Bed) Run(ctx context.Context, node string, argv ...string) error {
 	log, err := os.OpenFile(filepath.Join(b.dir, filepath.Base(argv[0])+"-"+node+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -101,7 +101,7 @@ func (b *Bed) Run(ctx context.Context, node string, argv ...string) error {
 	return nil
 }
 
-// Eventually tries until something is so, for a minute.
+// Eventually polls a condition for up to a minute.
 func Eventually(ctx context.Context, what string, ok func() error) error {
 	if err := wait.Poll(ctx, time.Minute, ok); err != nil {
 		return fmt.Errorf("waiting until %s: %w", what, err)

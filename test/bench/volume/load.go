@@ -24,8 +24,8 @@ type load struct {
 	Random bool
 	Block  int
 	Depth  int
-	// Grow writes a new file, which gets its space meanwhile; the bare LUN where nobody has
-	// written before.
+	// Grow writes a new file, which allocates space as it goes. On the bare LUN it writes to unwritten
+	// blocks.
 	Grow bool
 }
 
@@ -42,7 +42,7 @@ var loads = []load{
 	{Name: "write-4k-32", Random: true, Write: true, Block: 4 << 10, Depth: 32},
 }
 
-// growLimit is how large a new file may get; who is faster is done before the time.
+// growLimit is the maximum size of a new file. A fast method reaches it before the time is up.
 const growLimit = 1 << 30
 
 // fio loads a file and returns bytes per second.

@@ -1,23 +1,18 @@
-// Command volume measures how fast a cluster shared volume is beside what else could
-// be used: the bare LUN through our own initiator, QEMU's own iscsi driver, a GlusterFS
-// volume through its FUSE client, and a FUSE file system of ours with nothing behind
-// it, which is what FUSE itself allows.
+// Command volume compares the speed of a cluster shared volume with the alternatives: the bare LUN through
+// Quorate's initiator, QEMU's iscsi driver, a GlusterFS volume through its FUSE client, and an empty FUSE
+// file system, which shows the limit of FUSE itself.
 //
-// It is called by `make bench`. It never measures against an earlier run: all ways take
-// turns in each round, and right before each the bare LUN is measured again. What is
-// compared are medians of the ratios of such pairs: so that a machine that is busy with
-// something else for a while slows both down.
+// `make bench` runs it. It never compares with an earlier run: in each round, every method is measured right
+// after the bare LUN. The result is the median ratio of those pairs, so that temporary load on the host
+// affects both alike.
 //
-// Everything runs in namespaces of its own, of which the kernel ends all processes and
-// mounts with this program. Each node is a process as noded is one: session, gate,
-// client and mount, the first with the coordinator. The target is tgt over the loopback
-// network, on a file that the kernel caches, so that what is measured is what lies before
-// a disk.
+// Everything runs in private namespaces, whose processes and mounts end with this program. Each node is one
+// process with a session, gate, client and mount, like noded; the first also has the coordinator. The target
+// is tgt on the loopback network, on a cached file, so that only the software stack is measured.
 //
-// Traps: the bare LUN is loaded by goroutines of the process that has the session, and
-// QEMU's driver by qemu-img bench; both spare the processor that fio takes in the other
-// rows. qemu-img bench knows no random offsets: it strides instead, which is the same to
-// a cache.
+// Caveats: the load on the bare LUN comes from goroutines in the session's process, and that on QEMU's driver
+// from qemu-img bench, so both avoid the CPU cost of fio in the other rows. qemu-img bench has no random
+// offsets and uses a stride, which is equivalent for a cache.
 package main
 
 import (
@@ -108,12 +103,11 @@ func enter(ctx context.Context) error {
 	return errors.Join(err, os.RemoveAll(dir))
 }
 
-// dirEnv names the folder for all that the bench makes.
+// dirEnv names the directory for all files of the benchmark.
 const dirEnv = "QUORATE_BENCH_DIR"
 
-// settle gives the namespaces what the bench needs: a loopback network with an address
-// that is not 127.0.0.1, which GlusterFS refuses, and folders of their own where GlusterFS
-// keeps what it knows.
+// settle prepares the namespaces: a loopback address other than 127.0.0.1, which GlusterFS rejects, and
+// private state directories for GlusterFS.
 func settle(ctx context.Context) error {
 	if err := syscall.Mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)

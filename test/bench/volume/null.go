@@ -10,8 +10,8 @@ import (
 	"quorate/csv/mount"
 )
 
-// nothing is a volume with one file, in which there is nothing: reads leave the buffer as
-// it is, and writes go nowhere. Its mount is as fast as FUSE with our server can be.
+// nothing is a volume with one empty file: reads leave the buffer unchanged, and writes are discarded. It
+// shows the maximum speed of FUSE with our server.
 type nothing struct{ mount.Volume }
 
 const (

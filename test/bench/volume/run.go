@@ -17,8 +17,8 @@ import (
 
 const iqn = "iqn.2026-11.test.quorate:bench"
 
-// LUNs of the target: one for the volume, and two that bear nothing, of which ours is
-// reserved against strangers.
+// The target's LUNs: one for the volume, and two bare ones, of which Quorate's is reserved against other
+// initiators.
 const (
 	lunVolume = 1
 	lunBare   = 2
@@ -59,7 +59,7 @@ func run(ctx context.Context, o options) (err error) {
 	return nil
 }
 
-// bench is what takes turns.
+// bench holds the methods that are measured in turn.
 type bench struct {
 	dir, profiles string
 	nodes         []*process
@@ -68,7 +68,7 @@ type bench struct {
 	missing       []string             // why a way is not there
 	bare          map[string][]float64 // bytes per second of the bare LUN, by load
 	rates, ratios map[string][]float64 // of a way, by load and way
-	costs         map[string][]float64 // times the processor time of the bare LUN for the same, by load and way
+	costs         map[string][]float64 // CPU cost relative to the bare LUN, by load and method
 }
 
 // pair measures the bare LUN and right after it a way.
@@ -91,8 +91,8 @@ func (b *bench) pair(ctx context.Context, l load, w way, each time.Duration) err
 	return nil
 }
 
-// measured is the rate of a way, in bytes per second, and what it costs: the processor time
-// that all processes of the bench took, in seconds for each byte.
+// measured returns a method's rate in bytes per second, and its cost: the CPU time of all benchmark
+// processes, in seconds per byte.
 func measured(ctx context.Context, l load, w way, each time.Duration) (rate, cost float64, err error) {
 	before := busy()
 	if rate, err = w.do(ctx, l, each); err != nil && !errors.Is(err, errNot) {
@@ -101,8 +101,7 @@ func measured(ctx context.Context, l load, w way, each time.Duration) (rate, cos
 	return rate, (busy() - before - w.begins).Seconds() / (rate * each.Seconds()), err
 }
 
-// busy is for how long all processes of the namespace have had a processor, those
-// included that they have waited for.
+// busy returns the CPU time of all processes in the namespace, including their reaped children.
 func busy() time.Duration {
 	const ticks = 100 // of a second, in /proc (USER_HZ)
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat")
@@ -185,9 +184,8 @@ func (b *bench) stop() error {
 	return errors.Join(errs...)
 }
 
-// print shows medians: MiB/s of large blocks, I/O per second of small ones, and beside
-// each the median of its ratios to the bare LUN, and how many times the processor time of
-// the bare LUN it took.
+// print shows medians: MiB/s for large blocks and IOPS for small ones, each with its speed and CPU cost
+// relative to the bare LUN.
 func (b *bench) print(chosen []load) {
 	fmt.Printf("volumes over tgt on the loopback network; MiB/s of 1 MiB, thousands of I/O each second of 4 KiB; (ratio to the bare LUN; times its processor time)\n%-12s %10s", "", b.alone.name)
 	for _, w := range b.ways {

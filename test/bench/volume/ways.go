@@ -19,13 +19,13 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// way is one way to the data. It returns bytes per second; errNot where it has no such
+// way is one method of accessing the data. It returns bytes per second, or errNot if it does not support the
 // load.
 type way struct {
 	name  string
 	do    func(ctx context.Context, l load, each time.Duration) (float64, error)
 	files int // that fio loads at once
-	// begins is the processor time that fio takes before it loads anything.
+	// begins is the CPU time that fio needs to start.
 	begins time.Duration
 }
 
@@ -134,8 +134,8 @@ func (p *process) ask(_ context.Context, l load, each time.Duration) (float64, e
 // blocks.
 const stride = 4099 * 4096
 
-// qemu is QEMU's own iscsi driver. Its bench is told how much to do, not for how long:
-// expect is what was seen of the same load before.
+// qemu measures QEMU's iscsi driver. Its benchmark takes an amount instead of a duration, so expect is the
+// rate seen earlier for the same load.
 func qemu(url string, expect func(load) float64) way {
 	return way{name: "QEMU's iscsi driver", do: func(ctx context.Context, l load, each time.Duration) (float64, error) {
 		if l.Grow {

@@ -1,19 +1,15 @@
-// Package box runs a machine in a box: processes in network, mount, UTS, IPC and
-// PID namespaces of their own, under a process 1 that is this very program
-// started anew. The lab's nodes, its SAN and its switch are boxes.
+// Package box runs a simulated server as a container: processes in their own network, mount, UTS, IPC and PID
+// namespaces, under a process 1 that is the calling program re-executed. The lab's nodes, SAN and switch are
+// boxes.
 //
-// It is called by test/lab. It knows no network: whoever starts a box puts
-// interfaces into its namespace.
+// test/lab uses it. It does not set up networking: the caller adds interfaces to the box's namespace.
 //
-// How it works: process 1 builds a root of its own from bind mounts of the
-// host's, listens on a unix socket in the box's folder, and starts what it is
-// told to. A box is found again by its command line in /proc, so that nothing
-// has to be remembered. When process 1 is killed, the kernel kills all the rest
-// at once: a power cut.
+// Process 1 builds a root file system from bind mounts of the host's, listens on a Unix socket in the box's
+// directory, and starts programs on request. A box is found by its command line in /proc, so no state is
+// stored. Killing process 1 makes the kernel kill all other processes at once, like a power cut.
 //
-// Traps: every program that uses this package must call MaybeInit first thing in
-// main (or TestMain). The paths of sockets are short: a folder of more than 80
-// bytes is refused.
+// Caveats: every program that uses this package must call MaybeInit first in main (or TestMain). Socket paths
+// are limited, so a directory path of more than 80 bytes is rejected.
 package box
 
 import (

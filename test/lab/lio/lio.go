@@ -1,14 +1,13 @@
-// Package lio runs Linux's own iSCSI target (LIO) as a SAN, for tests and for the lab:
-// in a small machine of QEMU's, whose disks are the LUNs' files.
+// Package lio runs the Linux iSCSI target (LIO) as a SAN for tests and the lab, in a small QEMU VM whose
+// disks are the LUNs' files.
 //
-// It is called by test/lab, which wires the machine to its storage network, and by
-// test/lab/tgt/tgttest, for which Start runs one on an address of the loopback network.
-// What there is to serve is said as for tgt (tgt.Options).
+// test/lab connects the VM to its storage network, and test/lab/tgt/tgttest uses Start to run it on a
+// loopback address. It is configured with tgt.Options.
 //
-// Traps: the target keeps registrations that were made with APTPL over its restart, and
-// lists one again only when its initiator has logged in. A LUN's identity (NAA) is made
-// of the hexadecimal digits of its serial number alone: give each LUN others. Without
-// KVM the machine takes seconds to boot and moves some 15 MB/s.
+// Caveats: the target keeps registrations made with APTPL across a restart, but lists one only after its
+// initiator has logged in again. A LUN's identity (NAA) is derived only from the hexadecimal digits of its
+// serial number, so these must differ between LUNs. Without KVM the VM takes seconds to boot and transfers
+// about 15 MB/s.
 package lio
 
 import (

@@ -1,13 +1,12 @@
-// Package minivm boots Debian's cloud kernel with a RAM disk of one's own in
-// QEMU: busybox, the kernel modules that are asked for, and a script. It stands
-// where a kernel other than the host's is needed: for Linux's iSCSI target as a
-// SAN, and for SCSI devices.
+// Package minivm boots Debian's cloud kernel in QEMU with a custom RAM disk: busybox, the requested kernel
+// modules, and a script. It is for tests that need a kernel other than the host's, such as the Linux iSCSI
+// target and SCSI devices.
 //
-// It is called by test/lab and by tests. It installs nothing: the kernel is
-// downloaded with apt-get and unpacked into a cache.
+// test/lab and tests use it. It installs nothing: the kernel is downloaded with apt-get and unpacked into a
+// cache.
 //
-// Traps: without KVM a boot takes a few seconds. The script runs as process 1; when
-// it ends, the machine powers off.
+// Caveats: without KVM a boot takes a few seconds. The script runs as process 1, and the VM powers off when
+// it ends.
 package minivm
 
 import (

@@ -1,12 +1,11 @@
-// Package scsivm runs a test in a machine of QEMU's with a kernel of its own, whose disks
-// are paths to one LUN, each of another initiator: as a kernel
-// has them of a Fibre Channel or SAS adapter. The test inside can cut each path.
+// Package scsivm runs a test in a QEMU VM whose disks are paths to one LUN, each with a different initiator,
+// as with a Fibre Channel or SAS adapter. The test inside can cut each path.
 //
-// It is called by tests only: Run on the host starts the test's own program inside.
+// Run, called on the host, starts the same test binary inside the VM.
 //
-// Traps: it downloads Debian's cloud kernel and qemu-block-extra once. QEMU emulates the
-// processor, so that all takes many times longer than on the host. A path that was cut for
-// fifteen seconds is made anew by QEMU, which then repeats what had no answer.
+// Caveats: it downloads Debian's cloud kernel and qemu-block-extra once. The CPU is emulated, so everything
+// is many times slower than on the host. QEMU reconnects a path that was cut for fifteen seconds, and then
+// retries the outstanding commands.
 package scsivm
 
 import (

@@ -1,11 +1,9 @@
-// Package tgt runs Debian's tgtd as an iSCSI target of one's own, for tests and
-// for the lab: with its own control socket, on an address of the caller's
-// choice, with LUNs over sparse files.
+// Package tgt runs a private instance of Debian's tgtd as an iSCSI target for tests and the lab, with its own
+// control socket, an address of the caller's choice, and LUNs on sparse files.
 //
-// It is called by tests of the disk packages and by test/lab. It never touches a
-// tgtd that it did not start.
+// Tests of the disk packages and test/lab use it. It never touches a tgtd that it did not start.
 //
-// Traps: a restart forgets every registration and reservation, as tgt does.
+// Caveat: a restart loses all registrations and reservations.
 package tgt
 
 import (

@@ -19,7 +19,7 @@ import (
 
 const (
 	block = 64 << 10
-	// A number lies in the first record bytes of the block that has its remainder by slots.
+	// A number is stored in the first record bytes of block number modulo slots.
 	record = 4096
 	slots  = 256
 )

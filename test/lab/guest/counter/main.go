@@ -1,10 +1,9 @@
-// Command counter is what the lab's guest does: every 20 ms it writes the next
-// number to its disk, and once that is durable says so on the console. Whoever
-// kept the console's output can therefore tell which writes were acknowledged.
-// Under the name agent it is the guest's agent instead.
+// Command counter is the workload of the lab's guest. Every 20 ms it writes the next number to its disk, and
+// prints it on the console once it is durable, so the console log lists the acknowledged writes. When invoked
+// as agent, it acts as the guest agent instead.
 //
-// It uses the standard library alone, since it is compiled on its own for the
-// guest's image. See package guest for the layout on the disk.
+// It uses only the standard library, because it is compiled separately for the guest's image. See package
+// guest for the disk layout.
 package main
 
 import (

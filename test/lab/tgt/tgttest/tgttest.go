@@ -1,11 +1,8 @@
-// Package tgttest gives a test an iSCSI target of its own, on an address of the
-// loopback network that nobody else has, gone when the test ends: a tgtd, or, where
-// QUORATE_LIO is set (`make test-lio`), Linux's own target in a machine of QEMU's.
+// Package tgttest gives a test its own iSCSI target on a unique loopback address, until the test ends. The
+// target is tgtd, or LIO in a QEMU VM if QUORATE_LIO is set (`make test-lio`).
 //
-// It is called by tests only.
-//
-// Traps: the test is skipped where tgt is not installed or the tester is not root.
-// The two differ in what they keep and refuse: LIO tells which one there is.
+// Caveats: the test is skipped without tgt or without root. The two targets differ in what they persist and
+// reject; LIO reports which one is in use.
 package tgttest
 
 import (

@@ -42,7 +42,7 @@
       {%- endfor -%}
       {{ all }}
 
-# A second cluster must not come of a --limit, or of a server that cannot be reached now.
+# Neither --limit nor an unreachable server may lead to a second cluster.
 - name: Ask for all servers of a new cluster
   ansible.builtin.fail:
     msg: >-
@@ -68,10 +68,10 @@
 - name: Create the cluster, or add servers to it
   ansible.builtin.command:
     argv: "{{ ['clusterctl'] + (quorate_adds if quorate_is_complete else quorate_creates) + quorate_nodes }}"
-    removes: / # with it, --check tells of the change
+    removes: / # makes --check report the change
   register: quorate_done
   failed_when: false
-  no_log: true # as above; the next task shows what the command said
+  no_log: true # as above; the next task shows the command's output
   run_once: true
   delegate_to: "{{ quorate_member if quorate_is_complete else quorate_creator }}"
   when: not quorate_is_complete or quorate_new | length > 0

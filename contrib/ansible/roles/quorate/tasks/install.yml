@@ -5,7 +5,7 @@
     deb: "{{ quorate_file }}"
     update_cache: true
     cache_valid_time: 86400
-  any_errors_fatal: true # an upgrade must not go on with the next server
+  any_errors_fatal: true # an upgrade must not continue with the next server
   when: not quorate_is_rpm and quorate_version_in_file.stdout is not match('skipped')
 
 - name: Install the .rpm file

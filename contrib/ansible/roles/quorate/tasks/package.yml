@@ -53,7 +53,7 @@
   ansible.builtin.include_tasks: install.yml
   when: quorate_version_installed.stdout is not match('installed ')
 
-# An upgrade restarts clusterd. If all did that at once, the cluster would have no leader, and the machines would end.
+# An upgrade restarts clusterd. If all did that at once, the cluster would have no leader, and the VMs would be stopped.
 - name: Upgrade one server after the other
   ansible.builtin.include_tasks: upgrade.yml
   loop: "{{ ansible_play_hosts }}"

@@ -12,7 +12,7 @@
 - name: Change the settings of the cluster
   ansible.builtin.command:
     argv: [clusterctl, "{{ item.of }}", set, "--{{ item.flag }}={{ item.to }}"]
-    removes: / # with it, --check tells of the change
+    removes: / # makes --check report the change
   loop:
     - {of: cluster, flag: ip, to: "{{ quorate_address }}", now: "{{ quorate_now[0].address }}"}
     - {of: cluster, flag: sensitivity, to: "{{ quorate_sensitivity }}", now: "{{ quorate_now[0].sensitivity }}"}

@@ -11,7 +11,7 @@
   when: lookup('vars', 'quorate_' + item) | length > 0
   register: quorate_compared
 
-# If all servers did that at once, the cluster would have no leader, and the machines would end.
+# If all servers did that at once, the cluster would have no leader, and the VMs would be stopped.
 - name: Apply the settings on one server after the other
   ansible.builtin.include_tasks: apply.yml
   loop: "{{ ansible_play_hosts }}"

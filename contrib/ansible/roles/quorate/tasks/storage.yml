@@ -11,7 +11,7 @@
 - name: Add the witness
   ansible.builtin.command:
     argv: "{{ ['clusterctl', 'quorum', 'set'] + (['--share', quorate_witness_share] if quorate_witness_share else ['--witness', quorate_witness]) }}"
-    removes: / # with it, --check tells of the change
+    removes: / # makes --check report the change
   when:
     - quorate_witness ~ quorate_witness_share is search('.')
     - quorate_present.disk | length == 0 and quorate_present.share | length == 0
@@ -46,7 +46,7 @@
           {{ ['clusterctl', 'csv', 'add', '--name', item.name]
           + ([item.disk] if item.disk is defined else [])
           + (['--path', item.path] if item.path is defined else []) }}
-        removes: / # with it, --check tells of the change
+        removes: / # makes --check report the change
       loop: "{{ quorate_volumes }}"
       loop_control:
         label: "{{ item.name }}"

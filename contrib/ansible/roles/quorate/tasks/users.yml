@@ -20,11 +20,11 @@
     quorate_current: "{{ (quorate_listed.stdout | from_json).users | selectattr('revoked_ms', 'equalto', 0) | list }}"
     quorate_roles: "{{ dict(quorate_current | map(attribute='user') | map('lower') | zip(quorate_current | map(attribute='role'))) }}"
 
-# The access file is kept on the node until it is here, so that it is not lost if the play is interrupted.
+# The access file is kept on the node until it is fetched, so that it is not lost if the play is interrupted.
 - name: Add the users who are missing
   ansible.builtin.command:
     argv: [clusterctl, user, add, "{{ item.name }}", --role, "{{ item.role }}", --out, "/var/lib/quorate/users/{{ item.name }}.yaml"]
-    removes: / # with it, --check tells of the change
+    removes: / # makes --check report the change
   loop: "{{ quorate_users }}"
   when: item.name | lower not in quorate_roles
   run_once: true

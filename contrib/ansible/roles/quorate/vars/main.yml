@@ -1,5 +1,5 @@
 ---
-# These follow from the variables of the user, and are no settings.
+# These are derived from the user's variables. Do not set them.
 quorate_is_url: "{{ quorate_package is match('https?://') }}"
 quorate_file: "/var/cache/quorate/{{ (quorate_package | urlsplit('path') if quorate_is_url else quorate_package) | basename }}"
 quorate_is_rpm: "{{ quorate_file is search('[.]rpm$') }}"
