@@ -14,7 +14,7 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// What the administrator has.
+// The administrator's inputs.
 const (
 	first, second = "s1", "s2"
 	machine       = "vWS08-SQL01"
@@ -22,15 +22,15 @@ const (
 	clusterName   = "ws08r2-cl01"
 )
 
-// Bounds of waits.
+// Timeouts.
 const (
 	readyLimit    = 30 * time.Second
-	bootLimit     = 90 * time.Second // a machine's, without KVM on a busy host
+	bootLimit     = 90 * time.Second // for a VM without KVM on a busy host
 	failoverLimit = 60 * time.Second
 	tickLimit     = 20 * time.Second
 )
 
-// steps is the administrator's day.
+// steps runs the steps of the demo.
 func (d *demo) steps(ctx context.Context) error {
 	for _, part := range []struct {
 		title string
@@ -90,7 +90,7 @@ func (d *demo) create(ctx context.Context) error {
 	return err
 }
 
-// equip gives the administrator's own machine what it needs to reach the cluster.
+// equip gives the administrator's workstation the credentials for the cluster.
 func (d *demo) equip(ctx context.Context) error {
 	text, err := d.ask(ctx, "config", "export")
 	if err != nil {
@@ -103,7 +103,7 @@ func (d *demo) equip(ctx context.Context) error {
 	return d.fromAfar(ctx, "cluster", "show")
 }
 
-// fromAfar types a command on the administrator's machine, which is no node.
+// fromAfar runs a command on the administrator's workstation, which is not a node.
 func (d *demo) fromAfar(ctx context.Context, args ...string) error {
 	_, err := d.ctlOn(ctx, lab.Admin, append([]string{"--cluster", clusterName}, args...)...)
 	return err
@@ -139,8 +139,7 @@ func (d *demo) provide(ctx context.Context) error {
 	return err
 }
 
-// ticks waits until the machine has acknowledged so many writes more on a node
-// than it had at all.
+// ticks waits until the VM has acknowledged the given number of further writes on a node.
 func (d *demo) ticks(ctx context.Context, node string, more uint64, limit time.Duration) error {
 	before, err := d.consoles.all()
 	if err != nil {
@@ -160,7 +159,7 @@ func (d *demo) ticks(ctx context.Context, node string, more uint64, limit time.D
 // moved is how long a live migration took.
 type moved struct{ total, pause string }
 
-// movedLine is how clusterctl says that a machine was moved.
+// movedLine matches clusterctl's report of a completed migration.
 var movedLine = regexp.MustCompile(`migrated from s1 to s2 in (\S+), paused for (\S+);`)
 
 func (d *demo) move(ctx context.Context) (moved, error) {
@@ -191,14 +190,14 @@ func (d *demo) move(ctx context.Context) (moved, error) {
 	return moved{found[1], found[2]}, nil
 }
 
-// sameMachine says whether a machine went on counting where it was moved to.
+// sameMachine checks that the VM continued counting after the migration.
 func sameMachine(here, there guest.Console) error {
 	switch {
 	case len(here.Ticks) == 0 || len(there.Ticks) == 0:
 		return fmt.Errorf("the machine said nothing on %s or on %s", first, second)
 	case len(there.Boots) != 0 || here.Ticks[0].Boot != there.Ticks[0].Boot:
 		return fmt.Errorf("the machine was started anew on %s: it was not moved", second)
-	// A line may be in the middle of being printed when the machine is moved.
+	// The migration may happen in the middle of a console line.
 	case there.Ticks[0].Seq <= here.Last() || there.Ticks[0].Seq > here.Last()+2:
 		return fmt.Errorf("the machine's last number on %s is %d, its first on %s is %d", first, here.Last(), second, there.Ticks[0].Seq)
 	}
@@ -242,15 +241,14 @@ func (d *demo) cut(ctx context.Context) (failover, error) {
 	return breakDown(at, text)
 }
 
-// writes is what the disk holds of what was acknowledged.
+// writes summarizes the acknowledged writes that the disk holds.
 type writes struct {
 	acknowledged int
 	starts       int
 	last         uint64
 }
 
-// verify stops the machine, reads its disk on the volume, and compares it with
-// what the machine said on both nodes.
+// verify stops the VM, reads its disk on the volume, and compares it with the console output from both nodes.
 func (d *demo) verify(ctx context.Context) (writes, error) {
 	if _, err := d.ctl(ctx, "vm", "stop", machine); err != nil {
 		return writes{}, err

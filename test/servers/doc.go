@@ -10,7 +10,7 @@
 // stay up afterwards, and the next run continues on them with the current package. The logs, the serial
 // consoles and an SSH key are in the directory that the test prints.
 //
-// Traps:
+// Caveats:
 //   - An emulated server is too slow for every timing profile. So its clocks run four times slower than
 //     real time (see slowdown). Emulated devices, such as the watchdog, keep real time.
 //   - The servers lose their leases if other programs keep the CPUs busy.
