@@ -55,9 +55,9 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		{"keep", "0d", "!from 1"},
 		{"keep", "7d,3d", "!same unit"},
 		{"keep", "30min", "!m for months"},
-		{"keep", "1.5d", "!does not say"},
-		{"keep", "7 4w", "!does not say"},
-		{"keep", "", "!does not say"},
+		{"keep", "1.5d", "!is not a retention policy"},
+		{"keep", "7 4w", "!is not a retention policy"},
+		{"keep", "", "!is not a retention policy"},
 		{"keep", strings.Repeat("7", 1<<20), "!too long"},
 	} {
 		got, err := read[c[0]](c[1])
