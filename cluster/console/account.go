@@ -16,12 +16,12 @@ import (
 
 type accountView struct {
 	Role   string
-	EndsMs int64    // of the session; 0: a certificate has signed the user in
-	Users  []string // whose sessions an administrator can end
+	EndsMs int64    // end of the session; 0 if the user signed in with a certificate
+	Users  []string // users whose sessions an administrator can end
 }
 
-// account shows who is signed in, and lets sessions be ended.
-func account(a asked) error {
+// account renders the page that shows the signed-in user and lets the user end sessions.
+func account(a viewRequest) error {
 	a.Still = true
 	v := &accountView{Role: map[access.Role]string{access.Reader: "reader", access.Operator: "operator", access.Administrator: "admin"}[a.User.role]}
 	if !a.User.certified {
@@ -49,7 +49,7 @@ func account(a asked) error {
 	return nil
 }
 
-// endSessions ends all sessions of a user on all nodes. Administrators may do so for others.
+// endSessions ends all sessions of a user on all nodes. Administrators may end other users' sessions.
 func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u user) {
 	whose := cmp.Or(r.PostFormValue("user"), u.name)
 	if whose != u.name && u.role != access.Administrator {
@@ -57,20 +57,21 @@ func (c *Console) endSessions(w http.ResponseWriter, r *http.Request, u user) {
 		return
 	}
 	latest := c.ended.firstFree(nil, session{User: whose, Ends: time.Now().Add(sessionTime).Unix()})
-	until := time.Unix(latest.Ends+1, 0) // one more second, for a session that follows a sign-out at once
+	until := time.Unix(latest.Ends+1, 0) // one extra second covers a session that was created right after a sign-out
 	c.End(allOf(whose), until)
 	c.Cluster.EndElsewhere(allOf(whose), until)
 	c.Log.Info("the sessions of a user were ended", zap.String("user", whose), zap.String("by", u.name))
 	if whose != u.name {
-		said(w, translated(langOf(r), "All sessions of %s were ended.", whose))
+		setResultCookie(w, translated(langOf(r), "All sessions of %s were ended.", whose))
 	}
 	http.Redirect(w, r, "/account", http.StatusSeeOther)
 }
 
-// languageTime is for how long a browser keeps the choice of a language, in seconds.
+// languageTime is the lifetime of the language cookie, in seconds.
 const languageTime = 365 * 24 * 60 * 60
 
-// chooseLanguage has a browser keep a language. Any other value than those of langOf stands for the browser's own.
+// chooseLanguage stores the chosen language in a cookie. A value that langOf does not know selects the
+// browser's language.
 func chooseLanguage(w http.ResponseWriter, r *http.Request) {
 	http.SetCookie(w, &http.Cookie{Name: langCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: languageTime})
 	http.Redirect(w, r, "/account", http.StatusSeeOther)

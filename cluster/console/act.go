@@ -16,52 +16,52 @@ import (
 	"quorate/internal/shell"
 )
 
-// act is a button: something that can be done with a machine, a group, a node or a volume.
+// act is a button that performs an action on a VM, a group, a node or a volume.
 type act struct {
 	Name, On, To string
-	// Was is how that stood when the button was shown. The button does nothing once that has changed. So a
-	// request that is sent again, also to another node after a failover, is not done again.
+	// Was is the object's state when the button was rendered. The button does nothing once that state has
+	// changed, so a repeated request is not executed twice, even on another node after a failover.
 	Was     string
 	Says    string
-	First   bool     // the one that is most likely wanted
-	Choices []string // nodes, of which the user chooses one for To
-	Loses   string   // what is lost by it, which the user has to confirm
-	Same    string   // its command, if that is not made of On and To
+	First   bool     // marks the primary button
+	Choices []string // nodes from which the user chooses To
+	Loses   string   // data loss warning that the user must confirm
+	Same    string   // equivalent command, if it cannot be derived from On and To
 }
 
-func groupStanding(g *apipb.GroupInfo) string {
+func groupState(g *apipb.GroupInfo) string {
 	return fmt.Sprintf("%s/%d/%s/%s", g.GetOwner(), g.GetEpoch(), g.GetDesired(), g.GetMigratingTo())
 }
 
-func nodeStanding(n *apipb.NodeInfo) string { return fmt.Sprintf("%s/%d", n.GetState(), n.GetEpoch()) }
+func nodeState(n *apipb.NodeInfo) string { return fmt.Sprintf("%s/%d", n.GetState(), n.GetEpoch()) }
 
-func volumeStanding(v *apipb.VolumeInfo) string {
+func volumeState(v *apipb.VolumeInfo) string {
 	return fmt.Sprintf("%s/%d", v.GetCoordinator(), v.GetEpoch())
 }
 
-func ofGroup(s *apipb.StatusResponse, name string) string { return groupStanding(groupNamed(s, name)) }
+func ofGroup(s *apipb.StatusResponse, name string) string { return groupState(groupNamed(s, name)) }
 
-func ofNode(s *apipb.StatusResponse, name string) string { return nodeStanding(nodeNamed(s, name)) }
+func ofNode(s *apipb.StatusResponse, name string) string { return nodeState(nodeNamed(s, name)) }
 
 func ofVolume(s *apipb.StatusResponse, name string) string {
 	for _, v := range s.Volumes {
 		if v.Name == name {
-			return volumeStanding(v)
+			return volumeState(v)
 		}
 	}
 	return ""
 }
 
-// ofAny is for buttons that fit however the cluster stands.
+// ofAny is the state function for buttons that are valid in any cluster state.
 func ofAny(*apipb.StatusResponse, string) string { return "" }
 
 var errButton = fault("this button is unknown: reload the page")
 
 func groupAct(g *apipb.GroupInfo, name, says string) act {
-	return act{Name: name, On: g.Name, Was: groupStanding(g), Says: says}
+	return act{Name: name, On: g.Name, Was: groupState(g), Says: says}
 }
 
-// Command is what does the same in a terminal.
+// Command returns the equivalent clusterctl command.
 func (a act) Command() string {
 	if a.Same != "" {
 		return a.Same
@@ -76,13 +76,14 @@ func (a act) Command() string {
 	return text
 }
 
-// actTime limits how long an answer is waited for. What takes longer goes on, and the page shows it.
+// actTime limits the wait for an action's response. A slower action continues, and the page shows its
+// progress.
 const actTime = 10 * time.Second
 
-// acts are what the buttons do, by their names.
+// acts maps button names to their actions.
 var acts = map[string]struct {
 	command  string
-	does     string // a sentence about what was asked for, with the name
+	does     string // confirmation message; a format for the object's name
 	standing func(s *apipb.StatusResponse, name string) string
 	do       func(ctx context.Context, api service, on, to string) error
 }{
@@ -103,13 +104,13 @@ var acts = map[string]struct {
 		_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
 		return err
 	}},
-	"cancel": {"migration cancel", "The move of %s was cancelled.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
+	"cancel": {"migration cancel", "The migration of %s was cancelled.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
 		return err
 	}},
 	"backup":            {"backup run", "A backup of %s was queued.", ofAny, backUp},
 	"backup-cancel":     {"backup cancel", "The backup of %s was cancelled.", ofAny, cancelBackup},
-	"checkpoint-revert": {"checkpoint revert", "%s has gone back to the checkpoint.", ofGroup, revertCheckpoint},
+	"checkpoint-revert": {"checkpoint revert", "%s was reverted to the checkpoint.", ofGroup, revertCheckpoint},
 	"checkpoint-delete": {"checkpoint delete", "The checkpoint of %s was deleted.", ofGroup, deleteCheckpoint},
 	"clear": {"node quarantine clear", "The quarantine of %s was ended.", ofNode, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.QuarantineClear(ctx, connect.NewRequest(&apipb.QuarantineClearRequest{Node: on}))
@@ -131,7 +132,7 @@ func stop(ctx context.Context, api service, on, _ string) error {
 	return err
 }
 
-// migrate returns when the move has been accepted. The cluster makes it, whether anybody watches or not.
+// migrate returns once the migration is accepted. The cluster completes it even if no client is watching.
 func migrate(ctx context.Context, api service, on, to string) error {
 	stream, err := api.LiveMigrate(ctx, connect.NewRequest(&apipb.LiveMigrateRequest{Vm: on, To: to}))
 	if err != nil {
@@ -144,7 +145,7 @@ func migrate(ctx context.Context, api service, on, to string) error {
 	return stream.Err()
 }
 
-// do does what a button says, and goes back to the page with what came of it.
+// do executes a button's action and redirects back to the page with the result.
 func (c *Console) do(w http.ResponseWriter, r *http.Request, u user) {
 	back := "/"
 	if p, err := url.Parse(r.PostFormValue("back")); err == nil && views[patternOf(p.Path)].make != nil {
@@ -155,15 +156,16 @@ func (c *Console) do(w http.ResponseWriter, r *http.Request, u user) {
 		http.Error(w, plain(langOf(r), errButton), http.StatusBadRequest)
 		return
 	}
-	// The requests of a double click get one answer. The browser drops the first one, which must not end it.
+	// The requests of a double click share one result. The browser drops the first request, which must not
+	// cancel the action.
 	end, _, _ := c.pressed.Do(fmt.Sprintf("%q", []string{u.name, a.Name, a.On, a.To, a.Was}), func() (any, error) {
 		return c.press(context.WithoutCancel(r.Context()), u, a), nil
 	})
-	said(w, end.(phrase).in(langOf(r)))
+	setResultCookie(w, end.(phrase).in(langOf(r)))
 	http.Redirect(w, r, back, http.StatusSeeOther)
 }
 
-// press does an act unless its button is out of date, and returns what came of it.
+// press executes an action unless its button is stale, and returns the result message.
 func (c *Console) press(ctx context.Context, u user, a act) phrase {
 	ctx, cancel := context.WithTimeout(ctx, actTime)
 	defer cancel()
@@ -180,24 +182,25 @@ func (c *Console) press(ctx context.Context, u user, a act) phrase {
 		return say("%s has changed since the button was shown, so nothing more was done.", a.On)
 	}
 	err = how.do(ctx, api, a.On, a.To)
-	c.contents.forget() // else the next page would go back to how it was, with buttons that are out of date
-	c.Log.Info("somebody acts in the console", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To), zap.Error(err))
+	c.contents.forget() // otherwise the next page would show the old state, with stale buttons
+	c.Log.Info("console action", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To), zap.Error(err))
 	switch {
 	case err == nil:
 		return say(how.does, a.On)
 	case ctx.Err() != nil:
-		return say("The cluster has not finished yet. This page shows how it goes on.")
+		return say("The cluster has not finished yet. This page shows the progress.")
 	}
 	return say("This has failed: %s", err)
 }
 
-// saidCookie has what the next page says about the last action.
+// saidCookie carries the result message of the last action to the next page.
 const saidCookie = "__Host-quorate-said"
 
-// maxSaid limits that text, in bytes: browsers take cookies of 4096 bytes (RFC 6265bis, section 5.6).
+// maxSaid limits the result message, in bytes: browsers accept cookies of 4096 bytes (RFC 6265bis, section
+// 5.6).
 const maxSaid = 3000
 
-func said(w http.ResponseWriter, text string) {
+func setResultCookie(w http.ResponseWriter, text string) {
 	value, age := url.QueryEscape(text), 60
 	if text == "" {
 		age = -1

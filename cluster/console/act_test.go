@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// formOf returns what the first form of a page sends that has a text.
+// formOf returns the values of the first form on the page that contains text.
 func formOf(t *testing.T, page, text string) url.Values {
 	t.Helper()
 	for form := range strings.SplitSeq(page, "<form") {
@@ -26,7 +26,8 @@ func formOf(t *testing.T, page, text string) url.Values {
 	return nil
 }
 
-// TestNoClickIsDoneTwice: not by a double click, and not when the browser sends it again to another node.
+// TestNoClickIsDoneTwice checks that neither a double click nor a request repeated to another node executes
+// an action twice.
 func TestNoClickIsDoneTwice(t *testing.T) {
 	f := &fake{large: 2}
 	c, s := serve(t, f)
@@ -51,7 +52,7 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 	confirmed.Set("step", "do")
 	send(t, b, s.URL+"/wizard", confirmed)
 	<-c.jobs.of(user{name: "anna"}, confirmed.Get("form")).done
-	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a machine or group web1 already") {
+	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a VM or group web1 already") {
 		t.Errorf("the other node says:\n%s", text)
 	}
 	if want := []string{`anna moves vWS08-SQL01 to ""`, "anna creates web1 with 1024 MiB, 1 processors, 1073741824 bytes and "}; !slices.Equal(f.done(), want) {
@@ -59,7 +60,7 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 	}
 }
 
-// TestButtonLeadsBackToTheConsole, whatever its form says.
+// TestButtonLeadsBackToTheConsole checks that a button never redirects outside the console.
 func TestButtonLeadsBackToTheConsole(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")

@@ -15,25 +15,25 @@ import (
 	"quorate/internal/shell"
 )
 
-// backups is what this node has last read of them.
+// backups caches the backup data that this node last read.
 type backups struct {
 	targets   slow[*apipb.BackupTargetListResponse]
 	points    slow[*apipb.BackupListResponse]
 	standings slow[*apipb.BackupStatusResponse]
 }
 
-// backupsView is the part of a machine's page about its backups.
+// backupsView is the backups section of a VM's page.
 type backupsView struct {
 	Acts    []act
-	Jobs    []backupJob              // that wait or run
-	Failed  *apipb.BackupJobInfo     // the latest job, if it made no point
+	Jobs    []backupJob              // queued and running jobs
+	Failed  *apipb.BackupJobInfo     // the latest job, if it failed
 	Points  []*apipb.BackupPointInfo // the newest first
-	All     int                      // how many points there are
+	All     int                      // total number of restore points
 	Targets int
 	Faults  []string
-	Reading bool   // a target has not answered yet
-	Was     string // as in act
-	// Decrypt is the command that restores an encrypted point; empty: none is listed.
+	Reading bool   // a target has not responded yet
+	Was     string // see act.Was
+	// Decrypt is the command that restores an encrypted restore point, or empty if none is listed.
 	Decrypt string
 }
 
@@ -42,16 +42,16 @@ type backupJob struct {
 	Cancel act
 }
 
-// maxPoints is how many points a page lists unless all are asked for.
+// maxPoints is the number of restore points that a page lists by default.
 const maxPoints = 10
 
-// backupsOf never fails: the section says what could not be read.
-func backupsOf(a asked, g *apipb.GroupInfo) *backupsView {
-	v := &backupsView{Was: groupStanding(g)}
+// backupsOf builds a VM's backups section. It never fails: read errors are shown in the section.
+func backupsOf(a viewRequest, g *apipb.GroupInfo) *backupsView {
+	v := &backupsView{Was: groupState(g)}
 	if jobs, err := a.backupJobs(g.Name); err != nil {
 		v.Faults = append(v.Faults, a.T("The backup jobs cannot be read: %s", err))
 	} else if len(jobs) > 0 {
-		v.Jobs = a.underWay(jobs)
+		v.Jobs = a.activeJobs(jobs)
 		if last := jobs[len(jobs)-1]; last.State == "failed" || last.State == "missed" {
 			v.Failed = last
 		}
@@ -80,8 +80,9 @@ func backupsOf(a asked, g *apipb.GroupInfo) *backupsView {
 	return v
 }
 
-// readPoints asks each target by itself, so that one that hangs hides no points of the others.
-func (v *backupsView) readPoints(a asked, machine string, targets []*apipb.BackupTargetInfo) {
+// readPoints queries each target separately, so that a hung target does not hide the restore points of the
+// others.
+func (v *backupsView) readPoints(a viewRequest, machine string, targets []*apipb.BackupTargetInfo) {
 	found := make([]reading[*apipb.BackupListResponse], len(targets))
 	var work sync.WaitGroup
 	for i, t := range targets {
@@ -97,7 +98,7 @@ func (v *backupsView) readPoints(a asked, machine string, targets []*apipb.Backu
 		case t.Fault != "":
 			v.Faults = append(v.Faults, a.T("The target %s cannot be read: %s", t.Name, t.Fault))
 		case r.late:
-			v.Faults = append(v.Faults, a.T("The target %s does not answer.", t.Name))
+			v.Faults = append(v.Faults, a.T("The target %s does not respond.", t.Name))
 		case r.err != nil:
 			v.Faults = append(v.Faults, a.T("The target %s cannot be read: %s", t.Name, r.err))
 		case !r.known:
@@ -122,21 +123,21 @@ func (v *backupsView) readPoints(a asked, machine string, targets []*apipb.Backu
 	}
 }
 
-// pointCommand is a command of `clusterctl backup` for a point.
+// pointCommand returns a `clusterctl backup` command for a restore point.
 func pointCommand(verb string, p *apipb.BackupPointInfo, flags ...string) string {
 	return command(append([]string{"backup", verb, shell.Quote(p.Machine + "@" + p.Id), "--target", shell.Quote(p.Target)}, flags...)...)
 }
 
-// backupJobs returns those of a machine, or of all, the oldest first.
-func (a asked) backupJobs(machine string) ([]*apipb.BackupJobInfo, error) {
+// backupJobs returns the backup jobs of a VM, or of all VMs, oldest first.
+func (a viewRequest) backupJobs(machine string) ([]*apipb.BackupJobInfo, error) {
 	ctx, cancel := context.WithTimeout(a.ctx, partTime)
 	defer cancel()
 	res, err := message(a.api.BackupJobs(ctx, connect.NewRequest(&apipb.BackupJobsRequest{Machine: machine})))
 	return res.GetJobs(), err
 }
 
-// underWay returns the jobs that run, and then those that wait.
-func (p page) underWay(jobs []*apipb.BackupJobInfo) (out []backupJob) {
+// activeJobs returns the running jobs, followed by the queued jobs.
+func (p page) activeJobs(jobs []*apipb.BackupJobInfo) (out []backupJob) {
 	for _, state := range []string{"running", "waiting"} {
 		for _, j := range jobs {
 			if j.State == state {
@@ -168,23 +169,23 @@ func cancelBackup(ctx context.Context, api service, _, job string) error {
 // backupSummary is the part of the summary about backups.
 type backupSummary struct {
 	Jobs                []backupJob
-	Lacking             []*apipb.BackupStanding // machines without a recent point
-	MoreJobs, MoreLacks int                     // for how many there is no room
+	Lacking             []*apipb.BackupStanding // VMs without a recent restore point
+	MoreJobs, MoreLacks int                     // numbers of entries that are not listed
 }
 
 const (
-	// maxBackups is how many jobs, and how many machines without a recent point, the summary lists.
+	// maxBackups limits both the jobs and the VMs without a recent restore point in the summary.
 	maxBackups = 5
-	// recentPoint is the age up to which a point is recent if no schedule says so.
+	// recentPoint is the maximum age of a recent restore point for a VM without a schedule.
 	recentPoint = 7 * 24 * time.Hour
 )
 
-// summarizeBackups returns nil if there is nothing to say.
-func summarizeBackups(a asked) *backupSummary {
-	v := &backupSummary{Lacking: slices.Clone(a.Status.Backups)} // those of which the cluster warns come first
+// summarizeBackups builds the backups section of the summary, or returns nil if it would be empty.
+func summarizeBackups(a viewRequest) *backupSummary {
+	v := &backupSummary{Lacking: slices.Clone(a.Status.Backups)} // VMs that the cluster warns about come first
 	if !a.Status.Stale {
-		jobs, _ := a.backupJobs("") // the summary is shown whatever else fails
-		v.Jobs = a.underWay(jobs)
+		jobs, _ := a.backupJobs("") // the summary is shown even if this call fails
+		v.Jobs = a.activeJobs(jobs)
 		all := a.console.backups.standings.get("", func(ctx context.Context) (*apipb.BackupStatusResponse, error) {
 			return message(a.api.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
 		})

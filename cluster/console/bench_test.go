@@ -14,9 +14,9 @@ import (
 	chromium "quorate/test/browser"
 )
 
-// BenchmarkPages opens pages of 64 nodes and 4,000 machines in Chromium. It reports when something is seen first,
-// and for how long the browser works on an update: script, style and layout, and the processor time of these and
-// of painting. In the summary, a node has failed; in the list, all rows are others.
+// BenchmarkPages opens pages for 64 nodes and 4,000 VMs in Chromium. It reports the time to first paint and
+// the cost of an update: script, style and layout, and the CPU time of these and of painting. In the summary
+// a node fails; in the list all rows change.
 func BenchmarkPages(b *testing.B) {
 	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
 		b.Run(test.name, func(b *testing.B) {

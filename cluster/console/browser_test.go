@@ -17,7 +17,7 @@ import (
 	chromium "quorate/test/browser"
 )
 
-// signedIn opens Chromium, in which anna has signed in.
+// signedIn opens Chromium with anna signed in.
 func signedIn(t *testing.T, c *Console, s *httptest.Server) *chromium.Browser {
 	t.Helper()
 	b := chromium.Start(t, chromium.Options{Hosts: []string{"127.0.0.1"}})
@@ -29,7 +29,7 @@ func signedIn(t *testing.T, c *Console, s *httptest.Server) *chromium.Browser {
 	return b
 }
 
-// TestPagesAreAccessible has axe-core look at every page, and at the steps of a wizard.
+// TestPagesAreAccessible runs axe-core on every page and on the steps of a wizard.
 func TestPagesAreAccessible(t *testing.T) {
 	axe, err := os.ReadFile("web/node_modules/axe-core/axe.min.js")
 	if err != nil {
@@ -63,7 +63,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	b.Accessible(axe)
 	b.Open(s.URL + "/machine?name=vWS08-DC01")
 	b.Press("Restore in place")
-	b.Sees("is lost")
+	b.Sees("will be lost")
 	b.Accessible(axe)
 	b.Open(s.URL + "/wizard?do=validate")
 	b.Press("Next")
@@ -79,15 +79,16 @@ func TestPagesAreAccessible(t *testing.T) {
 	b.Accessible(axe)
 }
 
-// TestKeyboardAndUpdates: a machine is found and switched off by keys alone, while the page changes.
+// TestKeyboardAndUpdates checks that a VM can be found and powered off with the keyboard alone while the page
+// updates.
 func TestKeyboardAndUpdates(t *testing.T) {
 	f := &fake{large: 62}
 	c, s := serve(t, f)
 	b := signedIn(t, c, s)
-	b.Press("Machines")
+	b.Press("VMs")
 	b.Keys("/" + kb.Backspace) // chromedp types the character even if the page has taken the key
 	b.Keys("vm-0612")
-	b.Sees("1 of 4007 machines")
+	b.Sees("1 of 4007 VMs")
 	b.Until("stay in the search", `document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.startsWith("1 of 4007")`)
 	tabTo := func(text string) {
 		t.Helper()
@@ -119,7 +120,8 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	b.Sees("clusterctl console login")
 }
 
-// TestPictures are those of pages that a lab does not have: of a large cluster, of a day of load, and in Russian.
+// TestPictures takes screenshots that a lab cannot provide: a large cluster, a day of load, and Russian
+// pages.
 func TestPictures(t *testing.T) {
 	if os.Getenv("SHOTS") == "" {
 		skip.OnRequest(t, "SHOTS names the folder for them")
@@ -155,7 +157,7 @@ func TestPictures(t *testing.T) {
 	b.Shots("russian-restore")
 }
 
-// TestPicturesOfTrouble are those of what goes wrong.
+// TestPicturesOfTrouble takes screenshots of error states.
 func TestPicturesOfTrouble(t *testing.T) {
 	if os.Getenv("SHOTS") == "" {
 		skip.OnRequest(t, "SHOTS names the folder for them")
@@ -182,7 +184,7 @@ func TestPicturesOfTrouble(t *testing.T) {
 	b.Fill("Name", "Office")
 	b.Press("Next")
 	b.Press("Do it")
-	b.Sees("not implemented") // by the fake
+	b.Sees("not implemented") // the fake does not implement this call
 	b.Shots("trouble-job")
 	b.Open(s.URL + "/wizard?do=delete&name=vWS08-WEB01")
 	b.Fill("Type its name", "web")
@@ -196,7 +198,7 @@ func TestPicturesOfTrouble(t *testing.T) {
 	b.Shots("trouble-connection")
 }
 
-// recordADay gives a console the figures of a day.
+// recordADay fills a console with one day of metrics.
 func recordADay(t *testing.T, c *Console) {
 	now := time.Now()
 	for i := range 24 * 60 {

@@ -14,9 +14,9 @@ import (
 	"time"
 )
 
-// certificate makes the certificate that the console shows for a host, unless the company has given it
-// one. All nodes make the same, byte for byte: a browser in which somebody has accepted it for the cluster's
-// address does not ask again when another node has that address.
+// certificate generates the console's certificate for a host, used unless one is configured. All nodes
+// generate the same bytes, so a browser that has accepted it for the cluster's address does not ask again
+// when the address moves to another node.
 func certificate(secret []byte, host string) (*tls.Certificate, error) {
 	seed := derived(secret, "quorate console certificate")
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), seed)
@@ -27,7 +27,8 @@ func certificate(secret []byte, host string) (*tls.Certificate, error) {
 	serial := sha256.Sum256([]byte(host))
 	t := &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(serial[:16]), Subject: pkix.Name{CommonName: "Quorate console", SerialNumber: host},
-		// Fixed, because all nodes must make the same. What ends it is another secret.
+		// The validity is fixed, because all nodes must generate the same certificate. It changes only with
+		// the secret.
 		NotBefore: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), NotAfter: time.Date(2049, 12, 31, 0, 0, 0, 0, time.UTC),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, BasicConstraintsValid: true,
 	}

@@ -13,9 +13,9 @@ import (
 	"quorate/internal/shell"
 )
 
-// checkpointsView is the part of a machine's page about its checkpoints.
+// checkpointsView is the checkpoints section of a VM's page.
 type checkpointsView struct {
-	List  *apipb.CheckpointListResponse // nil: it cannot be read
+	List  *apipb.CheckpointListResponse // nil if the list cannot be read
 	Rows  []checkpointRow               // the newest first
 	Fault string
 }
@@ -29,8 +29,8 @@ func listCheckpoints(ctx context.Context, api service, machine string) (*apipb.C
 	return message(api.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: machine})))
 }
 
-// checkpointsOf never fails: the section says what could not be read.
-func checkpointsOf(a asked, g *apipb.GroupInfo) *checkpointsView {
+// checkpointsOf builds a VM's checkpoints section. It never fails: read errors are shown in the section.
+func checkpointsOf(a viewRequest, g *apipb.GroupInfo) *checkpointsView {
 	ctx, cancel := context.WithTimeout(a.ctx, partTime)
 	defer cancel()
 	list, err := listCheckpoints(ctx, a.api, g.Name)
@@ -39,7 +39,7 @@ func checkpointsOf(a asked, g *apipb.GroupInfo) *checkpointsView {
 	}
 	v := &checkpointsView{List: list}
 	for _, c := range slices.Backward(list.Checkpoints) {
-		// A button has the number, because a later checkpoint can get the same name.
+		// The button carries the checkpoint's ID, because a later checkpoint can reuse the name.
 		button := func(verb, says, loses string) act {
 			b := groupAct(g, "checkpoint-"+verb, says)
 			b.To, b.Loses, b.Same = strconv.FormatUint(c.Id, 10), loses, command("checkpoint", verb, shell.Quote(g.Name), shell.Quote(c.Name))
@@ -47,14 +47,14 @@ func checkpointsOf(a asked, g *apipb.GroupInfo) *checkpointsView {
 		}
 		v.Rows = append(v.Rows, checkpointRow{
 			c, button("revert", a.T("Go back"), a.revertQuestion(g, c)),
-			button("delete", a.T("Delete"), a.T("Delete the checkpoint “%s”? %s keeps its present data, and can never go back to this checkpoint.", c.Name, g.Name)),
+			button("delete", a.T("Delete"), a.T("Delete the checkpoint “%s”? %s keeps its current data, and can no longer be reverted to this checkpoint.", c.Name, g.Name)),
 		})
 	}
 	return v
 }
 
 func (p page) revertQuestion(g *apipb.GroupInfo, c *apipb.CheckpointInfo) string {
-	text := p.T("Take %s back to the checkpoint “%s”? Its present state is lost, with all that it wrote since its latest checkpoint.", g.Name, c.Name)
+	text := p.T("Revert %s to the checkpoint “%s”? Its current state is lost, including all data written since its latest checkpoint.", g.Name, c.Name)
 	switch {
 	case isOff(g):
 		return text
@@ -64,7 +64,7 @@ func (p page) revertQuestion(g *apipb.GroupInfo, c *apipb.CheckpointInfo) string
 	return text + " " + p.T("Its power is cut, and it starts again.")
 }
 
-// checkpointName returns the name of the checkpoint that has a number.
+// checkpointName returns the name of the checkpoint with the given ID.
 func checkpointName(ctx context.Context, api service, machine, id string) (string, error) {
 	list, err := listCheckpoints(ctx, api, machine)
 	if err != nil {
@@ -98,25 +98,26 @@ func hasCheckpoint(list *apipb.CheckpointListResponse, name string) bool {
 	return slices.ContainsFunc(list.GetCheckpoints(), func(c *apipb.CheckpointInfo) bool { return c.State != "deleted" && strings.EqualFold(c.Name, name) })
 }
 
-// newCheckpoint always names the checkpoint, so that a form that is sent twice makes one.
+// newCheckpoint is the wizard that creates a checkpoint. It always sets a name, so that a form that is sent
+// twice creates only one checkpoint.
 var newCheckpoint = wizard{
-	title: "Make a checkpoint", intro: "The machine can go back to it later. A checkpoint is no backup: it is on the machine's own volume.", operators: true,
-	fields: func(a asked, in input) ([]field, error) {
-		list, _ := listCheckpoints(a.ctx, a.api, in.get("name")) // check says what is wrong with the machine
+	title: "Make a checkpoint", intro: "You can revert the VM to the checkpoint later. A checkpoint is not a backup: it is stored on the VM's own volume.", operators: true,
+	fields: func(a viewRequest, in input) ([]field, error) {
+		list, _ := listCheckpoints(a.ctx, a.api, in.get("name")) // check reports any error about the VM
 		free := "checkpoint-1"
 		for n := 2; hasCheckpoint(list, free); n++ {
 			free = fmt.Sprint("checkpoint-", n)
 		}
 		return []field{
-			{Name: "name", Label: "Machine", Kind: "text", Must: true},
+			{Name: "name", Label: "VM", Kind: "text", Must: true},
 			{Name: "checkpoint", Label: "Name", Kind: "text", Must: true, Value: free},
 			{Name: "memory", Label: "Keep its memory too", Kind: "tick"},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		g, name := groupNamed(a.Status, in.get("name")), in.get("checkpoint")
 		if g == nil {
-			return plan{}, fault("there is no machine %q", in.get("name"))
+			return plan{}, fault("there is no VM %q", in.get("name"))
 		}
 		list, err := listCheckpoints(a.ctx, a.api, g.Name)
 		if err != nil {

@@ -9,26 +9,27 @@ import (
 )
 
 const (
-	// codeTime is for how long a code can be used.
+	// codeTime is the lifetime of a sign-in code.
 	codeTime = 5 * time.Minute
-	// maxTries limits the wrong codes of one address in tryTime. For each, all other nodes are asked.
+	// maxTries limits the wrong codes per client address within tryTime. Each wrong code causes a request to
+	// all other nodes.
 	maxTries = 20
 	tryTime  = time.Minute
-	// maxSources limits of how many addresses that is known.
+	// maxSources limits the number of client addresses whose wrong codes are tracked.
 	maxSources = 10_000
-	// maxCodes limits how many codes can be used at the same time. The oldest ones end first.
+	// maxCodes limits the number of valid codes. The oldest codes are dropped first.
 	maxCodes = 1000
 )
 
-// person is who signs in.
+// person is a user who signs in.
 type person struct {
 	Name string
-	// Certificate is the SHA-256 of the one by which the person got a code. The session ends with it. It is
-	// empty for root on a node, whose name has an @.
+	// Certificate is the SHA-256 of the certificate with which the user got the code. The session ends when
+	// that certificate does. It is empty for root on a node, whose name contains an @.
 	Certificate []byte
 }
 
-// codes are those with which people can sign in, and that this node has made.
+// codes holds the sign-in codes that this node has issued.
 type codes struct {
 	mu    sync.Mutex
 	all   map[string]grant
@@ -68,10 +69,11 @@ func (c *codes) issue(p person, now time.Time) string {
 	return code[:4] + "-" + code[4:8] + "-" + code[8:]
 }
 
-// typed are characters that people take for others (RFC 4648, section 6: the alphabet has no 0, 1 and 8).
+// typed removes separators from a code and corrects look-alike characters (RFC 4648, section 6: the alphabet
+// has no 0, 1 and 8).
 var typed = strings.NewReplacer("-", "", " ", "", "\u00a0", "", "–", "", "0", "O", "1", "I", "8", "B")
 
-// redeem returns whose code it is. A code can be used once.
+// redeem returns the user to whom a code was issued. A code can be used once.
 func (c *codes) redeem(code string, now time.Time) (person, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,7 +109,7 @@ func (c *codes) failed(from string, now time.Time) {
 	c.wrong[from] = append(recent(c.wrong[from], now), now)
 }
 
-// recent returns the times that still count, the latest last.
+// recent returns the times that are within tryTime of now, latest last.
 func recent(all []time.Time, now time.Time) []time.Time {
 	for len(all) > 0 && now.Sub(all[0]) > tryTime {
 		all = all[1:]

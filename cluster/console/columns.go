@@ -8,30 +8,30 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// maxRows is how high a node's column is at most, in rows of the style sheet (classes g1 to g24).
+// maxRows is the maximum height of a node's column, in rows of the style sheet (classes g1 to g24).
 const maxRows = 24
 
-// column is a node with its machines: as high as its memory.
+// column shows a node with its VMs. Its height is proportional to the node's memory.
 type column struct {
 	*apipb.NodeInfo
-	Sign       string // empty: it is up
-	Away       bool   // it takes no machines
-	Unheard    bool   // it was up when there last was a quorum, and is not heard now
+	Sign       string // empty if the node is up
+	Away       bool   // the node accepts no VMs
+	Unheard    bool   // the node was up when quorum was lost and is unreachable now
 	Used, Free uint64 // MiB
-	Rows       int    // of what is free
+	Rows       int    // rows of free memory
 	Tiles      []tile
-	More       int // machines for which there is no room in the picture
+	More       int // number of VMs that do not fit in the column
 }
 
-// tile is a machine: as high as its memory.
+// tile shows a VM. Its height is proportional to the VM's memory.
 type tile struct {
 	*apipb.GroupInfo
 	Rows  int
-	Class string // is-busy, is-risk or is-bad; empty: it runs
+	Class string // is-busy, is-risk or is-bad; empty if the VM is running
 	Sign  string
 }
 
-// columns puts the machines where they run.
+// columns returns one column per node, with the VMs that run on it.
 func columns(s *apipb.StatusResponse) (out []column) {
 	most := uint64(1)
 	for _, n := range s.Nodes {
@@ -76,7 +76,7 @@ func columns(s *apipb.StatusResponse) (out []column) {
 	return out
 }
 
-// unheard tells whether a node is missing while there is no quorum that could declare it down.
+// unheard reports whether a node is unreachable while there is no quorum that could declare it down.
 func unheard(s *apipb.StatusResponse, node string) bool {
 	return s.Stale && slices.ContainsFunc(s.Quorum.GetVotes(), func(v *apipb.Vote) bool { return v.Name == node && !v.Here })
 }

@@ -1,10 +1,11 @@
-// Package console serves the web console of a node: pages on which people see and manage the cluster.
+// Package console serves a node's web console, in which users view and manage the cluster.
 //
-// A person signs in with a code that `clusterctl console login` prints. Everything is read and changed by
-// the API, as that user, so that the same rules and the same audit hold as for clusterctl.
+// A user signs in with a code that `clusterctl console login` prints. All reads and changes go through the
+// API as that user, so the same authorization and auditing apply as for clusterctl.
 //
-// Traps: a session is valid on every node, and no node keeps it. It ends when its time is over, when the
-// user is revoked, or when the key of gossip changes, because a node has left. Nodes keep those that people ended.
+// Caveats: a session is valid on every node, and no node stores it. It ends when it expires, when the user is
+// revoked, or when the gossip key changes because a node has left. Nodes store only the sessions that users
+// ended early.
 package console
 
 import (
@@ -25,30 +26,32 @@ import (
 	"quorate/cluster/api/apipb/apipbconnect"
 )
 
-// Cluster is what the console needs of the clusterd to which it belongs.
+// Cluster is the console's interface to its clusterd.
 type Cluster interface {
-	// Services is the API of this node, without the check of who calls it.
+	// Services returns this node's API handler, without authentication.
 	Services() http.Handler
 	// Certified identifies the sender of a request by the certificate that it has shown.
 	Certified(*http.Request) (access.Caller, error)
-	// RoleOf returns what a user may do now who has signed in by a certificate, given by its SHA-256. It is an
-	// error if that was revoked. Without a certificate, the user is root on a node.
+	// RoleOf returns the current role of a user who signed in with the certificate that has the given
+	// SHA-256. It returns an error if the certificate was revoked. Without a certificate, the user is root on
+	// a node.
 	RoleOf(user string, certificate []byte) (access.Role, error)
-	// ConsoleSecret is shared by all nodes of the cluster, and by nobody else. nil: the node is in no cluster.
+	// ConsoleSecret returns the secret that only the nodes of the cluster share, or nil if the node is in no
+	// cluster.
 	ConsoleSecret() []byte
-	// UserAuthorities are those who sign the certificates of users. nil: the node is in no cluster.
+	// UserAuthorities returns the CAs that sign user certificates, or nil if the node is in no cluster.
 	UserAuthorities() *x509.CertPool
-	// RedeemElsewhere asks the other nodes whose code it is.
+	// RedeemElsewhere redeems a code that another node issued.
 	RedeemElsewhere(ctx context.Context, code string) (user string, certificate []byte, err error)
-	// EndElsewhere has the other nodes refuse a session, and does not wait for them.
+	// EndElsewhere revokes a session on the other nodes, without waiting for them.
 	EndElsewhere(session string, until time.Time)
 }
 
-// Config is what a console is made of.
+// Config configures a Console.
 type Config struct {
 	Cluster Cluster
-	Node    string // its name
-	Dir     string // where it keeps which sessions were ended; empty: in memory only
+	Node    string // name of this node
+	Dir     string // directory that stores ended sessions; if empty, they are kept in memory only
 	Log     *zap.Logger
 }
 
@@ -63,11 +66,11 @@ type Console struct {
 	records  records
 	rates    rates
 	speeds   speeds
-	pressed  singleflight.Group // buttons whose answer is waited for
-	live     chan struct{}      // has room for as many pages as are updated at once
-	screens  chan struct{}      // has room for as many screens and serial consoles as are open at once
+	pressed  singleflight.Group // button actions in progress
+	live     chan struct{}      // semaphore for live-updated pages
+	screens  chan struct{}      // semaphore for open screens and serial consoles
 	pages    *template.Template
-	// alone stands for the secret of a cluster while there is none.
+	// alone replaces the cluster's secret while the node is in no cluster.
 	alone []byte
 }
 
@@ -85,18 +88,18 @@ func New(c Config) (*Console, error) {
 	pages, err := template.New("").Funcs(functions).ParseFS(files, "templates/*.html")
 	console := &Console{Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens)}
 	if c.Dir != "" {
-		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // which must not hold up the node
-			c.Log.Error("sessions that were ended count again on this node", zap.Error(err))
+		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting
+			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))
 		}
 	}
 	return console, err
 }
 
-// Handler answers browsers.
+// Handler returns the HTTP handler of the console.
 func (c *Console) Handler() http.Handler {
 	static, err := fs.Sub(files, "static")
 	if err != nil {
-		panic(err) // the folder is a part of this program
+		panic(err) // the directory is embedded in the binary
 	}
 	m := http.NewServeMux()
 	m.Handle("GET /static/", http.StripPrefix("/static/", http.FileServerFS(static)))
@@ -115,16 +118,16 @@ func (c *Console) Handler() http.Handler {
 	for path := range views {
 		m.HandleFunc("GET "+path, c.signedIn(c.page))
 	}
-	// Requests that another site has a browser send are refused (Fetch Metadata, RFC 6454).
-	return guarded(http.NewCrossOriginProtection().Handler(http.MaxBytesHandler(m, maxForm)))
+	// Reject cross-site requests (Fetch Metadata, RFC 6454).
+	return withSecurityHeaders(http.NewCrossOriginProtection().Handler(http.MaxBytesHandler(m, maxForm)))
 }
 
-// maxForm limits what a browser sends, in bytes.
+// maxForm limits the size of a request body, in bytes.
 const maxForm = 64 << 10
 
-// guarded adds the headers by which browsers load and run nothing but what this server sends, and show it in
-// no frame of another site.
-func guarded(next http.Handler) http.Handler {
+// withSecurityHeaders adds the headers that restrict browsers to this server's content and forbid framing by
+// other sites.
+func withSecurityHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Content-Security-Policy", policyOf(r.URL.Path))
@@ -135,15 +138,15 @@ func guarded(next http.Handler) http.Handler {
 	})
 }
 
-// errNoCluster means that there is nothing to see here yet.
+// errNoCluster means that the server does not belong to a cluster yet.
 var errNoCluster = fault("this server is in no cluster")
 
-// user is who is signed in.
+// user is a signed-in user.
 type user struct {
 	name      string
 	role      access.Role
-	certified bool      // by the certificate of the browser, and not by a session that can be ended
-	ends      time.Time // of the session
+	certified bool      // signed in by a client certificate, not by a session that can be ended
+	ends      time.Time // end of the session
 }
 
 // client calls the API of this node as a user.

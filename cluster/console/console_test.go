@@ -32,7 +32,7 @@ func serve(t testing.TB, f *fake) (*Console, *httptest.Server) {
 	return c, s
 }
 
-// browser is one with cookies, in which a user signs in.
+// browser returns an HTTP client with cookies in which the user is signed in.
 func browser(t *testing.T, c *Console, s *httptest.Server, name string) *http.Client {
 	t.Helper()
 	jar, err := cookiejar.New(nil)
@@ -81,7 +81,7 @@ func TestServe(t *testing.T) {
 		r.AddCookie(anna)
 		c.Handler().ServeHTTP(w, r)
 	})
-	t.Fatal((&http.Server{Addr: *address, Handler: signedIn, TLSConfig: s.TLS, ReadHeaderTimeout: time.Minute}).ListenAndServeTLS("", ""))
+	t.Fatalf("ListenAndServeTLS: %v", (&http.Server{Addr: *address, Handler: signedIn, TLSConfig: s.TLS, ReadHeaderTimeout: time.Minute}).ListenAndServeTLS("", ""))
 }
 
 var (
@@ -89,12 +89,12 @@ var (
 	handler = regexp.MustCompile(`(?i)<[^>]* (style|on[a-z]+)=`)
 )
 
-// TestPages are made of what the cluster says, in which the texts of users stay text.
+// TestPages checks that pages show the cluster's state and escape user-supplied text.
 func TestPages(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")
 	for path, wants := range map[string][]string{
-		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"}, "/machines?find=s2": {"3 of 7 machines"},
+		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"}, "/machines?find=s2": {"3 of 7 VMs"},
 		"/machine?name=vWS08-SQL01": {"runs on WS08R2-S1", "Live migrate to WS08R2-S2", "clusterctl live-migrate vWS08-SQL01 --to WS08R2-S2"}, "/machine?name=" + url.QueryEscape(harmful): {"runs on"},
 		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
 		"/nodes": {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"}, "/storage": {"WS08R2-S2</bdi>: redirected", "(no path to the LUN)", "naa.6001"},
@@ -116,7 +116,7 @@ func TestPages(t *testing.T) {
 	}
 }
 
-func TestWhoMayDoWhat(t *testing.T) {
+func TestRolePermissions(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	start := func(b *http.Client, name string) string {
@@ -152,7 +152,7 @@ func TestWhoMayDoWhat(t *testing.T) {
 	}
 }
 
-// TestOpenPageFollowsTheCluster: the first message has the content of the page.
+// TestOpenPageFollowsTheCluster checks that the first live update carries the page's content.
 func TestOpenPageFollowsTheCluster(t *testing.T) {
 	c, s := serve(t, &fake{})
 	res, err := browser(t, c, s, "anna").Get(s.URL + "/live?page=%2Fnodes")
@@ -161,11 +161,12 @@ func TestOpenPageFollowsTheCluster(t *testing.T) {
 	}
 	defer res.Body.Close()
 	if text := firstContent(t, res.Body); !strings.Contains(text, "2 of 2 nodes are up.") {
-		t.Error(text)
+		t.Errorf("first live update = %s, want the node summary", text)
 	}
 }
 
-// TestOpenPagesShareTheWork: a page is made once in an interval, however many people look at it.
+// TestOpenPagesShareTheWork checks that a page is rendered once per interval, regardless of the number of
+// viewers.
 func TestOpenPagesShareTheWork(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
@@ -197,11 +198,11 @@ func TestOpenPagesShareTheWork(t *testing.T) {
 	}
 	defer res.Body.Close()
 	if text := firstContent(t, res.Body); !strings.Contains(text, "/wizard?do=machine") {
-		t.Error(text)
+		t.Errorf("administrator's live update = %s, want a link to the wizard", text)
 	}
 }
 
-// TestPageDoesNotGoBackAfterAButton: what was made for open pages before it is not sent afterwards.
+// TestPageDoesNotGoBackAfterAButton checks that content cached before an action is not sent afterwards.
 func TestPageDoesNotGoBackAfterAButton(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b, path := browser(t, c, s, "anna"), "/machine?name=vWS08-SQL01"
@@ -221,7 +222,7 @@ func TestPageDoesNotGoBackAfterAButton(t *testing.T) {
 	}
 }
 
-// firstContent returns the first message of a stream that is more than a sign of life.
+// firstContent returns the first message of a stream that is not a heartbeat.
 func firstContent(t *testing.T, stream io.Reader) string {
 	t.Helper()
 	for lines := bufio.NewReader(stream); ; {
@@ -235,8 +236,8 @@ func firstContent(t *testing.T, stream io.Reader) string {
 	}
 }
 
-// TestOpenPageOfWhatIsGone says so, and not that the connection is lost.
-func TestOpenPageOfWhatIsGone(t *testing.T) {
+// TestOpenPageOfDeletedObject checks that the page reports the deletion and not a lost connection.
+func TestOpenPageOfDeletedObject(t *testing.T) {
 	c, s := serve(t, &fake{})
 	res, err := browser(t, c, s, "anna").Get(s.URL + "/live?page=" + url.QueryEscape("/machine?name=deleted"))
 	if err != nil {
@@ -244,11 +245,11 @@ func TestOpenPageOfWhatIsGone(t *testing.T) {
 	}
 	defer res.Body.Close()
 	if text := firstContent(t, res.Body); !strings.Contains(text, "There is no machine deleted.") {
-		t.Error(text)
+		t.Errorf("live update of a deleted VM = %s, want a not-found message", text)
 	}
 }
 
-// has fails the test unless a page has some texts. One that begins with "!" must not be there.
+// has fails the test unless the page contains the texts. A text that begins with "!" must be absent.
 func has(t *testing.T, b *http.Client, address string, wants ...string) {
 	t.Helper()
 	_, text := read(t, b, address)
@@ -263,13 +264,13 @@ func has(t *testing.T, b *http.Client, address string, wants ...string) {
 func TestLongLists(t *testing.T) {
 	c, s := serve(t, &fake{large: 62})
 	b := browser(t, c, s, "anna")
-	has(t, b, s.URL+"/machines", "4007 machines", "1 to 100 of 4007", "/machines?from=100", "!Previous rows")
+	has(t, b, s.URL+"/machines", "4007 VMs", "1 to 100 of 4007", "/machines?from=100", "!Previous rows")
 	has(t, b, s.URL+"/machines?from=99999", "4001 to 4007 of 4007", "/machines?from=3900", "!More rows")
 	has(t, b, s.URL+"/machines?from=-5", "1 to 100 of 4007")
-	has(t, b, s.URL+"/machines?find=A07+vm-0612", "1 of 4007 machines", "name=vm-0612")
-	has(t, b, s.URL+"/machines?find="+url.QueryEscape("БУХ"), "1 of 4007 machines")
-	has(t, b, s.URL+"/machines?find=files", "0 of 4007 machines", "/group?name=Files")
-	has(t, b, s.URL+"/machines?node=a01", "64 machines")
+	has(t, b, s.URL+"/machines?find=A07+vm-0612", "1 of 4007 VMs", "name=vm-0612")
+	has(t, b, s.URL+"/machines?find="+url.QueryEscape("БУХ"), "1 of 4007 VMs")
+	has(t, b, s.URL+"/machines?find=files", "0 of 4007 VMs", "/group?name=Files")
+	has(t, b, s.URL+"/machines?node=a01", "64 VMs")
 	has(t, b, s.URL+"/machines?off=on", "1 machine<", "vWS08-WEB01")
 	has(t, b, s.URL+"/nodes?find=a6", "name=a62", "!name=a59")
 	has(t, b, s.URL+"/machine?name=vm-0612", "Live migrate to the best node", ">a62</option>", "!>a07</option>")
@@ -286,7 +287,7 @@ func TestMoveHasCurveAndForecast(t *testing.T) {
 	has(t, b, s.URL+"/", "in about 6 s", `aria-label="85 %"`, "Any 1 of them may still fail.")
 }
 
-// TestWithoutQuorum the pages show what the node knows, and offer nothing.
+// TestWithoutQuorum checks that pages show the node's last known state and offer no actions.
 func TestWithoutQuorum(t *testing.T) {
 	f := &fake{}
 	f.change(func(s *apipb.StatusResponse) { s.Stale, s.Quorum.State, s.Quorum.Have = true, "lost", 1 })

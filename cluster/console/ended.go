@@ -15,21 +15,23 @@ import (
 	"quorate/internal/durable"
 )
 
-// endedFile is in the folder of the node's state. It has the sessions that were ended, so that a restart does
-// not let them count again.
+// endedFile is the file in the node's state directory that lists the ended sessions, so that they stay
+// invalid after a restart.
 const endedFile = "console-ended.json"
 
-// allOf stands for all sessions that a user has now. No text of a session has a colon.
+// allOf returns the key that stands for all current sessions of a user. It cannot collide with a session
+// token, which has no colon.
 func allOf(user string) string { return "user:" + strings.ToLower(user) }
 
-// ended are the sessions that people ended before their time.
+// ended holds the sessions that users ended before they expired.
 type ended struct {
 	mu   sync.Mutex
-	path string           // empty: they are not stored
-	all  map[string]int64 // until when they would have lasted, as Unix time, by their hashes
+	path string           // if empty, the sessions are not persisted
+	all  map[string]int64 // original expiry as Unix time, by session hash
 }
 
-// hashOf keeps a session out of the file: a node that has not heard of its end yet would accept it.
+// hashOf hashes a session token, to keep it out of the file: a node that has not yet learned of the session's
+// end would accept the token.
 func hashOf(session string) string {
 	sum := sha256.Sum256([]byte(session))
 	return hex.EncodeToString(sum[:])
@@ -47,11 +49,12 @@ func (e *ended) load(path string) error {
 	return json.Unmarshal(text, &e.all)
 }
 
-// add ends a session, or allOf a user. It is ended even if that cannot be stored.
+// add ends a session, or all sessions of a user (see allOf). The session is ended even if it cannot be
+// persisted.
 func (e *ended) add(session string, until time.Time) error {
 	now := time.Now()
 	if !until.After(now) || until.After(now.Add(sessionTime+time.Minute)) {
-		return nil // it is over, or no session
+		return nil // already expired, or not a valid session
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -77,7 +80,8 @@ func (e *ended) has(text string, s session) bool {
 	return s.Ends <= max(e.all[hashOf(text)], e.all[hashOf(allOf(s.User))])
 }
 
-// firstFree lets a new session end so much later that it is not taken for one that was ended in the same second.
+// firstFree postpones the expiry of a new session until it differs from any session that was ended in the
+// same second.
 func (e *ended) firstFree(secret []byte, s session) session {
 	for e.has(sign(secret, s), s) {
 		s.Ends++

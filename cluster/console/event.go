@@ -12,16 +12,17 @@ import (
 	"quorate/internal/shell"
 )
 
-// stateMeanings are those of events that tell of any state, for when that state is a warning or an error.
+// stateMeanings explains the generic state events when their level is warning or error.
 var stateMeanings = map[string]notify.Meaning{
 	"volume-state": {
-		Means:  "The node cannot use the volume directly now. If it is paused, reads and writes wait, which is usual for a moment while the coordinator changes. If it is redirected, they go through another node.",
-		Remedy: "If it lasts: clusterctl csv show NAME",
+		Means:  "The node cannot access the volume directly now. If the volume is paused, reads and writes wait, which is normal for a moment while the coordinator changes. If it is redirected, they go through another node.",
+		Remedy: "If this persists: clusterctl csv show NAME",
 	},
-	"group-state": {Means: "It does not run as it should now. The text has the reason.", Remedy: "If it lasts: clusterctl explain group NAME"},
+	"group-state": {Means: "The VM or group is not running as it should. The event's text gives the reason.", Remedy: "If this persists: clusterctl explain group NAME"},
 }
 
-// meaningOf returns what an event means. Most of those that only inform say all in their text, and have none.
+// meaningOf returns the explanation of an event. Most informational events are self-explanatory and have
+// none.
 func meaningOf(e *apipb.Event) notify.Meaning {
 	m, is := notify.Meanings[e.Kind]
 	if !is && e.Level != "info" {
@@ -33,20 +34,21 @@ func meaningOf(e *apipb.Event) notify.Meaning {
 	return m
 }
 
-// around is how far before and after an event others count as of the same time.
+// around is the time before and after an event within which other events are considered related.
 const around = 5 * time.Minute
 
-// maxAround is how many of them are shown on each side.
+// maxAround limits the related events shown before and after an event.
 const maxAround = 15
 
 type eventView struct {
 	Event   *apipb.Event
-	Subject string         // the address of its page; empty: it has none
-	Events  []*apipb.Event // of the same time, among them its cause
+	Subject string         // URL of the subject's page, if it has one
+	Events  []*apipb.Event // events at about the same time, which may include the cause
 }
 
-// event explains one: who asked for it, what it means, and what else happened then.
-func event(a asked) error {
+// event renders the page that explains an event: who requested it, what it means, and what else happened at
+// that time.
+func event(a viewRequest) error {
 	all, err := a.latest(func(*apipb.Event) bool { return true })
 	if err != nil {
 		return err
@@ -68,7 +70,7 @@ func event(a asked) error {
 	return nil
 }
 
-// pageOf returns the address of the page about what has a name; empty: there is none.
+// pageOf returns the URL of the page for the named object, or "" if there is none.
 func pageOf(s *apipb.StatusResponse, name string) string {
 	switch g := groupNamed(s, name); {
 	case g != nil && isMachine(g):

@@ -10,8 +10,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// latest returns the events that a function chooses, the newest first.
-func (a asked) latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err error) {
+// latest returns the events that choose accepts, newest first.
+func (a viewRequest) latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err error) {
 	stream, err := a.api.Events(a.ctx, connect.NewRequest(&apipb.EventsRequest{}))
 	if err != nil {
 		return nil, err
@@ -26,11 +26,11 @@ func (a asked) latest(choose func(*apipb.Event) bool) (out []*apipb.Event, err e
 	return out, stream.Err()
 }
 
-// maxHistory is how many events the page of a machine, a group or a node has.
+// maxHistory is the number of events on the page of a VM, a group or a node.
 const maxHistory = 20
 
 // history returns the latest events about something.
-func (a asked) history(subject string) ([]*apipb.Event, error) {
+func (a viewRequest) history(subject string) ([]*apipb.Event, error) {
 	all, err := a.latest(func(e *apipb.Event) bool { return e.Subject == subject })
 	return all[:min(maxHistory, len(all))], err
 }
@@ -43,7 +43,7 @@ type eventsView struct {
 	list[*apipb.Event]
 }
 
-func events(a asked) error {
+func events(a viewRequest) error {
 	v := &eventsView{Levels: map[string]bool{}, Subject: a.q.Get("subject"), Text: a.q.Get("text")}
 	levels := a.q["level"]
 	if len(levels) == 0 {

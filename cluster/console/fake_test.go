@@ -23,25 +23,25 @@ import (
 // secret is what the nodes of the tests share.
 var secret = []byte("a secret of the nodes")
 
-// fake is a cluster with users' texts that would do harm if they were taken for HTML.
+// fake is a cluster whose user-supplied texts would be harmful if rendered as HTML.
 type fake struct {
 	apipbconnect.UnimplementedClusterServiceHandler
 	mu    sync.Mutex
-	asked []string // by whom, and what; guarded by mu
-	// sockets is the folder with those of a real machine; empty: there is none.
+	asked []string // the requests received, with their users; guarded by mu
+	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.
 	other    *Console
-	statuses atomic.Int64 // how often the status was asked for
-	busy     atomic.Bool  // another operation is in the way of a restore
-	plain    bool         // without texts that would do harm, and without a fault
-	alone    bool         // it is in no cluster
-	large    int          // how many more nodes there are, with 4,000 machines
+	statuses atomic.Int64 // number of Status calls
+	busy     atomic.Bool  // another operation blocks a restore
+	plain    bool         // no harmful texts and no faults
+	alone    bool         // the node is in no cluster
+	large    int          // number of extra nodes, which run 4,000 VMs
 	// changes are made to each status; guarded by mu.
 	changes []func(*apipb.StatusResponse)
-	// hangs keeps the backup target "far" from answering until it is closed; nil: there is no such target.
+	// hangs blocks the backup target "far" until it is closed. If it is nil, that target does not exist.
 	hangs chan struct{}
-	// withCertificate is who shows a certificate.
+	// withCertificate is the caller that a client certificate identifies.
 	withCertificate access.Caller
 }
 
@@ -188,7 +188,7 @@ func (f *fake) done() []string {
 	return slices.Clone(f.asked)
 }
 
-// LiveMigrate has the machine arrive at once.
+// LiveMigrate completes the migration immediately.
 func (f *fake) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
 	f.say(ctx, "moves %s to %q", r.Msg.Vm, r.Msg.To)
 	f.change(func(s *apipb.StatusResponse) { groupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
@@ -287,7 +287,7 @@ func (f *fake) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartRequ
 	return connect.NewResponse(&apipb.VmStartResponse{Group: &apipb.GroupInfo{Name: r.Msg.Name, Owner: "WS08R2-S2"}}), nil
 }
 
-// RoleOf has the users of the tests. eve has been revoked.
+// RoleOf returns the roles of the test users. eve has been revoked.
 func (*fake) RoleOf(name string, _ []byte) (access.Role, error) {
 	switch name {
 	case "anna":

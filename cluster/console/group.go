@@ -14,8 +14,8 @@ type groupsView struct {
 	Groups []groupRow
 }
 
-// groups are the services and applications that are not machines.
-func groups(a asked) error {
+// groups renders the list of groups that are not VMs.
+func groups(a viewRequest) error {
 	v := &groupsView{list: listed(a, slices.DeleteFunc(slices.Clone(a.Status.Groups), isMachine), a.wordsOf)}
 	for _, g := range v.Rows {
 		row := groupRow{GroupInfo: g}
@@ -38,7 +38,7 @@ type groupView struct {
 	Events []*apipb.Event
 }
 
-func group(a asked) (err error) {
+func group(a viewRequest) (err error) {
 	g := groupNamed(a.Status, a.q.Get("name"))
 	if g == nil {
 		return fault("there is no service %q", a.q.Get("name"))
@@ -55,7 +55,7 @@ func group(a asked) (err error) {
 		a.Health.Texts = []string{sentence(g.Detail)}
 	}
 	switch {
-	case g.Type == cluster.TypeCluster: // it cannot be stopped or moved
+	case g.Type == cluster.TypeCluster: // the cluster's own group cannot be stopped or moved
 	case g.MigratingTo != "":
 		a.Health.Sign, a.Health.Title = "busy", a.T("%s moves to %s.", g.Name, g.MigratingTo)
 	case g.State == "offline":

@@ -8,7 +8,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// health is the sentence with which a page begins: how it is, and what to do.
+// health is the banner at the top of a page: the current status and the recommended actions.
 type health struct {
 	Sign  string // well, busy, risk or bad
 	Title string
@@ -16,29 +16,30 @@ type health struct {
 	Acts  []act
 	Forms []form
 	More  []*apipb.ProblemInfo
-	// About leads to the page of what has the worst problem.
+	// About links to the page of the object with the worst problem.
 	About link
-	// Unlisted is for how many more problems there is no room.
+	// Unlisted is the number of further problems that are not shown.
 	Unlisted int
 }
 
 // form is a link to a wizard.
 type form struct{ Path, Says string }
 
-// maxProblems is how many problems are listed below the worst one. The loss of a rack has hundreds.
+// maxProblems is how many problems are listed below the worst one. The loss of a rack causes hundreds.
 const maxProblems = 6
 
 // troubles are headlines for problems, by their kinds. The cluster describes problems in English only.
 var troubles = map[string]string{
 	"quorum": "The quorum needs attention.", "witness": "The witness %s needs attention.", "node": "The node %s needs attention.",
 	"version": "The node %s needs attention.", "watchdog": "The node %s needs attention.", "volume": "The volume %s needs attention.",
-	"path": "The volume %s needs attention.", "space": "The volume %s is nearly full.", "machine": "The machine %s needs attention.",
-	"group": "The service %s needs attention.", "network": "The network %s needs attention.", "reserve": "There is too little room for the loss of a node.",
+	"path": "The volume %s needs attention.", "space": "The volume %s is nearly full.", "machine": "The VM %s needs attention.",
+	"group": "The service %s needs attention.", "network": "The network %s needs attention.", "reserve": "There is not enough spare capacity to survive a node failure.",
 	"san-path": "The path to the SAN over %s needs attention.",
 	"disarmed": "The cluster is disarmed.", "update": "The update has stopped.",
 }
 
-// worst returns the health that the problems of some kinds make, or all problems. If there is none, it says well.
+// worst returns the banner for the problems of the given kinds, or for all problems. If there are none, its
+// title is well.
 func (p page) worst(well string, kinds ...string) health {
 	all := slices.DeleteFunc(slices.Clone(p.Status.Problems), func(x *apipb.ProblemInfo) bool {
 		return len(kinds) > 0 && !slices.Contains(kinds, x.Kind) && !p.concernsAll(x)
@@ -62,10 +63,10 @@ func (p page) worst(well string, kinds ...string) health {
 	return h
 }
 
-// concernsAll tells whether every page has to name a problem.
+// concernsAll reports whether a problem must be shown on every page.
 func (p page) concernsAll(x *apipb.ProblemInfo) bool { return x.Kind == "quorum" && p.Status.Stale }
 
-// explain adds to the health of a page what the problems of its subject mean, and what to do about them.
+// explain adds the problems of the page's subject to its banner, with their impact and remedy.
 func (p *page) explain(subject string, kinds ...string) {
 	if p.Status.Stale {
 		p.Health = health{Sign: "bad", Title: p.T("The state of %s is not known.", subject), Texts: []string{p.T("Last known: %s", p.Health.Title)}}

@@ -14,53 +14,53 @@ import (
 )
 
 const (
-	// maxJobs is how many jobs a node knows at once. Those that have ended are forgotten first.
+	// maxJobs is the number of jobs that a node remembers. Finished jobs are forgotten first.
 	maxJobs = 200
-	// maxRunning is how many of them may run at once.
+	// maxRunning limits the number of concurrent jobs.
 	maxRunning = 20
-	// jobTime limits a job: a large disk is copied for hours.
+	// jobTime is the timeout of a job. Copying a large disk takes hours.
 	jobTime = 24 * time.Hour
-	// quickJob is how long a browser waits for a job, so that most pages have its end at once.
+	// quickJob is how long a request waits for its job, so that most job pages show the result immediately.
 	quickJob = 1500 * time.Millisecond
 )
 
-// job is something that was begun by a form, and goes on whether anybody looks or not. Other nodes do not
-// know it: what it does is shown there by its effect.
+// job is an operation that a form started. It continues even if no page is open. Other nodes do not know the
+// job and show only its effects.
 type job struct {
-	id      string // that of its form
+	id      string // ID of the form that started the job
 	title   string // in English
-	command string // that does the same
-	again   string // the address of its wizard, with the answers
+	command string // equivalent clusterctl command
+	again   string // URL of the wizard, with the answers filled in
 	began   time.Time
 
-	mu   sync.Mutex // guards what follows
+	mu   sync.Mutex // guards the following fields
 	step phrase
-	end  *outcome // nil: it runs
+	end  *outcome // nil while the job is running
 	err  error
 	done chan struct{}
 }
 
-// outcome is what came of a job.
+// outcome is the result of a job.
 type outcome struct {
 	Text   phrase
-	Next   []link // with texts that are translated
-	Made   string // the name of a machine to which the page leads
-	Node   string // the same for a node
+	Next   []link // links whose texts are translated
+	Made   string // name of a VM to link to
+	Node   string // name of a node to link to
 	Report *apipb.Report
 }
 
 type link struct{ Path, Text string }
 
-// jobs are those of this node.
+// jobs holds the jobs of this node.
 type jobs struct {
 	mu  sync.Mutex
 	all map[string]*job
 }
 
-// errBusy means that too much goes on.
-var errBusy = fault("%d tasks of the console run on this node already: wait until one of them has ended", maxRunning)
+// errBusy means that too many jobs are running.
+var errBusy = fault("%d console tasks are already running on this node: wait until one of them finishes", maxRunning)
 
-// begin runs a function as a job of a user. The same form begins one job, however often it is sent.
+// begin runs do as a job of the user. A form starts only one job, however often it is submitted.
 func (c *Console) begin(j *job, u user, do func(context.Context, service, func(phrase)) (outcome, error)) (*job, error) {
 	c.jobs.mu.Lock()
 	defer c.jobs.mu.Unlock()
@@ -91,8 +91,8 @@ func (c *Console) begin(j *job, u user, do func(context.Context, service, func(p
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 		defer cancel()
-		end, err := do(ctx, c.client(u), j.tell)
-		c.Log.Info("a task of the console has ended", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
+		end, err := do(ctx, c.client(u), j.setStep)
+		c.Log.Info("console task finished", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.end, j.err = &end, err
@@ -101,14 +101,14 @@ func (c *Console) begin(j *job, u user, do func(context.Context, service, func(p
 	return j, nil
 }
 
-// of returns the job that a user has begun with a form; nil: there is none on this node.
+// of returns the job that the user started with the form, or nil if this node has none.
 func (all *jobs) of(u user, form string) *job {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	return all.all[u.name+"/"+form]
 }
 
-func (j *job) tell(step phrase) {
+func (j *job) setStep(step phrase) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.step = step
@@ -125,15 +125,15 @@ func (j *job) ended() bool {
 
 type jobView struct {
 	Step, Command string
-	Again         string // the address of the wizard, after a failure
+	Again         string // URL of the wizard, set after a failure
 	outcome
 }
 
-// jobPage shows what a job does, and at last what came of it.
-func jobPage(a asked) error {
+// jobPage renders the progress of a job and finally its result.
+func jobPage(a viewRequest) error {
 	j := a.console.jobs.of(a.User, a.q.Get("id"))
 	if j == nil {
-		return fault("this node does not know the task: if another node had begun it, its effect is on the other pages")
+		return fault("this node does not know the task: if another node started it, the other pages show its effect")
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -145,10 +145,10 @@ func jobPage(a asked) error {
 	switch {
 	case j.end == nil:
 		v.Step = j.step.in(a.Lang)
-		a.Health = health{Sign: "busy", Title: a.T(j.title), Texts: []string{a.T("This goes on, also when you leave this page.")}}
+		a.Health = health{Sign: "busy", Title: a.T(j.title), Texts: []string{a.T("The task continues even if you leave this page.")}}
 	case j.err != nil:
 		v.outcome, v.Again = outcome{}, j.again
-		a.Health = health{Sign: "bad", Title: a.T("%s: this has failed.", a.T(j.title)), Texts: []string{sentence(plain(a.Lang, j.err))}}
+		a.Health = health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.title)), Texts: []string{sentence(plain(a.Lang, j.err))}}
 	default:
 		a.Health = health{Sign: "well", Title: j.end.Text.in(a.Lang)}
 		if r := j.end.Report; r != nil && r.Errors+r.Warnings > 0 {
@@ -161,7 +161,7 @@ func jobPage(a asked) error {
 	return nil
 }
 
-// toJob waits a moment for a job, and shows its page.
+// toJob waits briefly for a job and redirects to its page.
 func toJob(w http.ResponseWriter, r *http.Request, j *job) {
 	select {
 	case <-j.done:

@@ -11,18 +11,18 @@ import (
 // pageRows is how many rows a list shows at once.
 const pageRows = 100
 
-// list is a part of what a search has found.
+// list is one page of search results.
 type list[T any] struct {
 	Find         string
 	Rows         []T
 	All, Found   int
-	First, Last  int    // the numbers of the rows, from 1
-	Before, Next string // the addresses of the other parts; empty: there is none
+	First, Last  int    // row numbers, starting at 1
+	Before, Next string // URLs of the previous and next page, if any
 }
 
-// listed returns the part of a list that the query asks for. A row is found if it has every word of the search,
-// in any case.
-func listed[T any](a asked, all []T, words func(T) []string) list[T] {
+// listed returns the page of results that the query selects. A row matches if it contains every search word,
+// ignoring case.
+func listed[T any](a viewRequest, all []T, words func(T) []string) list[T] {
 	l := list[T]{Find: strings.TrimSpace(a.q.Get("find")), All: len(all), Rows: all}
 	if wanted := strings.Fields(strings.ToLower(l.Find)); len(wanted) > 0 {
 		l.Rows = slices.DeleteFunc(slices.Clone(all), func(row T) bool {
@@ -31,7 +31,7 @@ func listed[T any](a asked, all []T, words func(T) []string) list[T] {
 		})
 	}
 	l.Found = len(l.Rows)
-	from, _ := strconv.Atoi(a.q.Get("from")) // what is no number is the beginning
+	from, _ := strconv.Atoi(a.q.Get("from")) // an invalid number selects the first page
 	from = max(0, min(from, l.Found-1)) / pageRows * pageRows
 	l.First, l.Last = from+1, min(from+pageRows, l.Found)
 	l.Rows = l.Rows[from:l.Last]

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// liveInterval is how often an open page is compared with the cluster.
+// liveInterval is the refresh interval of open pages.
 const liveInterval = time.Second
 
 // updates sends the content of a page whenever it has changed (WHATWG HTML, "Server-sent events").
@@ -26,20 +26,20 @@ func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 	case c.live <- struct{}{}:
 		defer func() { <-c.live }()
 	default:
-		http.Error(w, fmt.Sprintf("%d pages are open already: reload this one to see what is new", maxLive), http.StatusServiceUnavailable)
+		http.Error(w, fmt.Sprintf("%d pages are already open: reload this page to update it", maxLive), http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := http.NewResponseController(w)
-	_ = out.SetReadDeadline(time.Time{}) // that of the request would end the stream
+	_ = out.SetReadDeadline(time.Time{}) // the request's read deadline would end the stream
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	changes := make(chan string)
 	go c.follow(ctx, r, u, at, changes)
-	// The page tells by these whether the node is there, also while its content takes long.
+	// Heartbeats tell the page that the node is alive, even while rendering is slow.
 	tick := time.NewTicker(liveInterval)
 	defer tick.Stop()
-	for err == nil { // else the browser asks again, another node if this one is away
+	for err == nil { // after an error the browser reconnects, to another node if this one is down
 		select {
 		case text, more := <-changes:
 			if !more {
@@ -62,7 +62,7 @@ func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.U
 	tick := time.NewTicker(liveInterval)
 	defer tick.Stop()
 	for before := ""; ; {
-		if _, err := c.who(r); err != nil {
+		if _, err := c.authenticate(r); err != nil {
 			return
 		}
 		now, err := c.content(r, u, at)
@@ -70,7 +70,7 @@ func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.U
 			return
 		}
 		if now != before {
-			text, _ := json.Marshal(now) // a string always can be
+			text, _ := json.Marshal(now) // marshaling a string cannot fail
 			select {
 			case changes <- string(text):
 			case <-ctx.Done():
@@ -86,13 +86,14 @@ func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.U
 	}
 }
 
-// contents are pages as they were a moment ago. However many people look at one, it is made once in an interval.
+// contents caches rendered pages, so that each is rendered once per interval regardless of the number of
+// viewers.
 type contents struct {
 	mu  sync.Mutex
 	all map[string]*content
 }
 
-// forget has all pages made anew, because the cluster was changed.
+// forget clears the cache after a change to the cluster.
 func (c *contents) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,13 +101,14 @@ func (c *contents) forget() {
 }
 
 type content struct {
-	mu   sync.Mutex // held while it is made
+	mu   sync.Mutex // held while the page is rendered
 	at   time.Time
 	text string
 	err  error
 }
 
-// content makes the part of a page that changes. It is the same for all users with a role, but for their tasks.
+// content renders the dynamic part of a page. All users with the same role share it, except for the job and
+// account pages.
 func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) {
 	lang, now := langOf(r), time.Now()
 	key := fmt.Sprintf("%d %s %s", u.role, lang, at.RequestURI())
@@ -134,7 +136,8 @@ func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) 
 	if now.Sub(x.at) >= liveInterval*9/10 {
 		began := time.Now()
 		x.text, x.err = c.makeContent(u, at, lang)
-		// A page that is made quickly is due at the next tick. After a slow one, those who waited take it too.
+		// A page that rendered quickly is rendered again at the next tick. The result of a slow render is
+		// shared with the requests that waited for it.
 		if x.at = time.Now(); x.at.Sub(began) < liveInterval/2 {
 			x.at = began
 		}
@@ -142,13 +145,13 @@ func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) 
 	return x.text, x.err
 }
 
-// forgetContent is after how long a page that nobody looks at is forgotten.
+// forgetContent is how long a page without viewers stays in the cache.
 const forgetContent = 10 * time.Second
 
 func (c *Console) makeContent(u user, at *url.URL, lang string) (string, error) {
-	// Others wait for it too, so that it does not end with one request.
+	// Other requests wait for this result too, so it must not depend on one request's context.
 	p, file, err := c.show(context.Background(), u, at.Path, at.Query(), lang)
-	if err != nil { // such as a machine that was deleted meanwhile
+	if err != nil { // for example, the VM has been deleted
 		p.failed(err)
 		file = "error.html"
 	}

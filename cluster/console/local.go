@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// local is a transport to a handler in this process. Both sides can send at the same time, as with HTTP/2,
-// whose version it therefore names: Connect has no bidirectional streams with less.
+// local is a transport to a handler in this process. It is full duplex and reports HTTP/2, which Connect
+// requires for bidirectional streams.
 type local struct{ handler http.Handler }
 
 // RoundTrip implements http.RoundTripper.
@@ -27,7 +27,7 @@ func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
 			q.Body = http.NoBody
 		}
 		defer q.Body.Close()
-		// A handler that waits for more of the request ends with its caller, as does one that answers it.
+		// When the caller cancels, unblock a handler that is reading the request or writing the response.
 		defer context.AfterFunc(ctx, func() { _ = q.Body.Close(); _ = in.CloseWithError(context.Cause(ctx)) })()
 		t.handler.ServeHTTP(a, q)
 	}()
@@ -44,7 +44,7 @@ func (t local) RoundTrip(r *http.Request) (*http.Response, error) {
 	}, nil
 }
 
-// readCloser ends the handler when nobody reads any more.
+// readCloser cancels the handler when the response body is closed.
 type readCloser struct {
 	*io.PipeReader
 	end context.CancelFunc
@@ -87,5 +87,5 @@ func (a *reply) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Flush implements http.Flusher. Nothing is kept back.
+// Flush implements http.Flusher. Writes are not buffered.
 func (a *reply) Flush() { a.begin(http.StatusOK) }

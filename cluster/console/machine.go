@@ -11,7 +11,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// groupRow is a machine or a service in a list, with what is most often done with it.
+// groupRow is a VM or service in a list, with its most common actions.
 type groupRow struct {
 	*apipb.GroupInfo
 	Acts []act
@@ -19,16 +19,16 @@ type groupRow struct {
 
 type machinesView struct {
 	list[*apipb.GroupInfo]
-	Node     string // whose machines alone are listed
-	Off      bool   // only those that are off are listed
+	Node     string // if set, only this node's VMs are listed
+	Off      bool   // list only VMs that are off
 	Machines []groupRow
-	Others   []link // nodes and services that the search finds too
+	Others   []link // nodes and services that also match the search
 }
 
-// maxOthers is how many nodes and services a search for machines names.
+// maxOthers limits the nodes and services shown by a search for VMs.
 const maxOthers = 10
 
-// wordsOf are those by which a search finds a machine or a service.
+// wordsOf returns the search terms of a VM or service.
 func (p page) wordsOf(g *apipb.GroupInfo) []string {
 	words := []string{g.Name, g.Owner, g.State, p.Word(g.State), g.Volume}
 	for _, r := range g.Resources {
@@ -37,7 +37,7 @@ func (p page) wordsOf(g *apipb.GroupInfo) []string {
 	return words
 }
 
-func machines(a asked) error {
+func machines(a viewRequest) error {
 	v := &machinesView{Node: a.q.Get("node"), Off: a.q.Has("off")}
 	all := slices.DeleteFunc(slices.Clone(a.Status.Groups), func(g *apipb.GroupInfo) bool {
 		return !isMachine(g) || v.Node != "" && !strings.EqualFold(g.Owner, v.Node) || v.Off && !isOff(g)
@@ -53,9 +53,9 @@ func machines(a asked) error {
 		}
 		v.Machines = append(v.Machines, row)
 	}
-	a.Health = a.worst(a.T("%d machines", v.All), "machine")
+	a.Health = a.worst(a.T("%d VMs", v.All), "machine")
 	if v.Find != "" {
-		a.Health = health{Sign: "well", Title: a.T("%d of %d machines", v.Found, v.All)}
+		a.Health = health{Sign: "well", Title: a.T("%d of %d VMs", v.Found, v.All)}
 		v.Others = othersNamed(a.Status, v.Find)
 	}
 	a.offer("machine", "import", "protect")
@@ -63,7 +63,7 @@ func machines(a asked) error {
 	return nil
 }
 
-// othersNamed returns the nodes and services that have a text in their names.
+// othersNamed returns the nodes and services whose names contain text.
 func othersNamed(s *apipb.StatusResponse, text string) (out []link) {
 	has := func(name string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(text)) }
 	for _, n := range s.Nodes {
@@ -85,20 +85,20 @@ type machineView struct {
 	Events []*apipb.Event
 	Move   *moveView
 	Charts []chart
-	// These are nil without quorum.
+	// Checkpoints and Backups are nil without quorum.
 	Checkpoints *checkpointsView
 	Backups     *backupsView
-	Replica     *apipb.ReplicaInfo // nil: it has none
+	Replica     *apipb.ReplicaInfo // nil if the VM is not replicated
 }
 
-// LagSeconds is that of the replica.
+// LagSeconds returns the replica's lag in seconds.
 func (v *machineView) LagSeconds() int64 { return v.Replica.GetLagMs() / 1000 }
 
-func machine(a asked) (err error) {
+func machine(a viewRequest) (err error) {
 	name := a.q.Get("name")
 	v := &machineView{VmShowResponse: &apipb.VmShowResponse{Group: groupNamed(a.Status, name)}}
 	a.View = v
-	if v.Group == nil || !a.Status.Stale { // without quorum, its volume cannot be read
+	if v.Group == nil || !a.Status.Stale { // without quorum, the VM's volume cannot be read
 		res, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
 		if err != nil && v.Group == nil {
 			return err
@@ -138,12 +138,13 @@ func machine(a asked) (err error) {
 	return err
 }
 
-// maxNamed is how many nodes get a button of their own as the target of a move. More are in a list to choose from.
+// maxNamed is the number of target nodes up to which each gets its own button. With more, the user chooses
+// from a list.
 const maxNamed = 2
 
-// moves are the buttons that move a machine or a group: to the best node, and to a named one.
+// moves returns the buttons that migrate a VM or move a group: to the best node, and to a named node.
 func moves(p *page, g *apipb.GroupInfo, name, best, named string) (out []act) {
-	targets := upBut(p.Status, g.Owner)
+	targets := upNodesExcept(p.Status, g.Owner)
 	if len(targets) > 1 {
 		out = append(out, groupAct(g, name, best))
 	}
@@ -166,12 +167,12 @@ func moves(p *page, g *apipb.GroupInfo, name, best, named string) (out []act) {
 func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) health {
 	h := health{Sign: cmp.Or(signOf(g.State), "well")}
 	start, off := groupAct(g, "start", p.T("Start")), groupAct(g, "off", p.T("Switch off"))
-	start.First, off.Loses = true, p.T("This cuts the power of %s. What it has not written to its disks is lost.", g.Name)
+	start.First, off.Loses = true, p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", g.Name)
 	switch {
 	case g.MigratingTo != "":
 		h.Sign, h.Title = "busy", p.T("%s moves to %s.", g.Name, g.MigratingTo)
 		h.Texts = []string{p.T("It keeps running on %s meanwhile.", g.Owner)}
-		h.Acts = []act{groupAct(g, "cancel", p.T("Cancel the move"))}
+		h.Acts = []act{groupAct(g, "cancel", p.T("Cancel the migration"))}
 	case g.State == "online":
 		h.Title = p.T("%s runs on %s.", g.Name, g.Owner)
 		h.Acts = moves(p, g, "migrate", p.T("Live migrate to the best node"), p.T("Live migrate to %s"))

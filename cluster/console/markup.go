@@ -6,23 +6,23 @@ import (
 	"strings"
 )
 
-// hyphenated finds a flag with its value, or a word with a hyphen.
+// hyphenated matches a flag with its value, or a hyphenated word.
 var hyphenated = regexp.MustCompile(`--[a-z-]+ [^\s-]\S*|[^\s/]*-[^\s/]*`)
 
-// whole writes a text whose lines do not end at the hyphen of a name or a flag, as browsers would have them.
+// whole renders text so that browsers do not break lines at the hyphens of names and flags.
 func whole(text string) template.HTML {
 	return marked(text, hyphenated, escaped, func(word string) template.HTML { return `<span class="word">` + escaped(word) + `</span>` })
 }
 
-// commands finds what is in backquotes, or the command with which a remedy ends.
+// commands matches text in backquotes, or the command at the end of a remedy.
 var commands = regexp.MustCompile("`[^`]+`" + `|clusterctl(?: [^\s,;]*[^\s,;:.])+$`)
 
-// prose writes a text with its commands as code.
+// prose renders text with its commands formatted as code.
 func prose(text string) template.HTML {
 	return marked(text, commands, whole, func(code string) template.HTML { return `<code>` + whole(strings.Trim(code, "`")) + `</code>` })
 }
 
-// marked writes what a pattern finds in a text by one function, and the rest by another.
+// marked renders the matches of pattern with found, and the remaining text with rest.
 func marked(text string, pattern *regexp.Regexp, rest, found func(string) template.HTML) template.HTML {
 	var out strings.Builder
 	done := 0

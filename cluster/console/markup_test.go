@@ -27,7 +27,7 @@ var words = regexp.MustCompile(`<span class="word">([^<]*)</span>`)
 // unmarked is a page without the marks that only keep words on one line.
 func unmarked(page string) string { return words.ReplaceAllString(page, "$1") }
 
-// FuzzProse: a text stays text, and loses nothing but backquotes.
+// FuzzProse checks that prose escapes its input and drops nothing but backquotes.
 func FuzzProse(f *testing.F) {
 	for _, text := range []string{harmful, "`" + harmful + "`", "clusterctl vm start --to " + harmful, "Бухгалтерия-1С &amp; a-b"} {
 		f.Add(text)

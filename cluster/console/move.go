@@ -13,26 +13,26 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// phases of a move, in the words of the API (migration.Phase), with those for people.
+// phases maps the API's migration phases (migration.Phase) to their display names.
 var phases = []phase{
 	{"prepare", "Prepare"}, {"copy", "Copy"}, {"settle", "Settle"}, {"finish", "Pause"}, {"switch", "Switch owner"}, {"announce", "Announce"},
 }
 
 type phase struct{ name, says string }
 
-// moveView is a machine on its way to another node.
+// moveView shows a migration in progress.
 type moveView struct {
 	*apipb.MigrationUpdate
 	Phases []phaseView
-	Says   string // its phase
-	// The points of polylines in a square of 100 by 100: what was sent, what was changed, and what is expected.
+	Says   string // display name of the current phase
+	// Polyline points in a 100 by 100 square: the send rate, the dirty rate and the forecast.
 	Curve, Dirty, Ahead string
-	Now                 float64 // where the forecast begins in that square
-	Most                int64   // the rate at its top, in bytes a second
-	Seconds             int64   // until the owner is expected to change; 0: not known
+	Now                 float64 // x coordinate at which the forecast begins
+	Most                int64   // rate at the top of the chart, in bytes per second
+	Seconds             int64   // expected time until the switchover; 0 if unknown
 }
 
-// Percent is how much of the memory that has to be sent is sent.
+// Percent returns the share of the memory that has been sent.
 func (v *moveView) Percent() int64 { return 100 * v.Bytes / max(1, v.Bytes+v.Remaining) }
 
 type phaseView struct {
@@ -40,7 +40,7 @@ type phaseView struct {
 	Done, Now bool
 }
 
-// rates are what moves sent while somebody looked.
+// rates records the transfer rates of migrations while a page shows them.
 type rates struct {
 	mu  sync.Mutex
 	all map[uint64]*course
@@ -52,13 +52,13 @@ type course struct {
 }
 
 const (
-	// maxRates is how many seconds of a move its picture has.
+	// maxRates is the number of seconds that a migration's chart covers.
 	maxRates = 120
-	// forgetRates is after how long without anybody who looks a move is forgotten.
+	// forgetRates is how long the rates of a migration are kept without viewers.
 	forgetRates = time.Minute
 )
 
-// note adds how a move goes, at most once a second, and returns all that is known.
+// note records a migration's rates, at most once a second, and returns all recorded rates.
 func (r *rates) note(u *apipb.MigrationUpdate, now time.Time) (rate, dirty []int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -81,8 +81,8 @@ func (r *rates) note(u *apipb.MigrationUpdate, now time.Time) (rate, dirty []int
 	return append([]int64(nil), c.rate...), append([]int64(nil), c.dirty...)
 }
 
-// runningMoves are those that have not ended.
-func runningMoves(a asked) ([]*apipb.MigrationUpdate, error) {
+// runningMoves returns the migrations in progress.
+func runningMoves(a viewRequest) ([]*apipb.MigrationUpdate, error) {
 	res, err := a.api.MigrationList(a.ctx, connect.NewRequest(&apipb.MigrationListRequest{}))
 	if err != nil {
 		return nil, err
@@ -90,8 +90,8 @@ func runningMoves(a asked) ([]*apipb.MigrationUpdate, error) {
 	return slices.DeleteFunc(res.Msg.Moves, func(u *apipb.MigrationUpdate) bool { return u.Done || u.Phase == "over" }), nil
 }
 
-// moveOf returns how a machine's move goes; nil: it does not move.
-func moveOf(a asked, name string) (*moveView, error) {
+// moveOf returns the progress of a VM's migration, or nil if it is not migrating.
+func moveOf(a viewRequest, name string) (*moveView, error) {
 	all, err := runningMoves(a)
 	for _, u := range all {
 		if u.Vm == name {
@@ -101,10 +101,10 @@ func moveOf(a asked, name string) (*moveView, error) {
 	return nil, err
 }
 
-// mostAhead is the share of a move's picture that its forecast may take, in percent.
+// mostAhead is the largest share of a migration's chart that the forecast may take, in percent.
 const mostAhead = 60
 
-func moveViewOf(a asked, u *apipb.MigrationUpdate) *moveView {
+func moveViewOf(a viewRequest, u *apipb.MigrationUpdate) *moveView {
 	v := &moveView{MigrationUpdate: u, Now: 100, Says: a.T("Waits")}
 	at := slices.IndexFunc(phases, func(p phase) bool { return p.name == u.Phase })
 	for i, p := range phases {
@@ -125,7 +125,7 @@ func moveViewOf(a asked, u *apipb.MigrationUpdate) *moveView {
 	return v
 }
 
-// points makes a line of figures from the left edge to a place. One figure makes a level line.
+// points returns a polyline of the values from the left edge to end. A single value yields a horizontal line.
 func points(all []int64, most int64, end float64) string {
 	if len(all) == 1 {
 		all = []int64{all[0], all[0]}

@@ -4,7 +4,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// maxAttached is how many machines are named beside a virtual network.
+// maxAttached limits the VMs listed beside a virtual network.
 const maxAttached = 12
 
 type virtualNetwork struct {
@@ -13,9 +13,9 @@ type virtualNetwork struct {
 	More  int
 }
 
-// networks shows those of the cluster, and the virtual ones of machines.
-func networks(a asked) error {
-	a.Health = a.worst(a.T("All networks are well."), "network")
+// networks renders the cluster networks and the virtual networks.
+func networks(a viewRequest) error {
+	a.Health = a.worst(a.T("All networks are healthy."), "network")
 	a.offer("network")
 	var all []virtualNetwork
 	for _, n := range a.Status.VirtualNetworks {

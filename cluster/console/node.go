@@ -10,17 +10,17 @@ import (
 	"quorate/internal/shell"
 )
 
-// nodeRow is a node in the list, with what runs there.
+// nodeRow is a node in the list, with the totals of its VMs.
 type nodeRow struct {
 	*apipb.NodeInfo
 	Machines int
 	Used     uint64 // MiB
 }
 
-// Percent is how much of its memory the machines have.
+// Percent returns the share of the node's memory that is assigned to VMs.
 func (n *nodeRow) Percent() uint64 { return min(100, 100*n.Used/max(1, n.MemoryMib)) }
 
-func nodes(a asked) error {
+func nodes(a viewRequest) error {
 	rows := make([]*nodeRow, len(a.Status.Nodes))
 	byName := map[string]*nodeRow{}
 	for i, n := range a.Status.Nodes {
@@ -32,7 +32,7 @@ func nodes(a asked) error {
 			row.Machines, row.Used = row.Machines+1, row.Used+g.MemoryMib
 		}
 	}
-	up := len(upBut(a.Status, ""))
+	up := len(upNodesExcept(a.Status, ""))
 	a.Health = a.worst(a.T("%d of %d nodes are up.", up, len(rows)), "node", "version", "watchdog")
 	if up < len(rows) && a.Health.Sign == "well" {
 		a.Health.Sign = "risk"
@@ -51,13 +51,13 @@ type nodeView struct {
 	Events []*apipb.Event
 }
 
-// PlanCommand answers in a terminal what the loss of the node would do.
+// PlanCommand returns the command that shows the effect of the node's failure.
 func (v *nodeView) PlanCommand() string { return command("plan --kill", shell.Quote(v.Name)) }
 
-// maxOnNode is how many machines and groups the page of a node names.
+// maxOnNode limits the VMs and groups listed on a node's page.
 const maxOnNode = 20
 
-func node(a asked) (err error) {
+func node(a viewRequest) (err error) {
 	n := nodeNamed(a.Status, a.q.Get("name"))
 	if n == nil {
 		return fault("there is no node %q", a.q.Get("name"))
@@ -80,14 +80,14 @@ func node(a asked) (err error) {
 	case "draining", "drained":
 		a.offer("resume&node=" + escape(n.Name))
 	case "quarantined":
-		a.Health.Acts = []act{{Name: "clear", On: n.Name, Was: nodeStanding(n), Says: a.T("End the quarantine")}}
+		a.Health.Acts = []act{{Name: "clear", On: n.Name, Was: nodeState(n), Says: a.T("End the quarantine")}}
 	}
 	a.explain(n.Name, "node", "version", "watchdog")
 	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
 		plan, err := a.api.Plan(a.ctx, connect.NewRequest(&apipb.PlanRequest{Lost: []string{n.Name}}))
 		if err == nil {
 			v.Plan = plan.Msg
-		} else { // such as for the last node that is up
+		} else { // for example, this is the last node that is up
 			v.Plan = &apipb.PlanResponse{Quorum: sentence(plain(a.Lang, err))}
 		}
 	}

@@ -19,35 +19,35 @@ import (
 	"quorate/internal/quantity"
 )
 
-// page is what a template gets.
+// page is the data passed to a template.
 type page struct {
 	Lang, Node string
 	User       user
-	// Path is the page's own, with its query, for updates and after an action.
+	// Path is the page's path and query, used for live updates and to return after an action.
 	Path string
-	// Still pages are not updated, because somebody types there.
+	// Still disables live updates, for pages on which the user types.
 	Still bool
-	// Said is what came of the last action, or an error.
+	// Said is the result message of the last action, or an error.
 	Said   string
 	Status *apipb.StatusResponse
 	Health health
 	View   any
 }
 
-// asked is what a view is made of.
-type asked struct {
+// viewRequest holds the inputs for building a view.
+type viewRequest struct {
 	ctx context.Context
 	api apipbconnect.ClusterServiceClient
 	q   url.Values
-	// console has what this node keeps: tasks and figures.
+	// console gives access to this node's jobs and recorded metrics.
 	console *Console
 	*page
 }
 
-// views are the pages, by their paths.
+// views maps paths to pages.
 var views = map[string]struct {
 	file string
-	make func(a asked) error
+	make func(a viewRequest) error
 }{
 	"/{$}":      {"summary.html", summary},
 	"/machines": {"machines.html", machines},
@@ -74,28 +74,29 @@ func patternOf(path string) string {
 	return path
 }
 
-// Is tells whether this page belongs to a part of the console.
+// Is reports whether this page belongs to the given section of the console.
 func (p page) Is(part string) bool {
 	path, _, _ := strings.Cut(p.Path, "?")
 	_, ofMachine := remotes[path]
 	return path == part || part != "/" && path == strings.TrimSuffix(part, "s") || part == "/machines" && ofMachine
 }
 
-// Operates tells whether the user may run machines and empty nodes.
+// Operates reports whether the user may run VMs and drain nodes.
 func (p page) Operates() bool {
 	return p.User.role == access.Operator || p.User.role == access.Administrator
 }
 
-// Administers tells whether the user may change how the cluster is set up.
+// Administers reports whether the user may change the cluster's configuration.
 func (p page) Administers() bool { return p.User.role == access.Administrator }
 
-// Name is the user's.
+// Name returns the user's name.
 func (p page) Name() string { return p.User.name }
 
-// Certified tells whether the browser's certificate has signed the user in. There is no session to end then.
+// Certified reports whether the user signed in with a client certificate, in which case there is no session
+// to end.
 func (p page) Certified() bool { return p.User.certified }
 
-// Changes tells whether buttons are shown: the user may press them, and the cluster has the quorum to obey.
+// Changes reports whether action buttons are shown: the user may use them, and the cluster has quorum.
 func (p page) Changes() bool { return p.Operates() && !p.Status.Stale }
 
 // T returns a text in the page's language.
@@ -104,7 +105,7 @@ func (p page) T(text string, values ...any) string { return translated(p.Lang, t
 // viewTime limits how long a page may take.
 const viewTime = 10 * time.Second
 
-// show makes a page for a path of views.
+// show builds the page for a path in views.
 func (c *Console) show(ctx context.Context, u user, path string, q url.Values, lang string) (p page, file string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, viewTime)
 	defer cancel()
@@ -116,25 +117,25 @@ func (c *Console) show(ctx context.Context, u user, path string, q url.Values, l
 	if !is {
 		return p, "", fault("there is no such page")
 	}
-	a, err := c.asked(ctx, &p, q)
+	a, err := c.newViewRequest(ctx, &p, q)
 	if err != nil {
 		return p, "", err
 	}
 	return p, v.file, v.make(a)
 }
 
-// asked gets the status of the cluster for a page.
-func (c *Console) asked(ctx context.Context, p *page, q url.Values) (asked, error) {
+// newViewRequest fetches the cluster's status for a page.
+func (c *Console) newViewRequest(ctx context.Context, p *page, q url.Values) (viewRequest, error) {
 	api := c.client(p.User)
 	res, err := api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
 	if err != nil {
-		return asked{}, err
+		return viewRequest{}, err
 	}
 	p.Status = res.Msg
-	return asked{ctx, api, q, c, p}, nil
+	return viewRequest{ctx, api, q, c, p}, nil
 }
 
-// failed makes a page say why it has no content.
+// failed sets the page's banner to the error that prevented its content.
 func (p *page) failed(err error) {
 	p.Health = health{Sign: "bad", Title: p.T("This page cannot be shown."), Texts: []string{sentence(plain(p.Lang, err))}}
 	if p.Status == nil {
@@ -142,7 +143,7 @@ func (p *page) failed(err error) {
 	}
 }
 
-// renderError writes a page that says what is wrong.
+// renderError writes an error page.
 func (c *Console) renderError(w http.ResponseWriter, p page, err error) {
 	p.failed(err)
 	status := http.StatusBadGateway
@@ -166,21 +167,21 @@ func (c *Console) page(w http.ResponseWriter, r *http.Request, u user) {
 		if text, err := url.QueryUnescape(k.Value); err == nil && p.Said == "" {
 			p.Said = text
 		}
-		said(w, "")
+		setResultCookie(w, "")
 	}
 	c.render(w, file, p)
 }
 
-// render writes a page when all of it is made: an error in the middle would leave half a page.
+// render buffers the whole page before writing it, so that a template error does not leave half a page.
 func (c *Console) render(w http.ResponseWriter, file string, p page) {
 	var b strings.Builder
 	if err := c.pages.ExecuteTemplate(&b, file, p); err != nil {
-		c.Log.Error("a page cannot be made", zap.String("template", file), zap.Error(err))
-		http.Error(w, "this page cannot be made: see the log of clusterd", http.StatusInternalServerError)
+		c.Log.Error("cannot render a page", zap.String("template", file), zap.Error(err))
+		http.Error(w, "this page cannot be rendered: see the log of clusterd", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	_, _ = w.Write([]byte(b.String())) // the browser has gone
+	_, _ = w.Write([]byte(b.String())) // fails only if the browser has disconnected
 }
 
 var functions = template.FuncMap{
@@ -190,7 +191,7 @@ var functions = template.FuncMap{
 	"size":    func(bytes int64) string { return unbroken(quantity.Text(bytes)) },
 	"mib":     func(mib uint64) string { return unbroken(quantity.Text(int64(mib) << 20)) },
 	"meaning": meaningOf,
-	// The script of the page turns this into the time of the browser's zone.
+	// The page's script converts this to the browser's time zone.
 	"clock": func(ms int64) string { return time.UnixMilli(ms).Format("2006-01-02 15:04:05 MST") },
 	"iso":   func(ms int64) string { return time.UnixMilli(ms).UTC().Format(time.RFC3339) },
 	"percent": func(part, whole int64) int64 {

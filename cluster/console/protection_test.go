@@ -16,7 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// In the fake cluster every machine has points. vWS08-SQL01 also has checkpoints and a backup that runs.
+// In the fake cluster every VM has restore points. vWS08-SQL01 also has checkpoints and a running backup.
 const (
 	protected = "vWS08-SQL01"
 	pointMs   = 1_795_516_681_000
@@ -151,11 +151,11 @@ func pageWith(t *testing.T, b *http.Client, address, text string) string {
 	}
 }
 
-func TestTargetThatHangsHoldsNothingUp(t *testing.T) {
+func TestHungTargetDoesNotBlockPage(t *testing.T) {
 	f := &fake{hangs: make(chan struct{})}
 	c, s := serve(t, f)
 	b, at := browser(t, c, s, "anna"), s.URL+"/machine?name="+protected
-	hasAll(t, pageWith(t, b, at, "The target far does not answer."), "runs on WS08R2-S1", "Where it can run", "612\u00a0MiB, nas")
+	hasAll(t, pageWith(t, b, at, "The target far does not respond."), "runs on WS08R2-S1", "Where it can run", "612\u00a0MiB, nas")
 	close(f.hangs)
 	pageWith(t, b, at, "The target far cannot be read: the share is not mounted")
 }
@@ -175,7 +175,8 @@ func TestButtonsOfCheckpointsAndJobs(t *testing.T) {
 	}
 }
 
-// TestRestoreInPlace cuts the power only after the question, and not if the restore would be refused.
+// TestRestoreInPlace checks that the power is cut only after confirmation, and not if the restore would be
+// refused.
 func TestRestoreInPlace(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
@@ -192,7 +193,7 @@ func TestRestoreInPlace(t *testing.T) {
 	}
 	hasAll(t, ask(protected), "has checkpoints, which do not fit other disks")
 	question := ask("vWS08-DC01")
-	hasAll(t, question, "All that vWS08-DC01 wrote since this point is lost", "Its power is cut", "backup restore vWS08-DC01@p3 --target nas --replace")
+	hasAll(t, question, "All data that vWS08-DC01 wrote since this restore point will be lost", "Its power is cut", "backup restore vWS08-DC01@p3 --target nas --replace")
 	stale := confirm(question)
 	stale.Set("was", "WS08R2-S2/0/stopped/")
 	hasAll(t, send(t, b, s.URL+"/wizard", stale), "so nothing more was done")

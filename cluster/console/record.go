@@ -15,24 +15,24 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// Every node keeps a day of figures of nodes and machines in memory, so that pages show how a load came
-// about. For 4,000 machines that is about 15 MB. Whoever needs more uses Prometheus.
+// Every node keeps one day of node and VM metrics in memory, so that pages can show the load history. For
+// 4,000 VMs that is about 15 MB. Use Prometheus for a longer history.
 const (
 	recordInterval = time.Minute
 	hourSamples    = 60
-	// dayStep is how many minutes one sample of the day stands for.
+	// dayStep is the interval between the samples of the daily series, in minutes.
 	dayStep    = 10
 	daySamples = 24 * 60 / dayStep
 )
 
-// sample is what something used at a time.
+// sample is the resource usage of a node or VM at one time.
 type sample struct {
 	minute uint32 // since 1970
-	cpu    uint32 // thousandths of a processor
+	cpu    uint32 // thousandths of a CPU
 	memory uint32 // MiB
 }
 
-// series are the samples of one node or machine, the oldest first.
+// series holds the samples of one node or VM, oldest first.
 type series struct{ hour, day []sample }
 
 func (s *series) add(x sample) {
@@ -51,7 +51,7 @@ func within(all []sample, now uint32, minutes uint32) []sample {
 	return all[old:]
 }
 
-// records are the figures that a console keeps, of nodes by "node/NAME" and of machines by "vm/NAME".
+// records holds the recorded metrics, keyed by "node/NAME" or "vm/NAME".
 type records struct {
 	mu  sync.Mutex
 	all map[string]*series
@@ -81,7 +81,7 @@ func (r *records) add(now time.Time, info *apipb.BalanceInfo) {
 			put("vm/"+name, use)
 		}
 	}
-	// What has been away for a day is forgotten.
+	// Drop series that have had no sample for a day.
 	maps.DeleteFunc(r.all, func(_ string, s *series) bool { return s.hour[len(s.hour)-1].minute+24*60 < minute })
 }
 
@@ -95,7 +95,7 @@ func (c *Console) record(ctx context.Context) {
 		if err == nil {
 			c.records.add(time.Now(), info.Msg)
 		} else {
-			c.Log.Debug("there are no figures of this minute", zap.Error(err))
+			c.Log.Debug("cannot sample the load", zap.Error(err))
 		}
 		select {
 		case <-ctx.Done():
@@ -106,7 +106,7 @@ func (c *Console) record(ctx context.Context) {
 	}
 }
 
-// chart is a picture of figures over a time, in a square of 100 by 100 that is stretched.
+// chart plots metrics over time in a 100 by 100 square that is stretched to fit.
 type chart struct {
 	Title, Begin    string
 	CPU, Memory     string // points of polylines
@@ -114,8 +114,8 @@ type chart struct {
 	MemoryNow       string
 }
 
-// charts returns the last hour and the last day of a node or machine, with what is 100 %. It returns nothing
-// before there are two samples.
+// charts returns the charts of the last hour and day for a node or VM, with cpus and memoryMiB as 100 %. It
+// returns nothing until there are two samples.
 func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []chart) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

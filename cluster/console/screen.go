@@ -19,45 +19,47 @@ import (
 )
 
 const (
-	// maxScreens is how many screens and serial consoles a node joins to browsers at once.
+	// maxScreens limits the screens and serial consoles that a node proxies to browsers at once.
 	maxScreens = 100
-	// maxInput limits a message of a browser, in bytes. The pages send long texts in pieces.
+	// maxInput limits the size of a WebSocket message from a browser, in bytes. The pages send long texts in
+	// chunks.
 	maxInput = 64 << 10
-	// pingInterval is how often a browser has to show that it is there, and pingTime how long it may take.
+	// pingInterval is the interval between WebSocket pings, and pingTime their timeout.
 	pingInterval, pingTime = 20 * time.Second, time.Minute
 )
 
-// What the pages do next depends on these (RFC 6455, section 7.4.2: from 4000 on they are for private use).
+// WebSocket close codes that tell the page not to reconnect (RFC 6455, section 7.4.2: codes from 4000 are for
+// private use).
 const (
 	closedSignedOut websocket.StatusCode = 4401
 	closedForbidden websocket.StatusCode = 4403
 )
 
-// remote is a way to use a machine's guest in a page.
+// remote is a kind of access to a VM's guest from a page: screen or serial console.
 type remote struct {
-	needs   string // a file of the libraries, which the build may have left out
-	command string // what does the same in a terminal
+	needs   string // a JavaScript library file, which the build may have left out
+	command string // equivalent clusterctl command
 	open    func(apipbconnect.ClusterServiceClient, context.Context) *connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]
 }
 
-// remotes are those ways, by the paths of their pages.
+// remotes maps page paths to the kinds of guest access.
 var remotes = map[string]remote{
 	"/screen": {"static/lib/novnc/core/rfb.js", "vm vnc", apipbconnect.ClusterServiceClient.VmVnc},
 	"/serial": {"static/lib/xterm/xterm.mjs", "vm console", apipbconnect.ClusterServiceClient.VmConsole},
 }
 
 type remoteView struct {
-	Path    string // of remotes
+	Path    string // key in remotes
 	Machine string
-	There   bool   // the libraries are in this program
-	Command string // what does the same in a terminal
+	There   bool   // the JavaScript libraries are embedded in this binary
+	Command string // equivalent clusterctl command
 }
 
-func screen(a asked) error { return a.remote("/screen") }
+func screen(a viewRequest) error { return a.remote("/screen") }
 
-func serial(a asked) error { return a.remote("/serial") }
+func serial(a viewRequest) error { return a.remote("/serial") }
 
-func (a asked) remote(path string) error {
+func (a viewRequest) remote(path string) error {
 	name := a.q.Get("name")
 	res, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
 	if err != nil {
@@ -69,7 +71,7 @@ func (a asked) remote(path string) error {
 		a.Health = machineHealth(a.page, g, nil)
 		name = g.Name
 		if g.State == "online" {
-			a.Health.Acts = nil // they are on the machine's own page
+			a.Health.Acts = nil // the buttons are on the VM's own page
 		}
 	}
 	_, err = fs.Stat(files, remotes[path].needs)
@@ -77,12 +79,12 @@ func (a asked) remote(path string) error {
 	return nil
 }
 
-// policyOf is the security policy of a page: what this server sends, and nothing else.
+// policyOf returns the Content-Security-Policy of a page, which allows only content from this server.
 func policyOf(path string) string {
 	policy := "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'self'; object-src 'none'"
 	switch path {
 	case "/screen":
-		// noVNC shows the guest's pointer, and pictures of the screen, by data: addresses.
+		// noVNC uses data: URLs for the guest's pointer and for screen images.
 		policy += "; img-src 'self' data:"
 	case "/serial":
 		// xterm.js writes its colours and sizes into <style> elements and style attributes, and has no way to
@@ -92,17 +94,17 @@ func policyOf(path string) string {
 	return policy
 }
 
-// join joins a browser's WebSocket to the screen or serial console of a machine. The page cannot read the
-// answer to a request that is refused, so it is told why when the WebSocket closes.
+// join connects a browser's WebSocket to a VM's screen or serial console. A page cannot read the response to
+// a refused handshake, so errors are reported in the close frame.
 func (c *Console) join(to remote) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		ws, err := websocket.Accept(w, r, nil) // refuses other origins
 		if err != nil {
-			return // it has answered
+			return // Accept has already responded
 		}
 		defer func() { _ = ws.CloseNow() }()
 		ws.SetReadLimit(maxInput)
-		u, err := c.who(r)
+		u, err := c.authenticate(r)
 		if err != nil {
 			_ = ws.Close(closedSignedOut, err.Error())
 			return
@@ -115,16 +117,16 @@ func (c *Console) join(to remote) http.HandlerFunc {
 			return
 		}
 		name := r.URL.Query().Get("name")
-		c.Log.Info("somebody uses a machine in the console", zap.String("user", u.name), zap.String("machine", name), zap.String("path", r.URL.Path))
-		_ = ws.Close(closing(c.carry(r, ws, u, name, to))) // the browser may have gone
+		c.Log.Info("guest console opened in the web console", zap.String("user", u.name), zap.String("machine", name), zap.String("path", r.URL.Path))
+		_ = ws.Close(closeReason(c.relay(r, ws, u, name, to))) // the browser may have disconnected
 	}
 }
 
-// errSignedOut means that the session has ended, or that the user was revoked, meanwhile.
+// errSignedOut means that the session ended, or the user was revoked, during the connection.
 var errSignedOut = errors.New("you are signed out")
 
-// closing is what a page is told at the end.
-func closing(err error) (websocket.StatusCode, string) {
+// closeReason returns the WebSocket close code and reason for err.
+func closeReason(err error) (websocket.StatusCode, string) {
 	switch {
 	case err == nil:
 		return websocket.StatusGoingAway, ""
@@ -136,14 +138,15 @@ func closing(err error) (websocket.StatusCode, string) {
 	return websocket.StatusInternalError, plain("en", err)
 }
 
-// carry passes on data between a browser and a machine until one of them ends it. nil: the machine did.
-func (c *Console) carry(r *http.Request, ws *websocket.Conn, u user, name string, to remote) error {
+// relay copies data between a browser and a VM until either side closes. It returns nil if the VM closed the
+// stream.
+func (c *Console) relay(r *http.Request, ws *websocket.Conn, u user, name string, to remote) error {
 	ctx, end := context.WithCancelCause(r.Context())
 	defer end(nil)
 	stream := to.open(c.client(u), ctx)
-	// The WebSocket is read and written without ctx, whose end would close it before the page is told why.
+	// Do not use ctx for the WebSocket: its cancellation would close the socket before the reason is sent.
 	go func() {
-		for chunk := (&apipb.Chunk{Name: name}); stream.Send(chunk) == nil; { // else Receive has the reason
+		for chunk := (&apipb.Chunk{Name: name}); stream.Send(chunk) == nil; { // if Send fails, Receive returns the reason
 			_, data, err := ws.Read(r.Context())
 			if err != nil {
 				end(err)
@@ -176,7 +179,7 @@ func (c *Console) carry(r *http.Request, ws *websocket.Conn, u user, name string
 	}
 }
 
-// watch ends a connection when its user may no longer have it.
+// watch cancels a connection when its user is no longer signed in.
 func (c *Console) watch(ctx context.Context, end context.CancelCauseFunc, r *http.Request) {
 	for tick := time.NewTicker(liveInterval); ; {
 		select {
@@ -185,13 +188,13 @@ func (c *Console) watch(ctx context.Context, end context.CancelCauseFunc, r *htt
 			return
 		case <-tick.C:
 		}
-		if _, err := c.who(r); err != nil {
+		if _, err := c.authenticate(r); err != nil {
 			end(fmt.Errorf("%w: %w", errSignedOut, err))
 		}
 	}
 }
 
-// ping closes the WebSocket of a browser that is away, such as one on a computer that sleeps.
+// ping closes the WebSocket of an unresponsive browser, for example on a sleeping computer.
 func ping(ctx context.Context, ws *websocket.Conn) {
 	for tick := time.NewTicker(pingInterval); ; {
 		select {
@@ -200,7 +203,7 @@ func ping(ctx context.Context, ws *websocket.Conn) {
 			return
 		case <-tick.C:
 		}
-		// Without ctx, whose end would close the WebSocket before the page is told why.
+		// Do not use ctx: its cancellation would close the WebSocket before the reason is sent.
 		answered, cancel := context.WithTimeout(context.WithoutCancel(ctx), pingTime)
 		if ws.Ping(answered) != nil {
 			_ = ws.CloseNow()

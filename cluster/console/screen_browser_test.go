@@ -23,10 +23,10 @@ const picture = `(() => {
   return !!c?.width && c.getContext("2d").getImageData(0, 0, c.width, c.height).data.some((v, i) => i % 4 < 3 && v > 100)
 })()`
 
-// works is true when the page has nothing to say about its connection.
+// works is true when the page shows no connection message.
 const works = `document.querySelector(".link")?.textContent === ""`
 
-// TestScreenInABrowser uses the screen and the serial console of a real machine as people do.
+// TestScreenInABrowser uses the screen and the serial console of a real VM in a browser.
 func TestScreenInABrowser(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -69,7 +69,7 @@ func TestScreenInABrowser(t *testing.T) {
 	b.Keys(kb.Enter)
 	line(greeting)
 
-	stop() // as after a move, the machine is soon there again, with other sockets
+	stop() // as after a migration, the VM soon returns with new sockets
 	b.Sees("The connection has ended.")
 	boot(t, dir)
 	b.Until("see the screen again", works+" && "+picture)
@@ -83,7 +83,7 @@ func TestScreenInABrowser(t *testing.T) {
 	b.Sees("Another program has this console open.")
 }
 
-// heard returns a function that waits until a text comes from the serial port of a machine.
+// heard returns a function that waits for a text on the VM's serial port.
 func heard(t *testing.T, dir string) func(want string) {
 	t.Helper()
 	conn, err := net.Dial("unix", filepath.Join(dir, "serial"))
@@ -108,7 +108,7 @@ func heard(t *testing.T, dir string) func(want string) {
 	}
 }
 
-// greeting is what the guest of boot says first.
+// greeting is the first output of the guest that boot starts.
 const greeting = "Debian GNU/Linux 12 sql01 ttyS0\r\n\r\nsql01 login: "
 
 // guest is the code of a boot sector, which is at 0x7c00. It writes the greeting, and then each character that
@@ -123,8 +123,8 @@ var guest = append([]byte{
 	0xb4, 0x0e, 0xbb, 0x07, 0x00, 0xcd, 0x10, 0xba, 0xf8, 0x03, 0xee, 0xc3, // put: to the screen (int 0x10) and to the serial port
 }, greeting+"\x00"...)
 
-// boot starts a machine whose guest shows what is typed on its screen and on its serial console, and shows
-// there too what comes from its serial console. Its sockets are in dir.
+// boot starts a VM whose guest echoes keyboard and serial input to both its screen and its serial console.
+// Its sockets are in dir.
 func boot(t *testing.T, dir string) (stop func()) {
 	t.Helper()
 	sector := make([]byte, 512)

@@ -22,10 +22,10 @@ import (
 // chunks is the stream of a screen or a serial console.
 type chunks = connect.BidiStream[apipb.Chunk, apipb.Chunk]
 
-// VmVnc is the screen of a real machine, where a test has one.
+// VmVnc serves the screen of a real VM, if the test has one.
 func (f *fake) VmVnc(ctx context.Context, s *chunks) error { return f.guest(ctx, s, "vnc") }
 
-// VmConsole is the serial console of a real machine, where a test has one.
+// VmConsole serves the serial console of a real VM, if the test has one.
 func (f *fake) VmConsole(ctx context.Context, s *chunks) error { return f.guest(ctx, s, "serial") }
 
 func (f *fake) guest(ctx context.Context, s *chunks, socket string) error {
@@ -36,7 +36,7 @@ func (f *fake) guest(ctx context.Context, s *chunks, socket string) error {
 	switch {
 	case first.Name == "vWS08-WEB01":
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New(`"vWS08-WEB01" does not run`))
-	case first.Name == "vWS08-FS01": // another program has its console, until somebody says something
+	case first.Name == "vWS08-FS01": // another program holds this console until the client sends input
 		if err := s.Send(&apipb.Chunk{Held: true}); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (f *fake) guest(ctx context.Context, s *chunks, socket string) error {
 	}
 }
 
-// echo is a guest that greets its user, says the same as it hears, and ends when it hears "bye".
+// echo is a guest that greets the user, echoes its input, and exits on "bye".
 func echo(s *chunks, user string) error {
 	for said := "hello " + user; ; {
 		if err := s.Send(&apipb.Chunk{Data: []byte(said)}); err != nil {
@@ -97,7 +97,7 @@ func dial(t *testing.T, b *http.Client, address, origin string) (*websocket.Conn
 	return ws, res, err
 }
 
-// hears reads until the WebSocket closes, and returns what came, and why it closed.
+// hears reads until the WebSocket closes, and returns the data and the close reason.
 func hears(t *testing.T, ws *websocket.Conn) (text string, why websocket.CloseError) {
 	t.Helper()
 	for {
@@ -134,12 +134,12 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 		for _, page := range []string{"/screen", "/serial"} {
 			ws, _, err := dial(t, test.by, s.URL+page+"/data?name="+test.machine, s.URL)
 			if err != nil {
-				t.Fatalf("%s, %s: %v", name, page, err)
+				t.Fatalf("%s: dialing %s: %v, want success", name, page, err)
 			}
 			ws.SetReadLimit(-1)
 			for _, text := range test.says {
 				if err := ws.Write(t.Context(), websocket.MessageBinary, []byte(text)); err != nil {
-					t.Errorf("%s, %s: %v", name, page, err)
+					t.Errorf("%s: writing to %s: %v, want success", name, page, err)
 				}
 			}
 			text, why := hears(t, ws)
@@ -151,7 +151,7 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 	if _, res, err := dial(t, oleg, s.URL+"/screen/data?name=vWS08-SQL01", "https://example.com"); err == nil || res == nil || res.StatusCode != http.StatusForbidden {
 		t.Errorf("a page of another site is joined to the machine: %v, %v", res, err)
 	}
-	// A place is given back a moment after the browser has heard of the end.
+	// A slot is released shortly after the browser sees the close.
 	for taken := range maxScreens {
 		select {
 		case c.screens <- struct{}{}:
@@ -161,7 +161,7 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 	}
 }
 
-// TestPageSaysWhyThereIsNoScreen, and what does the same.
+// TestPageSaysWhyThereIsNoScreen checks that the page gives the reason and the equivalent command.
 func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 	c, s := serve(t, &fake{})
 	for path, command := range map[string]string{"/screen": "clusterctl vm vnc vWS08-SQL01", "/serial": "clusterctl vm console vWS08-SQL01"} {
@@ -185,7 +185,7 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 	}
 }
 
-// TestOpenScreenEndsWithTheSession of its user.
+// TestOpenScreenEndsWithTheSession checks that an open screen closes when its user's session ends.
 func TestOpenScreenEndsWithTheSession(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")
@@ -203,7 +203,7 @@ func TestOpenScreenEndsWithTheSession(t *testing.T) {
 	}
 }
 
-func TestNoMoreScreensThanANodeCanBear(t *testing.T) {
+func TestScreenLimit(t *testing.T) {
 	c, s := serve(t, &fake{})
 	for range maxScreens {
 		c.screens <- struct{}{}
@@ -217,7 +217,8 @@ func TestNoMoreScreensThanANodeCanBear(t *testing.T) {
 	}
 }
 
-// TestCallsWithinTheProcessEndWithTheirCaller, and those that answer too.
+// TestCallsWithinTheProcessEndWithTheirCaller checks that in-process handlers stop when the caller cancels,
+// even while they are responding.
 func TestCallsWithinTheProcessEndWithTheirCaller(t *testing.T) {
 	for what, handler := range map[string]http.HandlerFunc{
 		"reads": func(_ http.ResponseWriter, r *http.Request) { _, _ = io.Copy(io.Discard, r.Body) },
@@ -231,7 +232,7 @@ func TestCallsWithinTheProcessEndWithTheirCaller(t *testing.T) {
 	} {
 		ended := make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
-		more, in := io.Pipe() // nothing ever comes
+		more, in := io.Pipe() // no data is ever written
 		r, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://clusterd", more)
 		if err != nil {
 			t.Fatal(err)

@@ -14,7 +14,7 @@ import (
 	"quorate/cluster/options"
 )
 
-// Bounds of what browsers can ask of a node at once. A page that is open has one connection.
+// Limits on browser connections to a node. Each open page uses one connection.
 const (
 	maxConnections = 1000
 	headerTimeout  = 5 * time.Second
@@ -22,19 +22,19 @@ const (
 	idleTimeout    = 2 * time.Minute
 )
 
-// Serve answers at the address of the options until stop is called. A failure is logged, and does
-// not hold up the node.
+// Serve serves the console at the configured address until stop is called. A failure is logged and does not
+// stop the node.
 func (c *Console) Serve(o options.Console) (stop func()) {
 	if o.Off() {
 		return func() {}
 	}
 	return listen.Keep(o.Listen, c.Log, func(ctx context.Context, l net.Listener) error {
-		c.Log.Info("the web console is served", zap.Stringer("address", l.Addr()))
-		complaints, err := zap.NewStdLogAt(c.Log, zap.DebugLevel) // whoever connects can cause them
+		c.Log.Info("serving the web console", zap.Stringer("address", l.Addr()))
+		complaints, err := zap.NewStdLogAt(c.Log, zap.DebugLevel) // any client can trigger these errors
 		if err != nil {
 			return err
 		}
-		conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return c.encryption(o, hello) }}
+		conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig(o, hello) }}
 		s := &http.Server{Handler: c.Handler(), TLSConfig: conf, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout, ErrorLog: complaints}
 		s.BaseContext = func(net.Listener) context.Context { return ctx } // Close does not end open screens
 		defer context.AfterFunc(ctx, func() { _ = s.Close() })()
@@ -45,9 +45,10 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 	})
 }
 
-// encryption has the company's certificate, read anew so that a renewed one counts at once, or one that the
-// cluster has made for the host. Browsers that have a user's certificate may show it.
-func (c *Console) encryption(o options.Console, hello *tls.ClientHelloInfo) (*tls.Config, error) {
+// tlsConfig returns the TLS configuration for a connection. It uses the configured certificate, which is
+// reread so that a renewal applies immediately, or else one generated for the host. Browsers may present a
+// user certificate.
+func (c *Console) tlsConfig(o options.Console, hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}}
 	if pool := c.Cluster.UserAuthorities(); pool != nil {
 		conf.ClientCAs, conf.ClientAuth = pool, tls.VerifyClientCertIfGiven
@@ -66,7 +67,7 @@ func (c *Console) encryption(o options.Console, hello *tls.ClientHelloInfo) (*tl
 		secret = c.alone
 	}
 	host := hello.ServerName
-	if host == "" { // a browser that was given an address names none (RFC 6066, section 3)
+	if host == "" { // a browser that connects to an IP address sends no server name (RFC 6066, section 3)
 		var err error
 		if host, _, err = net.SplitHostPort(hello.Conn.LocalAddr().String()); err != nil {
 			return nil, err

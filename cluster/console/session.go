@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// sessionTime is for how long a person stays signed in.
+// sessionTime is the lifetime of a session.
 const sessionTime = 12 * time.Hour
 
 // cookie names the session. Browsers accept the prefix only over TLS and for this host alone (RFC 6265bis,
@@ -26,11 +26,11 @@ type session struct {
 	Ends        int64  `json:"e"`           // Unix time
 }
 
-// sign returns the text of a session that only holders of the secret can make.
+// sign returns the token for a session, which only holders of the secret can create.
 func sign(secret []byte, s session) string {
 	body, err := json.Marshal(s)
 	if err != nil {
-		panic(err) // strings and numbers
+		panic(err) // strings and numbers always marshal
 	}
 	return base64.RawURLEncoding.EncodeToString(body) + "." + base64.RawURLEncoding.EncodeToString(mac(secret, body))
 }
@@ -45,12 +45,12 @@ func mac(secret, body []byte) []byte {
 func derived(secret []byte, purpose string) []byte {
 	key, err := hkdf.Key(sha256.New, secret, nil, purpose, sha256.Size)
 	if err != nil {
-		panic(err) // only a length that SHA-256 cannot give
+		panic(err) // fails only for a length that SHA-256 cannot produce
 	}
 	return key
 }
 
-// verify returns the session of a text, unless it is forged or over.
+// verify returns the session of a token, unless the token is forged or expired.
 func verify(secret []byte, text string, now time.Time) (session, bool) {
 	head, tail, _ := strings.Cut(text, ".")
 	body, err := base64.RawURLEncoding.DecodeString(head)
@@ -62,10 +62,11 @@ func verify(secret []byte, text string, now time.Time) (session, bool) {
 	return s, now.Unix() < s.Ends
 }
 
-var errOver = errors.New("the session is over")
+var errOver = errors.New("the session has expired")
 
-// who returns the user of a request: by his session, or else by the certificate that his browser has shown.
-func (c *Console) who(r *http.Request) (user, error) {
+// authenticate returns the user of a request, identified by the session cookie or else by the client
+// certificate.
+func (c *Console) authenticate(r *http.Request) (user, error) {
 	secret := c.Cluster.ConsoleSecret()
 	if secret == nil {
 		return user{}, errNoCluster
@@ -86,10 +87,10 @@ func (c *Console) who(r *http.Request) (user, error) {
 	return user{name: s.User, role: role, ends: time.Unix(s.Ends, 0)}, err
 }
 
-// signedIn passes on the requests of people who are signed in. Others go to the page for that.
+// signedIn passes requests of signed-in users to next, and redirects others to the sign-in page.
 func (c *Console) signedIn(next func(http.ResponseWriter, *http.Request, user)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		u, err := c.who(r)
+		u, err := c.authenticate(r)
 		if err != nil && r.URL.Path == "/live" {
 			http.Error(w, err.Error(), http.StatusUnauthorized)
 			return

@@ -30,14 +30,14 @@ func TestSessions(t *testing.T) {
 	now := time.Now()
 	text := sign(secret, session{"anna", nil, now.Add(time.Hour).Unix()})
 	if got, is := verify(secret, text, now); !is || got.User != "anna" {
-		t.Errorf("%v, %v", got, is)
+		t.Errorf("verify of a valid token = %v, %v, want anna's session", got, is)
 	}
 	for what, wrong := range map[string]string{
 		"nothing": "", "another secret": sign([]byte("another"), session{"anna", nil, now.Add(time.Hour).Unix()}), "cut off": text[:len(text)-4],
 		"over": sign(secret, session{"anna", nil, now.Unix()}), "another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
 	} {
 		if got, is := verify(secret, wrong, now); is {
-			t.Errorf("%s: %v", what, got)
+			t.Errorf("verify(%s) accepted the session %v, want a rejection", what, got)
 		}
 	}
 	if _, is := verify(nil, sign(nil, session{"anna", nil, now.Add(time.Hour).Unix()}), now); is {
@@ -51,12 +51,12 @@ func TestCodesAreUsedOnce(t *testing.T) {
 	anna := person{Name: "anna", Certificate: []byte("its hash")}
 	code := all.issue(anna, now)
 	if p, err := all.redeem(code, now); err != nil || p.Name != "anna" || string(p.Certificate) != "its hash" {
-		t.Errorf("%v, %v", p, err)
+		t.Errorf("redeem = %v, %v, want anna with her certificate", p, err)
 	}
 	late := all.issue(anna, now)
 	for what, code := range map[string]string{"used": code, "too late": late, "empty": ""} {
 		if p, err := all.redeem(code, now.Add(codeTime+time.Second)); err == nil {
-			t.Errorf("%s: %v", what, p)
+			t.Errorf("redeem(%s code) = %v, want an error", what, p)
 		}
 	}
 	first := all.issue(anna, now)
@@ -71,7 +71,7 @@ func TestCodesAreUsedOnce(t *testing.T) {
 	}
 }
 
-// TestCodeOfAnotherNode: people reach another node by the cluster's address than the one that made the code.
+// TestCodeOfAnotherNode checks that a code works on a node that did not issue it.
 func TestCodeOfAnotherNode(t *testing.T) {
 	other, _ := serve(t, &fake{})
 	c, s := serve(t, &fake{other: other})
@@ -83,7 +83,7 @@ func TestCodeOfAnotherNode(t *testing.T) {
 	k := b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0]
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.AddCookie(k)
-	if u, err := other.who(r); err != nil || u.name != "anna" {
+	if u, err := other.authenticate(r); err != nil || u.name != "anna" {
 		t.Errorf("on the other node: %v, %v", u, err)
 	}
 	res, err := b.PostForm(s.URL+"/signout", nil)
@@ -92,7 +92,7 @@ func TestCodeOfAnotherNode(t *testing.T) {
 	}
 	res.Body.Close()
 	for where, c := range map[string]*Console{"this": c, "the other": other} {
-		if u, err := c.who(r); err == nil {
+		if u, err := c.authenticate(r); err == nil {
 			t.Errorf("a copy of an ended session counts on %s node: %v", where, u)
 		}
 	}
@@ -129,7 +129,8 @@ func TestManyWrongCodes(t *testing.T) {
 	}
 }
 
-// TestCertificateOfTheBrowser signs its user in. A node's certificate is not a user's.
+// TestCertificateOfTheBrowser checks that a user certificate signs its user in, and that a node certificate
+// does not.
 func TestCertificateOfTheBrowser(t *testing.T) {
 	f := &fake{withCertificate: access.Caller{Role: access.Operator, User: "oleg"}}
 	_, s := serve(t, f)
@@ -142,7 +143,8 @@ func TestCertificateOfTheBrowser(t *testing.T) {
 	}
 }
 
-// TestCertificateIsTheSameOnEveryNode, so that a browser asks once.
+// TestCertificateIsTheSameOnEveryNode checks that all nodes generate the same certificate, so that a browser
+// asks only once.
 func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 	seen := map[string]string{}
 	for _, host := range []string{"192.168.100.50", "fd00::1", "console.example.com"} {
@@ -152,7 +154,7 @@ func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 		}
 		leaf, err := x509.ParseCertificate(cert.Certificate[0])
 		if err != nil || leaf.VerifyHostname(host) != nil || leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
-			t.Errorf("%s: %v, %v", host, err, leaf.VerifyHostname(host))
+			t.Errorf("certificate for %s: parse error %v, host name error %v, want a valid self-signed certificate", host, err, leaf.VerifyHostname(host))
 		}
 		again, err := certificate(secret, host)
 		if err != nil || !bytes.Equal(again.Certificate[0], cert.Certificate[0]) {
@@ -169,7 +171,8 @@ func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 	}
 }
 
-// TestAllSessionsOfAUserAreEnded on every node, by the user or by an administrator, and stay so after a restart.
+// TestAllSessionsOfAUserAreEnded checks that a user or an administrator can end all of the user's sessions on
+// every node, and that this survives a restart.
 func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 	dir := t.TempDir()
 	start := func() *Console {
@@ -184,8 +187,8 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 	counts := func(b *http.Client) bool {
 		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		r.AddCookie(b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0])
-		_, here := c.who(r)
-		_, there := start().who(r)
+		_, here := c.authenticate(r)
+		_, there := start().authenticate(r)
 		if (here == nil) != (there == nil) {
 			t.Errorf("this node says %v, and the other one after a restart %v", here, there)
 		}
@@ -209,5 +212,5 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, endedFile), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	start() // a damaged file does not hold up the node
+	start() // a damaged file must not prevent the start
 }

@@ -13,7 +13,7 @@ import (
 	"quorate/cluster/access"
 )
 
-// Issue returns a code with which whoever asks can sign in, and until when.
+// Issue returns a sign-in code for the caller, and its expiry.
 func (c *Console) Issue(by access.Caller, node string) (code string, until time.Time) {
 	p := person{Name: by.AskedBy(node)}
 	if by.Certificate != nil {
@@ -24,16 +24,16 @@ func (c *Console) Issue(by access.Caller, node string) (code string, until time.
 	return c.codes.issue(p, now), now.Add(codeTime)
 }
 
-// Redeem returns whose code it is, if this node has made it.
+// Redeem returns the user of a code that this node issued.
 func (c *Console) Redeem(code string) (user string, certificate []byte, err error) {
 	p, err := c.codes.redeem(code, time.Now())
 	return p.Name, p.Certificate, err
 }
 
-// End has a session refused that would have lasted until then.
+// End revokes a session that would have expired at until.
 func (c *Console) End(session string, until time.Time) {
 	if err := c.ended.add(session, until); err != nil {
-		c.Log.Error("an ended session would count again after a restart of clusterd", zap.Error(err))
+		c.Log.Error("cannot store an ended session; it will be valid again after a restart of clusterd", zap.Error(err))
 	}
 }
 
@@ -59,7 +59,7 @@ func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, err error) 
 	c.render(w, "signin.html", p)
 }
 
-// elsewhereTime limits how long other nodes are asked whose code it is.
+// elsewhereTime is the timeout for redeeming a code on other nodes.
 const elsewhereTime = 5 * time.Second
 
 func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
@@ -69,7 +69,7 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	now := time.Now()
-	p, err := c.whose(r, r.PostFormValue("code"), now)
+	p, err := c.redeemCode(r, r.PostFormValue("code"), now)
 	if err == nil {
 		_, err = c.Cluster.RoleOf(p.Name, p.Certificate)
 	}
@@ -82,9 +82,9 @@ func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
-// whose returns who got a code, on this node or on another one.
-func (c *Console) whose(r *http.Request, code string, now time.Time) (person, error) {
-	// A right code of this node always counts, whatever others try.
+// redeemCode returns the user of a code that this or another node issued.
+func (c *Console) redeemCode(r *http.Request, code string, now time.Time) (person, error) {
+	// A valid code of this node is always accepted, even if the address is rate limited.
 	if p, err := c.codes.redeem(code, now); err == nil {
 		return p, nil
 	}
@@ -102,7 +102,7 @@ func (c *Console) whose(r *http.Request, code string, now time.Time) (person, er
 	return person{name, certificate}, nil
 }
 
-// signout ends the session on all nodes, so that a copy of the cookie is worth nothing.
+// signout ends the session on all nodes, so that a copy of the cookie is useless.
 func (c *Console) signout(w http.ResponseWriter, r *http.Request) {
 	if k, err := r.Cookie(cookie); err == nil {
 		if s, is := verify(c.Cluster.ConsoleSecret(), k.Value, time.Now()); is {

@@ -10,18 +10,19 @@ import (
 )
 
 const (
-	// slowFresh is for how long an answer is used before it is asked for again.
+	// slowFresh is how long a cached result is used before it is fetched again.
 	slowFresh = 3 * time.Second
-	// slowWait is how long after its question pages wait for an answer. Later ones do not wait for it at all.
+	// slowWait is how long after the start of a fetch pages wait for its result. Later pages do not wait.
 	slowWait = 500 * time.Millisecond
-	// slowLate is after how long pages say that there is no answer.
+	// slowLate is the delay after which pages report that there is no response.
 	slowLate = 3 * time.Second
-	// slowTime limits a question, and is how long an answer that nobody asks for is kept.
+	// slowTime is the timeout of a fetch, and how long an unused result stays cached.
 	slowTime = time.Minute
 )
 
-// slow has answers that may take long, such as those of a file server, so that no page waits for them. One question
-// is under way for each key. All users get the same answer: it must be one that every role may read.
+// slow caches the results of calls that may be slow, such as those to a file server, so that no page blocks
+// on them. At most one fetch per key is in progress. All users share the result, so every role must be
+// allowed to read it.
 type slow[T any] struct {
 	mu  sync.Mutex
 	all map[string]*question[T]
@@ -29,16 +30,16 @@ type slow[T any] struct {
 
 type question[T any] struct {
 	last  reading[T]
-	since time.Time     // when it was asked, or else answered
-	open  chan struct{} // closed with the answer; nil: that is there
+	since time.Time     // when the fetch started, or when it finished
+	open  chan struct{} // closed when the fetch finishes; nil if none is in progress
 }
 
-// reading is the latest answer.
+// reading is the latest result of a fetch.
 type reading[T any] struct {
 	value T
 	err   error
-	known bool // there has been an answer
-	late  bool // the next one should be there by now
+	known bool // a fetch has finished
+	late  bool // the current fetch is overdue
 }
 
 func (s *slow[T]) get(key string, ask func(context.Context) (T, error)) reading[T] {
@@ -79,7 +80,7 @@ func (s *slow[T]) answer(q *question[T], ask func(context.Context) (T, error)) {
 	q.last, q.since, q.open = reading[T]{value: value, err: err, known: true}, time.Now(), nil
 }
 
-// message returns what the API has answered.
+// message unwraps an API response.
 func message[T any](res *connect.Response[T], err error) (*T, error) {
 	if err != nil {
 		return nil, err
@@ -87,5 +88,5 @@ func message[T any](res *connect.Response[T], err error) (*T, error) {
 	return res.Msg, nil
 }
 
-// partTime limits how long a page waits for a part without which it is shown too.
+// partTime is the timeout for an optional section of a page.
 const partTime = 2 * time.Second

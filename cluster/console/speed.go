@@ -13,16 +13,16 @@ import (
 )
 
 const (
-	// speedInterval is how often the nodes are asked for their traffic while somebody looks at it.
+	// speedInterval is the polling interval for volume traffic while a page shows it.
 	speedInterval = 3 * time.Second
-	// forgetSpeed is how old a speed may be, and over how long it may be averaged.
+	// forgetSpeed is the maximum age of a speed, and the longest interval over which it is averaged.
 	forgetSpeed = 2 * recordInterval
 )
 
 // speed is what all nodes together read from a volume and write to it, in bytes a second.
 type speed struct{ Read, Written int64 }
 
-// speeds are those of the volumes between the last two times that the nodes were asked.
+// speeds holds the throughput of the volumes between the last two polls.
 type speeds struct {
 	mu       sync.Mutex
 	asking   bool
@@ -31,7 +31,7 @@ type speeds struct {
 	byVolume map[string]*speed                  // replaced, never changed
 }
 
-// add takes the counters of the nodes. One that is new, or has begun again, counts from the next time on.
+// add records the nodes' counters. A new or reset counter is used from the next poll on.
 func (s *speeds) add(now time.Time, all []*apipb.VolumeTraffic) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,7 +51,8 @@ func (s *speeds) add(now time.Time, all []*apipb.VolumeTraffic) {
 	}
 }
 
-// speedsNow returns the latest speeds by volume, and has newer ones fetched. No page waits for other nodes.
+// speedsNow returns the latest speeds by volume and starts a refresh in the background, so that no page waits
+// for other nodes.
 func (c *Console) speedsNow() map[string]*speed {
 	s := &c.speeds
 	s.mu.Lock()
@@ -71,7 +72,7 @@ func (c *Console) askTraffic() {
 	ctx, cancel := context.WithTimeout(context.Background(), viewTime)
 	defer cancel()
 	var all []*apipb.VolumeTraffic
-	now := time.Now() // nodes that answer do so at once, while the call also waits for those that do not
+	now := time.Now() // responsive nodes reply immediately, but the call also waits for unresponsive ones
 	if res, err := c.client(user{role: access.Reader}).CsvTraffic(ctx, connect.NewRequest(&apipb.CsvTrafficRequest{})); err == nil {
 		all = res.Msg.Traffic
 	}

@@ -6,16 +6,16 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// volumeRow is a volume with its speed, and with how the nodes reach it.
+// volumeRow is a volume with its throughput and how the nodes access it.
 type volumeRow struct {
 	*apipb.VolumeInfo
 	Speed  *speed
-	Direct []string              // the nodes that use its LUN themselves
+	Direct []string              // nodes with direct access to the LUN
 	Others []*apipb.VolumeOnNode // the other nodes
 	Acts   []act
 }
 
-func volumeRows(a asked) (out []volumeRow) {
+func volumeRows(a viewRequest) (out []volumeRow) {
 	speeds := a.console.speedsNow()
 	for _, v := range a.Status.Volumes {
 		row := volumeRow{VolumeInfo: v, Speed: speeds[v.Name]}
@@ -26,8 +26,8 @@ func volumeRows(a asked) (out []volumeRow) {
 				row.Others = append(row.Others, on)
 			}
 		}
-		if to := upBut(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
-			move := act{Name: "coordinate", On: v.Name, Was: volumeStanding(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to}
+		if to := upNodesExcept(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
+			move := act{Name: "coordinate", On: v.Name, Was: volumeState(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to}
 			if len(to) == 1 {
 				move.To, move.Says, move.Choices = to[0], a.T("Move the coordinator to %s", to[0]), nil
 			}
@@ -40,7 +40,7 @@ func volumeRows(a asked) (out []volumeRow) {
 
 type diskRow struct {
 	*apipb.DiskInfo
-	Use, Owner string // the volume or group that it belongs to, and the node that has that
+	Use, Owner string // the volume or group that uses the disk, and its owner node
 }
 
 type storageView struct {
@@ -48,7 +48,7 @@ type storageView struct {
 	Disks   []diskRow
 }
 
-func storage(a asked) error {
+func storage(a viewRequest) error {
 	v := &storageView{Volumes: volumeRows(a)}
 	for _, d := range a.Status.Disks {
 		row := diskRow{DiskInfo: d, Use: d.Group, Owner: groupNamed(a.Status, d.Group).GetOwner()}
@@ -62,7 +62,7 @@ func storage(a asked) error {
 		}
 		v.Disks = append(v.Disks, row)
 	}
-	well := a.T("All volumes are well.")
+	well := a.T("All volumes are healthy.")
 	if len(v.Volumes) == 0 {
 		well = a.T("There is no shared volume yet.")
 	}

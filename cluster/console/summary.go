@@ -11,31 +11,31 @@ import (
 
 type summaryView struct {
 	Columns []column
-	Wall    []card // instead, for many nodes
+	Wall    []card // replaces Columns if there are many nodes
 	Off     []*apipb.GroupInfo
 	OffAll  int
 	Votes   []*apipb.Vote
-	Margin  string // what may still fail
+	Margin  string // describes how many more failures the quorum survives
 	Volumes []volumeRow
 	Events  []*apipb.Event
 	Moves   []*moveView
 	Backups *backupSummary
 }
 
-// The summary lists so many machines that are off, moves and events.
+// Limits on the stopped VMs, migrations and events that the summary lists.
 const (
 	maxOff    = 12
 	maxMoves  = 8
 	maxLatest = 8
 )
 
-// movesTime limits how long the summary waits for other nodes to tell of their moves.
+// movesTime limits how long the summary waits for other nodes to report their migrations.
 const movesTime = 2 * time.Second
 
-func summary(a asked) error {
-	a.Health = a.worst(a.T("All is well. Nothing to do."))
+func summary(a viewRequest) error {
+	a.Health = a.worst(a.T("Everything is healthy. Nothing to do."))
 	switch {
-	case a.Health.Sign == "bad": // what to do about it is all that counts now
+	case a.Health.Sign == "bad": // offer no wizards: fixing the problem comes first
 	case len(a.Status.Volumes) == 0:
 		a.offer("volume", "validate")
 	default:
@@ -61,7 +61,7 @@ func summary(a asked) error {
 			v.Votes = append(v.Votes, x)
 		}
 	}
-	// The summary is shown whatever else fails: that is when it is needed most.
+	// Ignore errors: the summary is needed most when something fails.
 	if all, err := a.latest(func(*apipb.Event) bool { return true }); err == nil {
 		v.Events = all[:min(maxLatest, len(all))]
 	}
@@ -80,7 +80,7 @@ func summary(a asked) error {
 	return nil
 }
 
-// margin says what may still fail before the quorum is lost.
+// margin describes how many more failures the quorum survives.
 func (p page) margin() string {
 	q := p.Status.Quorum
 	switch {

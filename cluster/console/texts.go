@@ -12,10 +12,10 @@ import (
 	"golang.org/x/text/language"
 )
 
-// languages are those of the texts. The first one is for everybody else.
+// languages matches the supported languages. The first is the fallback.
 var languages = language.NewMatcher([]language.Tag{language.English, language.Russian})
 
-// langCookie has the language that somebody has chosen instead of the browser's.
+// langCookie holds the language that the user chose instead of the browser's.
 const langCookie = "__Host-quorate-language"
 
 // langOf returns the language that was chosen, or else the one that a browser asks for (RFC 9110, section 12.5.4).
@@ -35,10 +35,10 @@ func langOf(r *http.Request) string {
 
 // singular has the English texts for when their first value is 1. The Russian ones fit every number.
 var singular = map[string]string{
-	"%d events": "%d event", "%d machines": "%d machine", "%d services": "%d service",
-	"%d of all events are errors.":                 "%d of all events is an error.",
-	"%d of %d nodes are up.":                       "%d of %d nodes is up.",
-	"%d of %d votes are there, and %d are needed.": "%d of %d votes is there, and %d are needed.",
+	"%d events": "%d event", "%d VMs": "%d VM", "%d services": "%d service",
+	"%d of all events are errors.":                   "%d of all events is an error.",
+	"%d of %d nodes are up.":                         "%d of %d nodes is up.",
+	"%d of %d votes are present, and %d are needed.": "%d of %d votes is present, and %d are needed.",
 }
 
 // translated returns a text in a language, with its values. Errors among them are translated too.
@@ -60,7 +60,7 @@ func translated(lang, text string, values ...any) string {
 	return fmt.Sprintf(text, values...)
 }
 
-// phrase is a text whose language is not known yet.
+// phrase is a message that is translated later, when the language is known.
 type phrase struct {
 	text   string
 	values []any
@@ -70,14 +70,15 @@ func say(text string, values ...any) phrase { return phrase{text, values} }
 
 func (p phrase) in(lang string) string { return translated(lang, p.text, p.values...) }
 
-// faultError is an error of the console's own, which pages show in their language.
+// faultError is an error of the console itself, which pages translate.
 type faultError struct{ phrase }
 
 func fault(text string, values ...any) error { return &faultError{say(text, values...)} }
 
 func (f *faultError) Error() string { return f.in("en") }
 
-// plain is an error for people: in their language if it is the console's own, and without the words of the transport.
+// plain returns the user-facing text of an error: translated if it is a faultError, and without transport
+// details.
 func plain(lang string, err error) string {
 	if own, is := errors.AsType[*faultError](err); is {
 		return own.in(lang)
@@ -88,7 +89,7 @@ func plain(lang string, err error) string {
 	return err.Error()
 }
 
-// sentence begins with a capital letter, unless that is the name of something, and ends with a full stop.
+// sentence capitalizes text, unless it begins with a name, and ends it with a full stop.
 func sentence(text string) string {
 	for _, word := range []string{"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "type ", "too ", "network ", "node "} {
 		if strings.HasPrefix(text, word) {

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestEveryTextIsTranslated of the templates and of the code.
+// TestEveryTextIsTranslated checks that every text in the templates and the code has a translation.
 func TestEveryTextIsTranslated(t *testing.T) {
 	used := map[string]bool{}
 	for _, pattern := range []string{"templates/*.html", "*.go"} {

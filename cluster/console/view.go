@@ -9,14 +9,14 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// ownButtons are what the links to wizards say on the page of the machine or node that they are about.
+// ownButtons holds the labels of wizard links on the page of the VM or node that they act on.
 var ownButtons = map[string]phrase{
-	"protect": say("Make it highly available"), "delete": say("Delete this machine"), "move": say("Move to another volume"),
+	"protect": say("Make it highly available"), "delete": say("Delete this VM"), "move": say("Move to another volume"),
 	"drain": say("Drain this node"), "resume": say("Resume this node"),
 }
 
 // offer adds links to the wizards that the user may use. Without quorum nothing can be changed.
-func (a asked) offer(names ...string) {
+func (a viewRequest) offer(names ...string) {
 	if a.Status.Stale {
 		return
 	}
@@ -32,7 +32,7 @@ func (a asked) offer(names ...string) {
 	}
 }
 
-// signOf is the sign of a state; empty: it is as it should be.
+// signOf returns the status icon for a state, or "" for a normal state.
 func signOf(state string) string {
 	switch state {
 	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing":
@@ -70,8 +70,8 @@ func nodeNamed(s *apipb.StatusResponse, name string) *apipb.NodeInfo {
 	return nil
 }
 
-// upBut returns the nodes that are up, except one.
-func upBut(s *apipb.StatusResponse, except string) (out []string) {
+// upNodesExcept returns the nodes that are up, except one.
+func upNodesExcept(s *apipb.StatusResponse, except string) (out []string) {
 	for _, n := range s.Nodes {
 		if n.State == "up" && n.Name != except {
 			out = append(out, n.Name)
@@ -80,8 +80,8 @@ func upBut(s *apipb.StatusResponse, except string) (out []string) {
 	return out
 }
 
-// why returns where a machine or a group can run. That is not known without quorum.
-func (a asked) why(name string) (*apipb.ExplainResponse, error) {
+// why explains where a VM or group can run. It returns nil without quorum.
+func (a viewRequest) why(name string) (*apipb.ExplainResponse, error) {
 	if a.Status.Stale {
 		return nil, nil
 	}

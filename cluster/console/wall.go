@@ -7,7 +7,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// A cluster with more nodes than this is shown as a wall: nodes as cards, machines as squares.
+// A cluster with more nodes than maxColumns is shown as a wall: nodes as cards, VMs as squares.
 const maxColumns = 8
 
 // perRow is how many squares a card has in a row, each of 8 by 8 in a grid of 10.
@@ -18,9 +18,9 @@ type card struct {
 	*apipb.NodeInfo
 	Class, Sign string
 	Machines    int
-	Percent     int64 // of its memory that is given away
+	Percent     int64 // share of the node's memory assigned to VMs
 	Height      int
-	// Cells are paths with the squares of one shade: a path for each, because 4,000 elements are slow.
+	// Cells holds one SVG path per shade instead of one element per VM, because 4,000 elements are slow.
 	Cells []cells
 }
 

@@ -13,32 +13,32 @@ import (
 	"quorate/internal/shell"
 )
 
-// wizard is a form for what needs several answers. It asks, says what will be done, and then does it.
+// wizard is a multi-step form. It collects input, shows the plan, and then executes it.
 type wizard struct {
 	title, intro string
-	// operators tells that operators may use it, not only administrators.
+	// operators allows operators to use the wizard, not only administrators.
 	operators bool
-	fields    func(a asked, in input) ([]field, error)
-	// check returns what would be done, or why it cannot be. It changes nothing.
-	check func(a asked, in input) (plan, error)
-	// do does it, and tells what it is about. nil: only root on a node may do it, by the command.
+	fields    func(a viewRequest, in input) ([]field, error)
+	// check returns the plan, or the reason why it is not possible. It changes nothing.
+	check func(a viewRequest, in input) (plan, error)
+	// do executes the plan and reports its progress. If do is nil, only root on a node may run the command.
 	do func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error)
 }
 
-// field is a question.
+// field is an input of a wizard.
 type field struct {
 	Name, Label, Hint, Value string
-	Kind                     string // text, lines, choice, several, tick, or hidden: how something stands when the questions are shown
+	Kind                     string // text, lines, choice, several, tick, or hidden (an object's state when the form was rendered)
 	Options                  []option
 	Must                     bool
 }
 
 type option struct{ Value, Text, Hint string }
 
-// plan is what will be done.
+// plan describes the action that the user is asked to confirm.
 type plan struct {
 	Title   string
-	PointMs int64 // the time of the backup that it is about; 0: none
+	PointMs int64 // time of the restore point concerned, or 0
 	Facts   []fact
 	Warning string
 	Command string
@@ -46,7 +46,7 @@ type plan struct {
 
 type fact struct{ Name, Text string }
 
-// input are the answers.
+// input holds the submitted form values.
 type input url.Values
 
 func (in input) get(name string) string { return strings.TrimSpace(url.Values(in).Get(name)) }
@@ -55,7 +55,7 @@ func (in input) all(name string) []string { return url.Values(in)[name] }
 
 // wizardView is a step of a wizard.
 type wizardView struct {
-	Name, Form string // Form is a name of what the browser sends, by which it is done once
+	Name, Form string // Form is a unique ID that makes the submission idempotent
 	Intro      string
 	Fields     []field
 	Fault      string
@@ -66,10 +66,10 @@ type wizardView struct {
 
 type given struct{ Name, Value string }
 
-// Selected tells whether an option was chosen.
+// Selected reports whether an option is selected.
 func (f field) Selected(value string) bool { return f.Value == value }
 
-// may tells whether a user can do what a wizard does.
+// may reports whether the user may use the wizard.
 func (z wizard) may(u user) bool {
 	return u.role == access.Administrator || z.operators && u.role == access.Operator
 }
@@ -94,7 +94,7 @@ func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {
 		toJob(w, r, j)
 		return
 	}
-	// What was confirmed is checked again. If another node has done it before it failed, that is found here.
+	// Check the confirmed plan again. This detects that another node executed it before failing.
 	if err := c.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
 		c.renderError(w, p, err)
 		return
@@ -114,21 +114,21 @@ func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {
 		}
 		v.Fault = sentence(plain(p.Lang, err))
 	}
-	if j := c.jobs.of(u, v.Form); confirmed && j != nil { // the other request of a double click has begun it meanwhile
+	if j := c.jobs.of(u, v.Form); confirmed && j != nil { // the other request of a double click has started the job meanwhile
 		toJob(w, r, j)
 		return
 	}
 	c.render(w, "wizard.html", p)
 }
 
-// errRole is for users who typed the address of a form that they are not shown.
+// errRole is returned to users who open the URL of a wizard that their role does not allow.
 var errRole = fault("your role does not allow this: ask root on a node, who gives roles with `clusterctl user add`")
 
-// ask makes the step of a wizard: what will be done if the answers can be used, and else the questions.
+// ask builds the current step of a wizard: the plan if the input is valid, and otherwise the form.
 func (c *Console) ask(r *http.Request, z wizard, p *page, v *wizardView, in input, answered bool) error {
 	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
 	defer cancel()
-	a, err := c.asked(ctx, p, r.Form)
+	a, err := c.newViewRequest(ctx, p, r.Form)
 	if err == nil && !z.may(p.User) {
 		err = errRole
 	}
@@ -139,8 +139,8 @@ func (c *Console) ask(r *http.Request, z wizard, p *page, v *wizardView, in inpu
 	return z.step(a, v, in, answered)
 }
 
-// step makes the questions, and what will be done if they are answered.
-func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error) {
+// step builds the form fields and, if the form was submitted, the plan.
+func (z wizard) step(a viewRequest, v *wizardView, in input, answered bool) (err error) {
 	p := a.page
 	if v.Fields, err = z.fields(a, in); err != nil {
 		return err
@@ -162,10 +162,10 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 	}
 	for _, f := range v.Fields {
 		if f.Must && f.Value == "" {
-			v.Fault = p.T("%s: this is needed.", p.T(f.Label))
+			v.Fault = p.T("%s: this field is required.", p.T(f.Label))
 			return nil
 		}
-		// The cluster may have changed since it was chosen.
+		// The cluster may have changed since the option was chosen.
 		if f.Kind == "choice" && in.get(f.Name) != "" && !slices.ContainsFunc(f.Options, func(o option) bool { return o.Value == f.Value }) {
 			v.Fault = p.T("%s: %s cannot be chosen now.", p.T(f.Label), f.Value)
 			return nil
@@ -180,7 +180,7 @@ func (z wizard) step(a asked, v *wizardView, in input, answered bool) (err error
 	return nil
 }
 
-// choose makes the options of a field, and chooses the first one.
+// choose turns a field into a choice among options, with the first as the default.
 func choose(f field, options ...option) field {
 	f.Kind, f.Options = "choice", options
 	if f.Value == "" && len(options) > 0 {
@@ -197,7 +197,7 @@ func names(all []string) (out []option) {
 	return out
 }
 
-// Chosen tells whether one of several options was chosen.
+// Chosen reports whether an option of a multiple-choice field was selected.
 func (v *wizardView) Chosen(name, value string) bool {
 	return slices.ContainsFunc(v.Given, func(g given) bool { return g.Name == name && g.Value == value })
 }
@@ -220,5 +220,5 @@ func flagged(pairs ...string) (words []string) {
 	return words
 }
 
-// command writes what does the same in a terminal.
+// command returns a clusterctl command line.
 func command(words ...string) string { return "clusterctl " + strings.Join(words, " ") }

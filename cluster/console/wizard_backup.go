@@ -12,11 +12,12 @@ import (
 	"quorate/internal/shell"
 )
 
-// pointFields name a point. The buttons beside a point send them, and so lead straight to the question.
+// pointFields returns the fields that identify a restore point. The buttons beside a restore point submit
+// them, and so lead straight to the confirmation.
 func pointFields() []field {
 	return []field{
-		{Name: "name", Label: "Machine", Kind: "text", Must: true},
-		{Name: "point", Label: "Point", Kind: "text", Must: true},
+		{Name: "name", Label: "VM", Kind: "text", Must: true},
+		{Name: "point", Label: "Restore point", Kind: "text", Must: true},
 		{Name: "target", Label: "Backup target", Kind: "text", Must: true},
 	}
 }
@@ -25,16 +26,16 @@ func (in input) point() *apipb.BackupChoice {
 	return &apipb.BackupChoice{Machine: in.get("name"), Point: in.get("point"), Target: in.get("target")}
 }
 
-// pointPlan has what all plans say of a point.
-func pointPlan(a asked, in input) (*apipb.BackupPointInfo, plan, error) {
+// pointPlan returns a restore point and the facts about it that all plans show.
+func pointPlan(a viewRequest, in input) (*apipb.BackupPointInfo, plan, error) {
 	p, err := message(a.api.BackupShow(a.ctx, connect.NewRequest(&apipb.BackupShowRequest{Point: in.point()})))
 	if err != nil {
 		return nil, plan{}, err
 	}
-	return p, plan{PointMs: p.AtMs, Facts: []fact{{a.T("Point"), p.Id}, {a.T("Backup target"), p.Target}, {a.T("Disks"), quantity.Text(p.Size)}}}, nil
+	return p, plan{PointMs: p.AtMs, Facts: []fact{{a.T("Restore point"), p.Id}, {a.T("Backup target"), p.Target}, {a.T("Disks"), quantity.Text(p.Size)}}}, nil
 }
 
-// followPoint tells how far a point is read, and returns the last update.
+// followPoint reports the progress of reading a restore point, and returns the last update.
 func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell func(phrase)) (*apipb.BackupUpdate, error) {
 	defer stream.Close()
 	for stream.Receive() {
@@ -51,9 +52,9 @@ func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell
 }
 
 var verifyPoint = wizard{
-	title: "Verify a backup", intro: "All that the point needs is read back and compared with its checksums. The machine is not touched.", operators: true,
-	fields: func(asked, input) ([]field, error) { return pointFields(), nil },
-	check: func(a asked, in input) (plan, error) {
+	title: "Verify a backup", intro: "All data of the restore point is read and verified against its checksums. The VM is not affected.", operators: true,
+	fields: func(viewRequest, input) ([]field, error) { return pointFields(), nil },
+	check: func(a viewRequest, in input) (plan, error) {
 		point, p, err := pointPlan(a, in)
 		if err == nil {
 			p.Title, p.Command = a.T("Verify this backup of %s?", point.Machine), pointCommand("verify", point)
@@ -77,18 +78,18 @@ func restore(ctx context.Context, api service, r *apipb.BackupRestoreRequest, te
 	return followPoint(stream, tell)
 }
 
-// checkRestore finds what a restore would refuse.
-func checkRestore(a asked, point *apipb.BackupPointInfo, r *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
-	if point.Encrypted { // a form would have the private key in pages and addresses
-		return nil, fault("this point is encrypted: restore it with `clusterctl backup restore --key-file`")
+// checkRestore performs a dry run of a restore.
+func checkRestore(a viewRequest, point *apipb.BackupPointInfo, r *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
+	if point.Encrypted { // a form would expose the private key in pages and URLs
+		return nil, fault("this restore point is encrypted: restore it with `clusterctl backup restore --key-file`")
 	}
 	r.Check = true
 	return restore(a.ctx, a.api, r, func(phrase) {})
 }
 
-// copyName returns a name for a copy of a machine that no machine of the cluster has.
+// copyName returns an unused name for a restored copy of a VM.
 func copyName(s *apipb.StatusResponse, machine string) string {
-	const kept = 40 // characters, which leaves room for the ending
+	const kept = 40 // characters, which leaves space for the suffix
 	base := string([]rune(machine)[:min(kept, len([]rune(machine)))]) + "-restored"
 	name := base
 	for n := 2; groupNamed(s, name) != nil; n++ {
@@ -101,14 +102,14 @@ func copyName(s *apipb.StatusResponse, machine string) string {
 func (p page) CopyName(machine string) string { return copyName(p.Status, machine) }
 
 var restoreCopy = wizard{
-	title: "Restore as a new machine", intro: "The new machine gets a UUID and network addresses of its own, and is off.",
-	fields: func(a asked, in input) ([]field, error) {
+	title: "Restore as a new VM", intro: "The new VM gets its own UUID and MAC addresses, and is off.",
+	fields: func(a viewRequest, in input) ([]field, error) {
 		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
 		return append(pointFields(),
-			field{Name: "as", Label: "Name of the new machine", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
+			field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
 			choose(field{Name: "volume", Label: "Volume"}, volumes...)), nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		point, p, err := pointPlan(a, in)
 		if err != nil {
 			return p, err
@@ -117,7 +118,7 @@ var restoreCopy = wizard{
 		if err != nil {
 			return p, err
 		}
-		p.Title = a.T("Restore %s as the new machine %s?", point.Machine, to.Name)
+		p.Title = a.T("Restore %s as the new VM %s?", point.Machine, to.Name)
 		p.Facts = append(p.Facts, fact{a.T("Volume"), to.Volume}, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
 		p.Command = pointCommand("restore", point, flagged("--as", to.Name, "--to", in.get("volume"))...)
 		return p, nil
@@ -136,20 +137,20 @@ func restored(to *apipb.BackupUpdate) outcome {
 }
 
 var restoreInPlace = wizard{
-	title: "Restore a machine", intro: "Its disks and settings are replaced with those of the point.",
-	fields: func(a asked, in input) ([]field, error) {
+	title: "Restore a VM", intro: "The VM's disks and settings are replaced with those of the restore point.",
+	fields: func(a viewRequest, in input) ([]field, error) {
 		return append(pointFields(), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))}), nil
 	},
 	check: checkReplace,
 	do:    replace,
 }
 
-func checkReplace(a asked, in input) (plan, error) {
+func checkReplace(a viewRequest, in input) (plan, error) {
 	g := groupNamed(a.Status, in.get("name"))
 	if g == nil {
-		return plan{}, fault("there is no machine %q", in.get("name"))
+		return plan{}, fault("there is no VM %q", in.get("name"))
 	}
-	if groupStanding(g) != in.get("was") {
+	if groupState(g) != in.get("was") {
 		return plan{}, fault("%s has changed since the button was shown, so nothing more was done.", g.Name)
 	}
 	if err := refuseCheckpoints(a, g); err != nil {
@@ -160,10 +161,10 @@ func checkReplace(a asked, in input) (plan, error) {
 		return p, err
 	}
 	if point.Damage != "" {
-		return p, fault("this point is damaged: %s. Choose another one", point.Damage)
+		return p, fault("this restore point is damaged: %s. Choose another one", point.Damage)
 	}
 	p.Title, p.Command = a.T("Restore %s from this backup?", g.Name), pointCommand("restore", point, "--replace")
-	p.Warning = a.T("All that %s wrote since this point is lost, and so are later changes of its settings.", g.Name)
+	p.Warning = a.T("All data that %s wrote since this restore point will be lost, and so will later changes to its settings.", g.Name)
 	if !isOff(g) {
 		p.Warning += " " + a.T("Its power is cut, and it starts again.")
 		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command + "\n" + command("vm start", shell.Quote(g.Name))
@@ -175,16 +176,16 @@ func checkReplace(a asked, in input) (plan, error) {
 	return p, err
 }
 
-// refuseCheckpoints says in the console's terms what the API would say with the flags of clusterctl.
-func refuseCheckpoints(a asked, g *apipb.GroupInfo) error {
+// refuseCheckpoints rejects a VM with checkpoints. The API's own error would mention clusterctl flags.
+func refuseCheckpoints(a viewRequest, g *apipb.GroupInfo) error {
 	list, err := listCheckpoints(a.ctx, a.api, g.Name)
 	if err == nil && len(list.Checkpoints) > 0 {
-		return fault("%s has checkpoints, which do not fit other disks: delete them first, or restore it as a new machine", g.Name)
+		return fault("%s has checkpoints, which would not match the restored disks: delete them first, or restore it as a new VM", g.Name)
 	}
 	return err
 }
 
-// replace switches a machine off, restores it, and starts it if it ran.
+// replace powers a VM off, restores it, and starts it again if it was running.
 func replace(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 	s, err := message(api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{})))
 	if err != nil {
@@ -192,11 +193,12 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 	}
 	g := groupNamed(s, in.get("name"))
 	if g == nil {
-		return outcome{}, fault("there is no machine %q", in.get("name"))
+		return outcome{}, fault("there is no VM %q", in.get("name"))
 	}
 	ran := !isOff(g)
 	if ran {
-		// Another operation may have begun since the question, and the power is not cut for a restore that would be refused.
+		// Another operation may have started since the confirmation. Do not cut the power for a restore that
+		// would be refused.
 		check := &apipb.BackupRestoreRequest{Point: in.point(), Replace: true, Check: true, AfterStop: true}
 		if _, err := restore(ctx, api, check, func(phrase) {}); err != nil {
 			return outcome{}, err

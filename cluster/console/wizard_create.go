@@ -11,11 +11,11 @@ import (
 	"quorate/internal/shell"
 )
 
-// createCluster is for servers that are in no cluster. Nobody can sign in there, so that it asks the server for
-// nothing and only says what root has to run.
+// createCluster is the wizard for servers that are in no cluster. Nobody can sign in there, so it makes no
+// API calls and only shows the commands for root.
 var createCluster = wizard{
-	title: "Create a cluster", intro: "This server is in no cluster. If it is to join one, add it there.",
-	fields: func(asked, input) ([]field, error) {
+	title: "Create a cluster", intro: "This server is in no cluster. To join an existing cluster, add the server from that cluster.",
+	fields: func(viewRequest, input) ([]field, error) {
 		return []field{
 			{Name: "name", Label: "Name", Hint: "Letters, digits and hyphens.", Kind: "text", Must: true},
 			{Name: "address", Label: "Address", Hint: "A free address in the clients' network. It moves to another node if its node fails.", Kind: "text"},
@@ -23,7 +23,7 @@ var createCluster = wizard{
 			{Name: "portal", Label: "Portal of the SAN", Hint: "Its LUNs become witness and volumes.", Kind: "text"},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		name := in.get("name")
 		if err := cluster.CheckName("cluster", name); err != nil {
 			return plan{}, err
@@ -62,7 +62,7 @@ func (c *Console) createPage(w http.ResponseWriter, r *http.Request) {
 	v := &wizardView{Form: rand.Text(), Intro: createCluster.intro, OnlyRoot: true}
 	p := page{Lang: langOf(r), Node: c.Node, Path: "/create", Still: true, View: v, Status: &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: c.Node}}}
 	p.Health.Title = p.T(createCluster.title)
-	if err := createCluster.step(asked{ctx: r.Context(), q: r.Form, console: c, page: &p}, v, in, r.Method == http.MethodPost && in.get("step") != "change"); err != nil {
+	if err := createCluster.step(viewRequest{ctx: r.Context(), q: r.Form, console: c, page: &p}, v, in, r.Method == http.MethodPost && in.get("step") != "change"); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

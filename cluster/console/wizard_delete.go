@@ -11,11 +11,11 @@ import (
 )
 
 var deleteMachine = wizard{
-	title: "Delete a machine", intro: "Its disks are deleted too. It must be off.",
-	fields: func(_ asked, in input) ([]field, error) {
-		return []field{{Name: "name", Label: "Machine", Kind: "text", Must: true, Value: in.get("name")}, {Name: "confirm", Label: "Type its name once more", Kind: "text", Must: true}}, nil
+	title: "Delete a VM", intro: "The VM's disks are deleted too. The VM must be off.",
+	fields: func(_ viewRequest, in input) ([]field, error) {
+		return []field{{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, {Name: "confirm", Label: "Type its name once more", Kind: "text", Must: true}}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		name := in.get("name")
 		if err := typedName(in, name); err != nil {
 			return plan{}, err
@@ -24,7 +24,7 @@ var deleteMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		p := plan{Title: a.T("Delete %s?", name), Warning: a.T("All that is on its disks is lost."), Facts: []fact{{a.T("Folder"), res.Msg.Folder}}, Command: command("vm delete", shell.Quote(name))}
+		p := plan{Title: a.T("Delete %s?", name), Warning: a.T("All data on its disks will be lost."), Facts: []fact{{a.T("Directory"), res.Msg.Folder}}, Command: command("vm delete", shell.Quote(name))}
 		if len(res.Msg.Foreign) > 0 {
 			p.Facts = append(p.Facts, fact{a.T("Deleted with it"), strings.Join(res.Msg.Foreign, ", ")})
 		}
@@ -39,6 +39,6 @@ var deleteMachine = wizard{
 			return outcome{}, err
 		}
 		_, err := api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: name}))
-		return outcome{Text: say("%s was deleted.", name), Next: []link{{"/machines", "Machines"}}}, err
+		return outcome{Text: say("%s was deleted.", name), Next: []link{{"/machines", "VMs"}}}, err
 	},
 }

@@ -13,19 +13,19 @@ import (
 )
 
 var drainNode = wizard{
-	title: "Drain a node for maintenance", intro: "All that runs there moves to the other nodes, while it runs.", operators: true,
-	fields: func(a asked, in input) ([]field, error) {
-		up := upBut(a.Status, "")
+	title: "Drain a node for maintenance", intro: "Running VMs are live-migrated to the other nodes.", operators: true,
+	fields: func(a viewRequest, in input) ([]field, error) {
+		up := upNodesExcept(a.Status, "")
 		if len(up) == 0 {
 			return nil, fault("no node is up that could be drained")
 		}
 		return []field{
 			choose(field{Name: "node", Label: "Node", Value: in.get("node")}, names(up)...),
-			choose(field{Name: "force", Label: "Machines that cannot move"}, option{Text: a.T("refuse to drain")}, option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{Value: "wait", Text: a.T("wait for them")}),
+			choose(field{Name: "force", Label: "VMs that cannot be migrated"}, option{Text: a.T("refuse to drain")}, option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{Value: "wait", Text: a.T("wait for them")}),
 			{Name: "why", Label: "Reason", Hint: "Other users see it.", Kind: "text"},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		r := drainOf(in)
 		r.Check = true
 		res, err := a.api.NodeDrain(a.ctx, connect.NewRequest(r))
@@ -44,7 +44,7 @@ var drainNode = wizard{
 			}
 			p.Facts = append(p.Facts, fact{d.Name, text})
 			if d.How == "cannot" && r.Force == "" {
-				return plan{}, fault("%s cannot move: %s. Choose what becomes of it", d.Name, d.Why)
+				return plan{}, fault("%s cannot move: %s. Choose what to do with it", d.Name, d.Why)
 			}
 		}
 		return p, nil
@@ -58,7 +58,7 @@ var drainNode = wizard{
 	},
 }
 
-// awaitDrain returns when a node is drained, or when the drain has ended otherwise.
+// awaitDrain returns when the node is drained or the drain is cancelled.
 func awaitDrain(ctx context.Context, api service, name string, tell func(phrase)) (outcome, error) {
 	tick := time.NewTicker(liveInterval)
 	defer tick.Stop()
@@ -77,7 +77,7 @@ func awaitDrain(ctx context.Context, api service, name string, tell func(phrase)
 		case d.State == "drained":
 			return outcome{Text: say("%s is drained.", name), Node: name}, nil
 		default:
-			tell(say("This is still there: %s", strings.TrimSuffix(strings.Join(d.Left, ", ")+"; "+d.Waits, "; ")))
+			tell(say("Still on the node: %s", strings.TrimSuffix(strings.Join(d.Left, ", ")+"; "+d.Waits, "; ")))
 		}
 		select {
 		case <-ctx.Done():
@@ -87,9 +87,9 @@ func awaitDrain(ctx context.Context, api service, name string, tell func(phrase)
 	}
 }
 
-// drainWords say what becomes of something on a node that is drained (DrainItem.how).
+// drainWords describes what happens to each item on a drained node (DrainItem.how).
 var drainWords = map[string]string{
-	"live": "moves while it runs", "anew": "stops here, and starts there", "off": "is off, and changes its owner", "start": "will start there",
+	"live": "migrates live", "anew": "stops here, and starts there", "off": "is off, and changes its owner", "start": "will start there",
 	"hands": "changes its node", "waits": "waits", "cannot": "cannot move", "stays": "stays",
 }
 

@@ -15,8 +15,8 @@ import (
 )
 
 var importMachine = wizard{
-	title: "Import a machine", intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
-	fields: func(a asked, _ input) ([]field, error) {
+	title: "Import a VM", intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
+	fields: func(a viewRequest, _ input) ([]field, error) {
 		files, err := mediaOf(a, "ova", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
 		if err == nil && len(files) == 0 {
 			err = fault("there is nothing to import: copy the files to a volume with `clusterctl media add FILE`")
@@ -26,16 +26,16 @@ var importMachine = wizard{
 			err = errNoVolume
 		}
 		return []field{
-			{Name: "files", Label: "Files", Hint: "Several disks belong to one machine.", Kind: "several", Options: files, Must: true},
+			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
 			choose(field{Name: "volume", Label: "Volume"}, volumes...),
 			{Name: "memory", Label: "Memory", Hint: "Empty: as in the files.", Kind: "text"},
-			{Name: "cpus", Label: "Processors", Hint: "Empty: as in the files.", Kind: "text"},
+			{Name: "cpus", Label: "CPUs", Hint: "Empty: as in the files.", Kind: "text"},
 			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
 			choose(field{Name: "os", Label: "System"}, option{Text: a.T("as the files say")}, option{Value: "linux", Text: "Linux"}, option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
 		}, err
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		r, err := importOf(in)
 		if err != nil {
 			return plan{}, err
@@ -50,7 +50,7 @@ var importMachine = wizard{
 			return plan{}, errors.New(strings.Join(m.Needs, "; "))
 		}
 		p := plan{Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Facts: []fact{
-			{a.T("Memory"), quantity.Text(m.MemoryMib << 20)}, {a.T("Processors"), strconv.Itoa(int(m.Cpus))}, {a.T("System"), m.Os}, {a.T("Folder"), m.Folder},
+			{a.T("Memory"), quantity.Text(m.MemoryMib << 20)}, {a.T("CPUs"), strconv.Itoa(int(m.Cpus))}, {a.T("System"), m.Os}, {a.T("Directory"), m.Folder},
 		}}
 		words := []string{"vm import"}
 		for _, f := range r.Files {

@@ -11,8 +11,8 @@ import (
 )
 
 var moveStorage = wizard{
-	title: "Move a machine to another volume", intro: "The machine keeps running meanwhile.", operators: true,
-	fields: func(a asked, in input) ([]field, error) {
+	title: "Move a VM to another volume", intro: "The VM keeps running meanwhile.", operators: true,
+	fields: func(a viewRequest, in input) ([]field, error) {
 		var volumes []option
 		for _, v := range volumesOf(a) {
 			if g := groupNamed(a.Status, in.get("name")); g == nil || g.Volume != v.Value {
@@ -22,12 +22,12 @@ var moveStorage = wizard{
 		if len(volumes) == 0 {
 			return nil, fault("there is no other volume that is online: add one under Storage")
 		}
-		return []field{{Name: "name", Label: "Machine", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...)}, nil
+		return []field{{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...)}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		g := groupNamed(a.Status, in.get("name"))
 		if g == nil {
-			return plan{}, fault("there is no machine %q", in.get("name"))
+			return plan{}, fault("there is no VM %q", in.get("name"))
 		}
 		return plan{Title: a.T("Move %s to %s?", g.Name, in.get("to")), Facts: []fact{{a.T("From"), g.Volume}, {a.T("To"), in.get("to")}}, Command: command("vm move-storage", shell.Quote(g.Name), "--to", shell.Quote(in.get("to")))}, nil
 	},

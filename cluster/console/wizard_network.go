@@ -12,7 +12,7 @@ import (
 
 var setNetwork = wizard{
 	title: "Configure a network", intro: "The cluster finds the networks of its nodes by itself. You can name them, and say what they are for.",
-	fields: func(a asked, _ input) ([]field, error) {
+	fields: func(a viewRequest, _ input) ([]field, error) {
 		var all []option
 		for _, n := range a.Status.Networks {
 			all = append(all, option{Value: n.Subnet, Text: n.Subnet, Hint: n.Name + ", " + a.Word(n.Role)})
@@ -27,7 +27,7 @@ var setNetwork = wizard{
 			choose(field{Name: "role", Label: "Role"}, roles...),
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		network, name, role := in.get("network"), in.get("name"), in.get("role")
 		if name == "" && role == "" {
 			return plan{}, fault("there is nothing to change: enter a name, or choose what the network is for")

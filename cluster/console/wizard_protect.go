@@ -10,7 +10,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// protect makes a machine highly available.
+// protect makes a VM highly available.
 func protect(ctx context.Context, api service, name, volume string, start bool, tell func(phrase)) (outcome, error) {
 	tell(say("%s is being made highly available.", name))
 	res, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume}))
@@ -30,7 +30,7 @@ func protect(ctx context.Context, api service, name, volume string, start bool, 
 	return out, nil
 }
 
-// protectCommands do what protect does.
+// protectCommands returns the commands that are equivalent to protect.
 func protectCommands(name, volume string, start bool) string {
 	text := command(append([]string{"vm add", shell.Quote(name)}, flagged("--volume", volume)...)...)
 	if start {
@@ -40,12 +40,12 @@ func protectCommands(name, volume string, start bool) string {
 }
 
 var protectMachine = wizard{
-	title: "Make a machine highly available", intro: "For a machine whose folder is on a shared volume, and that the cluster does not manage yet.",
-	fields: func(a asked, _ input) ([]field, error) {
+	title: "Make a VM highly available", intro: "For a VM whose directory is on a shared volume, and that the cluster does not manage yet.",
+	fields: func(a viewRequest, _ input) ([]field, error) {
 		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
 		return []field{{Name: "name", Label: "Name", Kind: "text", Must: true}, choose(field{Name: "volume", Label: "Volume"}, volumes...), {Name: "start", Label: "Start it", Kind: "tick", Value: "yes"}}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		name := in.get("name")
 		for _, g := range a.Status.Groups {
 			if strings.EqualFold(g.Name, name) {
@@ -56,7 +56,7 @@ var protectMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Folder"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
+		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Directory"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)

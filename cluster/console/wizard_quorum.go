@@ -20,8 +20,8 @@ var quorumTexts = map[quorum.Mode]string{
 }
 
 var setQuorum = wizard{
-	title: "Configure the quorum", intro: "More than half of the votes must be there, or the cluster stops.",
-	fields: func(a asked, _ input) ([]field, error) {
+	title: "Configure the quorum", intro: "More than half of the votes must be present, or the cluster stops.",
+	fields: func(a viewRequest, _ input) ([]field, error) {
 		var modes []option
 		for _, m := range quorum.Modes() {
 			modes = append(modes, option{Value: string(m), Text: string(m), Hint: a.T(quorumTexts[m])})
@@ -35,10 +35,10 @@ var setQuorum = wizard{
 		return []field{
 			choose(field{Name: "mode", Label: "Mode", Value: a.Status.Quorum.GetMode()}, modes...),
 			choose(field{Name: "witness", Label: "Witness disk"}, disks...),
-			{Name: "share", Label: "Folder of the file share", Hint: "With the same path on all nodes, for node-and-share-majority.", Kind: "text", Value: a.Status.Quorum.GetWitness().GetShare()},
+			{Name: "share", Label: "Directory of the file share", Hint: "With the same path on all nodes, for node-and-share-majority.", Kind: "text", Value: a.Status.Quorum.GetWitness().GetShare()},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		r, err := quorumOf(in)
 		if err != nil {
 			return plan{}, err
@@ -49,7 +49,7 @@ var setQuorum = wizard{
 			words, p.Facts = append(words, "--witness", shell.Quote(r.Witness)), append(p.Facts, fact{a.T("Witness disk"), r.Witness})
 		}
 		if r.Share != "" {
-			words, p.Facts = append(words, "--share", shell.Quote(r.Share)), append(p.Facts, fact{a.T("Folder of the file share"), r.Share})
+			words, p.Facts = append(words, "--share", shell.Quote(r.Share)), append(p.Facts, fact{a.T("Directory of the file share"), r.Share})
 		}
 		p.Command = command(words...)
 		return p, nil
@@ -64,7 +64,7 @@ var setQuorum = wizard{
 			return outcome{}, err
 		}
 		q := res.Msg.Quorum
-		return outcome{Text: say("The quorum mode is %s: %d of %d votes are there, and %d are needed.", q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded())}, nil
+		return outcome{Text: say("The quorum mode is %s: %d of %d votes are present, and %d are needed.", q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded())}, nil
 	},
 }
 

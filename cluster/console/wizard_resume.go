@@ -11,8 +11,8 @@ import (
 )
 
 var resumeNode = wizard{
-	title: "Resume a node", intro: "It takes machines again.", operators: true,
-	fields: func(a asked, in input) ([]field, error) {
+	title: "Resume a node", intro: "The node will accept VMs again.", operators: true,
+	fields: func(a viewRequest, in input) ([]field, error) {
 		var drained []string
 		for _, n := range a.Status.Nodes {
 			if n.Drain != nil {
@@ -27,7 +27,7 @@ var resumeNode = wizard{
 			{Name: "failback", Label: "Move back what the drain has moved away", Kind: "tick", Value: "yes"},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		n := nodeNamed(a.Status, in.get("node"))
 		if n == nil {
 			return plan{}, fault("there is no node %q", in.get("node"))
@@ -50,6 +50,6 @@ var resumeNode = wizard{
 		if err != nil {
 			return outcome{}, err
 		}
-		return outcome{Text: say("%s takes machines again.", res.Msg.Node), Node: res.Msg.Node}, nil
+		return outcome{Text: say("%s accepts VMs again.", res.Msg.Node), Node: res.Msg.Node}, nil
 	},
 }

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// send posts a form and returns the page that comes of it.
+// send posts a form and returns the resulting page.
 func send(t *testing.T, b *http.Client, address string, values url.Values) string {
 	t.Helper()
 	res, err := b.PostForm(address, values)
@@ -28,7 +28,7 @@ func send(t *testing.T, b *http.Client, address string, values url.Values) strin
 
 var hidden = regexp.MustCompile(`<input type="hidden" name="([^"]+)" value="([^"]*)">`)
 
-// TestWizards goes through each of them: what it asks, what it would do, and what it does.
+// TestWizards checks the form, the plan and the effect of each wizard.
 func TestWizards(t *testing.T) {
 	for _, test := range []struct {
 		name          string
@@ -44,9 +44,9 @@ func TestWizards(t *testing.T) {
 		},
 		{"import", url.Values{"files": {"shop.ova"}, "volume": {"Volume1"}}, "the sound card", "shop is highly available", []string{"anna imports [shop.ova]", "anna adds shop"}},
 		{"volume", url.Values{"disk": {"Cluster Disk 3"}}, "clusterctl csv add", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force false"}},
-		{"volume", url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}}, "All that is on Cluster Disk 3 is lost.", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force true"}},
+		{"volume", url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}}, "All data on Cluster Disk 3 will be lost.", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force true"}},
 		{"quorum", url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}}, "The nodes and a witness disk vote.", "3 of 3 votes are there", []string{"anna sets node-and-disk-majority Cluster Disk 3"}},
-		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "moves while it runs → WS08R2-S2", "WS08R2-S1 is drained", []string{"anna drains WS08R2-S1 save"}},
+		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "migrates live → WS08R2-S2", "WS08R2-S1 is drained", []string{"anna drains WS08R2-S1 save"}},
 		{"validate", nil, "clusterctl validate", "Run a time service on every node.", nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestWizards(t *testing.T) {
 	}
 }
 
-// TestWizardsRefuse what cannot be, before anything is changed.
+// TestWizardsRefuse checks that invalid input is refused before anything is changed.
 func TestWizardsRefuse(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
@@ -93,12 +93,12 @@ func TestWizardsRefuse(t *testing.T) {
 		give url.Values
 		want string
 	}{
-		{anna, machine("name", "VWS08-sql01"), "there is a machine or group vWS08-SQL01 already"},
-		{anna, machine("name", ""), "Name: this is needed."},
+		{anna, machine("name", "VWS08-sql01"), "there is a VM or group vWS08-SQL01 already"},
+		{anna, machine("name", ""), "Name: this field is required."},
 		{anna, machine("memory", "much"), "much"},
 		{anna, machine("volume", "Volume9"), "Volume9 cannot be chosen now"},
-		{anna, machine("start", "yes"), "only machines that are highly available"},
-		{anna, machine("cpus", "0"), "is no number of processors"},
+		{anna, machine("start", "yes"), "only VMs that are highly available"},
+		{anna, machine("cpus", "0"), "is not a number of CPUs"},
 		{anna, url.Values{"do": {"delete"}, "step": {"do"}, "name": {"web1"}, "confirm": {"web2"}}, "type web1 to confirm"},
 		{anna, url.Values{"do": {"volume"}, "step": {"check"}, "disk": {"Cluster Disk 3"}, "confirm": {"Cluster Disk 2"}}, "type Cluster Disk 3 to confirm"},
 		{oleg, machine("step", "do"), "your role does not allow this"},
@@ -113,7 +113,7 @@ func TestWizardsRefuse(t *testing.T) {
 	}
 }
 
-// TestRecords keep an hour in minutes and a day in steps, and forget what is gone.
+// TestRecords checks that records keep an hour by the minute and a day in steps, and drop stale series.
 func TestRecords(t *testing.T) {
 	var r records
 	info, err := (&fake{}).BalanceShow(t.Context(), nil)
@@ -130,7 +130,7 @@ func TestRecords(t *testing.T) {
 	}
 	charts := r.charts(&page{}, "vm/vWS08-SQL01", 2, 4<<10)
 	if len(charts) != 2 || charts[0].CPUNow != "35\u00a0%" || charts[0].MemoryNow != "50\u00a0%" || !strings.HasSuffix(charts[0].CPU, "100.0,65.0") {
-		t.Errorf("%+v", charts)
+		t.Errorf("charts = %+v, want two charts at 35 %% CPU and 50 %% memory", charts)
 	}
 	delete(info.Msg.Nodes[0].Load.Machines, "vWS08-SQL01")
 	r.add(now.Add(5*24*time.Hour), info.Msg)
@@ -139,7 +139,8 @@ func TestRecords(t *testing.T) {
 	}
 }
 
-// TestServerInNoCluster says what to run, and takes nothing that would need a user.
+// TestServerInNoCluster checks that such a server shows the commands to run and accepts no request that needs
+// a user.
 func TestServerInNoCluster(t *testing.T) {
 	f := &fake{alone: true}
 	_, s := serve(t, f)

@@ -10,9 +10,9 @@ import (
 )
 
 var validateCluster = wizard{
-	title: "Validate the cluster", intro: "Tests networks, servers and storage. What would disturb the cluster at work is left out.", operators: true,
-	fields: func(asked, input) ([]field, error) { return nil, nil },
-	check: func(a asked, _ input) (plan, error) {
+	title: "Validate the cluster", intro: "Tests networks, servers and storage. Tests that would disturb the running cluster are skipped.", operators: true,
+	fields: func(viewRequest, input) ([]field, error) { return nil, nil },
+	check: func(a viewRequest, _ input) (plan, error) {
 		return plan{Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}}, Command: command("validate")}, nil
 	},
 	do: func(ctx context.Context, api service, _ input, tell func(phrase)) (outcome, error) {
@@ -25,7 +25,7 @@ var validateCluster = wizard{
 		for stream.Receive() {
 			u := stream.Msg()
 			if u.Running != "" {
-				tell(say("This test runs: %s", u.Running))
+				tell(say("Running test: %s", u.Running))
 			}
 			if u.Report != nil {
 				report = u.Report
@@ -37,6 +37,6 @@ var validateCluster = wizard{
 		if report == nil {
 			return outcome{}, fault("the tests ended without a report")
 		}
-		return outcome{Text: say("%d tests were made. Errors: %d. Warnings: %d.", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
+		return outcome{Text: say("%d tests were run. Errors: %d. Warnings: %d.", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
 	},
 }

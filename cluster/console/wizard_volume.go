@@ -13,8 +13,8 @@ import (
 )
 
 var newVolume = wizard{
-	title: "Add a shared volume", intro: "All nodes can read and write it at the same time. Machines have their disks there.",
-	fields: func(a asked, _ input) ([]field, error) {
+	title: "Add a shared volume", intro: "All nodes can read and write a shared volume at the same time. It stores the disks of VMs.",
+	fields: func(a viewRequest, _ input) ([]field, error) {
 		var disks []option
 		for _, d := range a.Status.Disks {
 			if d.Role == "available" {
@@ -31,7 +31,7 @@ var newVolume = wizard{
 			{Name: "confirm", Label: "If the disk holds data that may be lost, type its name", Kind: "text"},
 		}, nil
 	},
-	check: func(a asked, in input) (plan, error) {
+	check: func(a viewRequest, in input) (plan, error) {
 		r := volumeOf(in)
 		if in.get("confirm") != "" && !r.Force {
 			return plan{}, typedName(in, r.Disk)
@@ -49,7 +49,7 @@ var newVolume = wizard{
 		}
 		switch {
 		case r.Force && !r.Keep:
-			p.Warning = a.T("All that is on %s is lost.", r.Disk)
+			p.Warning = a.T("All data on %s will be lost.", r.Disk)
 		case !r.Keep:
 			p.Facts = append(p.Facts, fact{a.T("Data on the disk"), a.T("if there is any, nothing is done")})
 		}
@@ -63,12 +63,12 @@ var newVolume = wizard{
 		if _, err := api.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
 			return outcome{}, err
 		}
-		tell(say("The volume is being made, and mounted on every node."))
+		tell(say("The volume is being created and mounted on every node."))
 		res, err := api.CsvAdd(ctx, connect.NewRequest(volumeOf(in)))
 		if err != nil {
 			return outcome{}, err
 		}
-		return outcome{Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()), Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New machine"}}}, nil
+		return outcome{Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()), Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New VM"}}}, nil
 	},
 }
 

@@ -10,7 +10,7 @@ import (
 	"quorate/internal/quantity"
 )
 
-// wizards are the forms, by their names in addresses.
+// wizards returns the wizards by their names in URLs.
 func wizards() map[string]wizard {
 	return map[string]wizard{
 		"machine":  newMachine,
@@ -35,7 +35,7 @@ func wizards() map[string]wizard {
 
 type service = apipbconnect.ClusterServiceClient
 
-func volumesOf(a asked) (out []option) {
+func volumesOf(a viewRequest) (out []option) {
 	for _, v := range a.Status.Volumes {
 		if v.State == "online" {
 			out = append(out, option{Value: v.Name, Text: v.Name, Hint: quantity.Text(max(0, v.Size-v.Used)) + " " + a.T("free")})
@@ -46,8 +46,8 @@ func volumesOf(a asked) (out []option) {
 
 var errNoVolume = fault("there is no shared volume that is online: add one under Storage")
 
-// mediaOf returns the media of some kinds.
-func mediaOf(a asked, kinds ...string) ([]option, error) {
+// mediaOf returns the uploaded images of the given kinds.
+func mediaOf(a viewRequest, kinds ...string) ([]option, error) {
 	res, err := a.api.MediaList(a.ctx, connect.NewRequest(&apipb.MediaListRequest{}))
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func mediaOf(a asked, kinds ...string) ([]option, error) {
 	return out, nil
 }
 
-func networksOf(a asked) []option {
+func networksOf(a viewRequest) []option {
 	out := []option{{Text: a.T("none")}}
 	for _, n := range a.Status.VirtualNetworks {
 		out = append(out, option{Value: n.Name, Text: n.Name})
@@ -71,7 +71,7 @@ func networksOf(a asked) []option {
 	return out
 }
 
-// typedName refuses what cannot be undone unless the name of the thing was typed.
+// typedName confirms an irreversible action: it fails unless the user typed the object's name.
 func typedName(in input, name string) error {
 	if !strings.EqualFold(in.get("confirm"), name) {
 		return fault("type %s to confirm, not %q", name, in.get("confirm"))

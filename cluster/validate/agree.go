@@ -8,12 +8,12 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// readings is how often the reservations are read again because they have changed meanwhile.
+// readings limits the attempts to read the reservations while they keep changing.
 const readings = 3
 
-// checkAgreement replaces the arbitration on a LUN that the cluster uses: nobody contends for it, but
-// every node must see the same holder and keys. Otherwise the controllers of the SAN do not share them,
-// and a node that was fenced at one could write at another.
+// checkAgreement replaces the arbitration test on a LUN that the cluster uses. The nodes do not contend for
+// the LUN, but all must see the same holder and keys. Otherwise the SAN's controllers do not share
+// reservations, and a node that was fenced at one controller could write through another.
 func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 	if len(t.lun.seen) < 2 {
 		return
@@ -37,8 +37,8 @@ func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 	c.Result, c.Text, c.Advice = Skipped, "the reservations changed each time that the nodes read them", ""
 }
 
-// disagree compares what the nodes see with what the first one sees. It is not steady if that changed
-// meanwhile.
+// disagree compares each node's view of the reservations with the first node's. steady is false if they
+// changed meanwhile.
 func (t tester) disagree(ctx context.Context) (faults []string, steady bool, err error) {
 	first := ""
 	for _, n := range append(slices.Clone(t.lun.seen), t.lun.seen[0]) {

@@ -14,27 +14,28 @@ import (
 	"quorate/disk"
 )
 
-// arbitrations is how often the nodes contend for a LUN. Each time, another node may be the first.
+// arbitrations is the number of rounds in which the nodes contend for a LUN. A different node may win each
+// round.
 const arbitrations = 5
 
 // witnessType is the reservation of a witness: only its holder may write.
 const witnessType = uint32(disk.WriteExclusive)
 
-// longestWay limits the time of a step by which requests to nearer nodes are held back. A node that takes
-// longer to answer is not far away, but busy.
+// longestWay caps the step latency used to delay requests to nearer nodes. A node that responds more slowly
+// is busy, not distant.
 const longestWay = 100 * time.Millisecond
 
-// verdict is something that a target must not do. Any other error means that the test could not be
+// verdict is an error for misbehavior of the target. Any other error means that the test could not be
 // finished.
 type verdict string
 
 func (v verdict) Error() string { return string(v) }
 
-func wrong(format string, a ...any) error { return verdict(fmt.Sprintf(format, a...)) }
+func verdictf(format string, a ...any) error { return verdict(fmt.Sprintf(format, a...)) }
 
-// blame completes a check that ended with an error: its advice is for a target that misbehaves. It
-// returns why the cluster cannot use the LUN.
-func blame(c *apipb.Check, err error, unfit string) string {
+// failCheck completes a check that ended with an error. The check's advice is kept only if the target
+// misbehaved. It returns the reason why the cluster cannot use the LUN.
+func failCheck(c *apipb.Check, err error, unfit string) string {
 	var v verdict
 	c.Result, c.Text = Failed, oneLine(err)
 	if errors.Is(err, errTaken) {
@@ -49,19 +50,19 @@ func blame(c *apipb.Check, err error, unfit string) string {
 	return "it could not be tested"
 }
 
-// checkArbitration has all nodes reserve a LUN at the same moment, as after the loss of the network
-// between them: if two could get it, both would continue alone.
+// checkArbitration makes all nodes reserve a LUN at the same moment, as after a network partition. If two
+// nodes could win, both would continue on their own.
 func (r *run) checkArbitration(ctx context.Context, t tester) {
 	r.begin("having all nodes reserve %s at once", t.lun.name())
 	c := &apipb.Check{
 		Category: Storage, Name: "Arbitration", Subject: t.lun.name(), Result: Passed,
-		Advice: "Do not use this LUN in a cluster: if the network between the nodes fails, two of them could own the same machines. Ask the SAN's vendor for SCSI-3 persistent reservations that all of its controllers share.",
+		Advice: "Do not use this LUN in a cluster: if the network between the nodes fails, two of them could own the same VMs. Ask the SAN's vendor for SCSI-3 persistent reservations that all of its controllers share.",
 	}
 	wins := map[string]int{}
 	for range arbitrations {
 		winner, err := t.contend(ctx)
 		if err = errors.Join(err, t.clean(ctx)); err != nil {
-			t.lun.unfit = blame(c, err, "its reservations do not decide between nodes")
+			t.lun.unfit = failCheck(c, err, "its reservations do not decide between nodes")
 			r.add(c)
 			return
 		}
@@ -77,7 +78,7 @@ func (r *run) checkArbitration(ctx context.Context, t tester) {
 	r.add(c)
 }
 
-// contend is one arbitration. It returns the node that was the first.
+// contend runs one round of arbitration and returns the winner.
 func (t tester) contend(ctx context.Context) (winner string, err error) {
 	everyone := make([]int, len(t.lun.seen))
 	for i := range everyone {
@@ -90,14 +91,14 @@ func (t tester) contend(ctx context.Context) (winner string, err error) {
 	}
 	refused, err := t.atOnce(ctx, everyone, step("register", 0))
 	if err == nil && len(refused) > 0 {
-		err = wrong("%s cannot register", t.list(refused))
+		err = verdictf("%s cannot register", t.list(refused))
 	}
 	if err != nil {
 		return "", err
 	}
 	holder, err := t.race(ctx, everyone, step("reserve", 0), "reserved the LUN")
 	if err == nil {
-		err = t.holds(ctx, everyone, holder)
+		err = t.verifyHolder(ctx, everyone, holder)
 	}
 	if err != nil {
 		return "", err
@@ -112,22 +113,22 @@ func (t tester) contend(ctx context.Context) (winner string, err error) {
 		if res, err := t.step(ctx, t.lun.seen[next], step("preempt", t.key(i))(next)); err != nil {
 			return "", err
 		} else if res.Conflict {
-			return "", wrong("%s holds the LUN, but cannot preempt %s", t.lun.seen[next].Name, t.lun.seen[i].Name)
+			return "", verdictf("%s holds the LUN, but cannot preempt %s", t.lun.seen[next].Name, t.lun.seen[i].Name)
 		}
 	}
-	if err := t.holds(ctx, everyone, next); err != nil {
+	if err := t.verifyHolder(ctx, everyone, next); err != nil {
 		return "", err
 	}
 	refused, err = t.atOnce(ctx, rest, step("reserve", 0))
 	if err == nil && len(refused) < len(rest) {
-		err = wrong("%s was preempted by %s, but can still reserve the LUN", t.list(subtract(rest, refused)), t.lun.seen[next].Name)
+		err = verdictf("%s was preempted by %s, but can still reserve the LUN", t.list(subtract(rest, refused)), t.lun.seen[next].Name)
 	}
 	return winner, err
 }
 
-// atOnce has nodes do a step so that the target gets them at the same moment: a request to a near node
-// is held back for as long as one to the farthest needs on its way, which is half of what its last step
-// took longer. It returns who got a reservation conflict.
+// atOnce runs a step on several nodes so that the commands reach the target simultaneously. Requests to
+// nearer nodes are delayed by half the difference between their last round trip and the slowest one. It
+// returns the nodes that got a reservation conflict.
 func (t tester) atOnce(ctx context.Context, nodes []int, q func(int) *apipb.ProbeLunRequest) (refused []int, err error) {
 	var far time.Duration
 	for _, i := range nodes {
@@ -155,7 +156,7 @@ func (t tester) atOnce(ctx context.Context, nodes []int, q func(int) *apipb.Prob
 	return refused, errors.Join(faults...)
 }
 
-// race has nodes do a step at once in which exactly one may succeed, and returns that one.
+// race runs a step on several nodes at once, of which exactly one may succeed, and returns the winner.
 func (t tester) race(ctx context.Context, nodes []int, q func(int) *apipb.ProbeLunRequest, what string) (int, error) {
 	refused, err := t.atOnce(ctx, nodes, q)
 	if err != nil {
@@ -163,16 +164,16 @@ func (t tester) race(ctx context.Context, nodes []int, q func(int) *apipb.ProbeL
 	}
 	switch won := subtract(nodes, refused); len(won) {
 	case 0:
-		return 0, wrong("of %s, nobody %s", t.list(nodes), what)
+		return 0, verdictf("of %s, nobody %s", t.list(nodes), what)
 	case 1:
 		return won[0], nil
 	default:
-		return 0, wrong("%s all %s at the same moment", t.list(won), what)
+		return 0, verdictf("%s all %s at the same moment", t.list(won), what)
 	}
 }
 
-// holds requires that every node sees the same holder, and that only this one can write.
-func (t tester) holds(ctx context.Context, nodes []int, holder int) error {
+// verifyHolder checks that every node sees the same holder, and that only the holder can write.
+func (t tester) verifyHolder(ctx context.Context, nodes []int, holder int) error {
 	name := t.lun.seen[holder].Name
 	for _, i := range nodes {
 		res, err := t.step(ctx, t.lun.seen[i], &apipb.ProbeLunRequest{Step: "read-keys"})
@@ -180,7 +181,7 @@ func (t tester) holds(ctx context.Context, nodes []int, holder int) error {
 			return err
 		}
 		if res.Holder != t.key(holder) || res.Type != witnessType {
-			return wrong("%s has the LUN, but %s sees the holder 0x%016x and the type %d, not 0x%016x and %d", name, t.lun.seen[i].Name, res.Holder, res.Type, t.key(holder), witnessType)
+			return verdictf("%s has the LUN, but %s sees the holder 0x%016x and the type %d, not 0x%016x and %d", name, t.lun.seen[i].Name, res.Holder, res.Type, t.key(holder), witnessType)
 		}
 	}
 	refused, err := t.atOnce(ctx, nodes, func(int) *apipb.ProbeLunRequest { return &apipb.ProbeLunRequest{Step: "write"} })
@@ -188,14 +189,14 @@ func (t tester) holds(ctx context.Context, nodes []int, holder int) error {
 	case err != nil:
 		return err
 	case slices.Contains(refused, holder):
-		return wrong("%s has the LUN, but cannot write", name)
+		return verdictf("%s has the LUN, but cannot write", name)
 	case len(others) > 0:
-		return wrong("%s has the LUN, but %s can still write", name, t.list(others))
+		return verdictf("%s has the LUN, but %s can still write", name, t.list(others))
 	}
 	return nil
 }
 
-// list names nodes by their places.
+// list returns the names of the nodes with the given indexes.
 func (t tester) list(nodes []int) string {
 	var names []string
 	for _, i := range nodes {

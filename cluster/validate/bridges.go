@@ -7,8 +7,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// virtualNetworks checks on every node the bridge of each virtual network of the cluster. A machine
-// does not start if the bridge of one of its networks is missing.
+// virtualNetworks checks the bridge of each virtual network on every node. A VM does not start if the bridge
+// of one of its networks is missing.
 func (r *run) virtualNetworks() {
 	for _, v := range r.knownVirtualNetworks() {
 		r.checkVirtualNetwork(v)
@@ -57,7 +57,7 @@ func (r *run) checkVirtualNetwork(v *apipb.VirtualNetworkInfo) {
 	}
 	worst := Warning
 	if len(missing) > 0 && len(v.Machines) > 0 {
-		worst = Failed // machines that are there could not be started
+		worst = Failed // VMs on this network could not start
 	}
 	c.Result, c.Text = grade(worst, append(missing, down...), "its bridge exists on every node and is up")
 	r.add(c)

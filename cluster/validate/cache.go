@@ -7,7 +7,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// tryLUN has the nodes take a free LUN from each other, and finds out what survives a loss of power.
+// tryLUN tests arbitration and takeover on a free LUN, and checks which writes survive a power loss.
 func (r *run) tryLUN(ctx context.Context, l *lun) {
 	ctx, cancel := context.WithTimeout(ctx, lunTimeout)
 	defer cancel()
@@ -24,9 +24,9 @@ func (r *run) tryLUN(ctx context.Context, l *lun) {
 	}
 }
 
-// checkCache finds out which writes survive when the SAN loses its power: whether the LUN has a volatile
-// write cache (WCE in the caching mode page, SBC-3 6.4.5), and whether SYNCHRONIZE CACHE and a write
-// with FUA succeed. A LUN that is not free is only asked.
+// checkCache determines which writes survive a power loss of the SAN: whether the LUN has a volatile write
+// cache (WCE in the caching mode page, SBC-3 6.4.5), and whether SYNCHRONIZE CACHE and a write with FUA
+// succeed. A LUN that is not free is only queried.
 func (r *run) checkCache(ctx context.Context, t tester) {
 	able := t.lun.able
 	c := &apipb.Check{Category: Storage, Name: "Write cache", Subject: t.lun.name(), Result: Passed}
@@ -45,14 +45,14 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 		return
 	}
 	flushed, forced := t.try(ctx, "flush"), t.try(ctx, "fua")
-	answer := answered("")
+	answer := targetError("")
 	switch {
 	case isOlder(flushed):
 		c.Text += "; whether it can be flushed was not tested: " + ErrOlder.Error()
 	case errors.As(flushed, &answer):
 		c.Result = Failed
 		c.Text += ". It refuses to flush its cache (SYNCHRONIZE CACHE): " + oneLine(flushed)
-		c.Advice = "Do not use this LUN: when the SAN loses its power, machines would lose data that they had been told was safe. Enable SYNCHRONIZE CACHE on the SAN, or use another one."
+		c.Advice = "Do not use this LUN: when the SAN loses power, VMs would lose data that was acknowledged as durable. Enable SYNCHRONIZE CACHE on the SAN, or use another SAN."
 		t.lun.unfit = "its write cache cannot be flushed"
 	case flushed != nil:
 		c.Result = Warning
@@ -73,18 +73,18 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 func (t tester) try(ctx context.Context, step string) error {
 	res, err := t.step(ctx, t.lun.seen[0], &apipb.ProbeLunRequest{Step: step})
 	if err == nil && res.Conflict {
-		err = answered("reservation conflict")
+		err = targetError("reservation conflict")
 	}
 	return err
 }
 
-// cacheText says what a LUN reports about its write cache, and what that means.
+// cacheText describes a LUN's reported write cache and its consequences.
 func cacheText(able *apipb.ProbeLunResponse) string {
 	switch {
 	case able.WriteCache == nil:
 		return "the LUN does not report whether it has a volatile write cache (no caching mode page)"
 	case *able.WriteCache:
-		return "the LUN has a volatile write cache (WCE=1): if the SAN loses its power, writes that were not flushed are lost, as with any disk. Quorate flushes its own data and passes on the flushes of machines"
+		return "the LUN has a volatile write cache (WCE=1): if the SAN loses its power, writes that were not flushed are lost, as with any disk. Quorate flushes its own data and passes on the flushes of VMs"
 	}
-	return "the LUN reports no volatile write cache (WCE=0): writes that were answered survive a loss of power"
+	return "the LUN reports no volatile write cache (WCE=0): acknowledged writes survive a loss of power"
 }

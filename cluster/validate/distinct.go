@@ -10,8 +10,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// SameServer tells whether two descriptions come from the same running clusterd. Two servers made
-// from one image can be equal in everything but that.
+// SameServer reports whether two descriptions come from the same running clusterd. Two servers cloned from
+// one image can be identical in everything else.
 func SameServer(a, b *apipb.NodeDescription) bool {
 	if a.Instance != "" && b.Instance != "" {
 		return a.Instance == b.Instance
@@ -21,8 +21,8 @@ func SameServer(a, b *apipb.NodeDescription) bool {
 		slices.EqualFunc(a.Addresses, b.Addresses, func(x, y *apipb.Address) bool { return proto.Equal(x, y) })
 }
 
-// Shared lists what two servers have in common although each needs its own, with a solution.
-// Servers that were copied from one image have all of it in common.
+// Shared lists the identifiers that two servers share although each needs its own, with a remedy. Servers
+// that were cloned from one image share all of them.
 func Shared(a, b *apipb.NodeDescription) []string {
 	var out []string
 	both := func(x, y, what, remedy string) {
@@ -49,8 +49,8 @@ func Shared(a, b *apipb.NodeDescription) []string {
 	return out
 }
 
-// namedTwice refuses to compare a server with itself: the test would find that reservations on its
-// LUNs keep nobody from writing.
+// namedTwice returns an error if a server was named twice. Testing a server against itself would wrongly show
+// that reservations do not block writes.
 func (r *run) namedTwice() error {
 	for i, a := range r.nodes {
 		for _, b := range r.nodes[i+1:] {
@@ -62,7 +62,7 @@ func (r *run) namedTwice() error {
 	return nil
 }
 
-// checkDistinct looks for servers that others cannot distinguish.
+// checkDistinct reports servers that share an identifier.
 func (r *run) checkDistinct() {
 	var faults []string
 	for i, a := range r.nodes {

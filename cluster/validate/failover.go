@@ -13,11 +13,11 @@ import (
 	"quorate/internal/rpcerr"
 )
 
-// slowTakeover is the time for the takeover of a LUN above which it prolongs a failover noticeably: a
-// node's lease, which is waited for at the same time, takes 3 s with the profile `normal`.
+// slowTakeover is the LUN takeover time above which a failover is noticeably longer. A failover concurrently
+// waits for the node's lease, which takes 3 s with the profile `normal`.
 const slowTakeover = 3 * time.Second
 
-// takeover is how one node took a LUN from another.
+// takeover records one node taking a LUN over from another.
 type takeover struct {
 	from, to string
 	took     time.Duration
@@ -27,13 +27,13 @@ func (o takeover) String() string {
 	return fmt.Sprintf("%s from %s in %v", o.to, o.from, o.took.Round(time.Millisecond))
 }
 
-// checkFailover has every node take a LUN over from the one before it, with the fence that the cluster
-// uses. On an empty LUN, each owner also writes what the next one must read.
+// checkFailover makes every node take a LUN over from the previous node, with the same fence that the cluster
+// uses. On an empty LUN, each owner also writes data that the next owner must read.
 func (r *run) checkFailover(ctx context.Context, t tester) {
 	r.begin("taking %s over from node to node", t.lun.name())
 	c := &apipb.Check{
 		Category: Storage, Name: "Failover", Subject: t.lun.name(), Result: Passed,
-		Advice: "Do not use this LUN in a cluster: after the failure of a node, its machines would not start elsewhere, or with old data. Look for errors in the SAN's log, and ask its vendor for working SCSI-3 persistent reservations and LOGICAL UNIT RESET.",
+		Advice: "Do not use this LUN in a cluster: after a node failure, its VMs would not start elsewhere, or would start with stale data. Look for errors in the SAN's log, and ask its vendor for working SCSI-3 persistent reservations and LOGICAL UNIT RESET.",
 	}
 	defer r.add(c)
 	done, spared, err := r.takeOver(ctx, t)
@@ -43,7 +43,7 @@ func (r *run) checkFailover(ctx context.Context, t tester) {
 			c.Advice = "Install the same version of Quorate on every node, and validate again."
 			return
 		}
-		t.lun.unfit = blame(c, err, "it cannot be taken over")
+		t.lun.unfit = failCheck(c, err, "it cannot be taken over")
 		return
 	}
 	t.lun.taken, t.lun.took = true, done[0].took
@@ -63,19 +63,19 @@ func (r *run) checkFailover(ctx context.Context, t tester) {
 	}
 	if done[0].took > slowTakeover {
 		c.Result = Warning
-		c.Advice = "Check the load of the SAN and the storage network: after the failure of a node, its machines wait for this."
+		c.Advice = "Check the load of the SAN and the storage network: after a node failure, its VMs wait for this takeover."
 	}
 }
 
-// takeOver takes a LUN to every node in turn, and leaves it as it was. It returns the slowest takeover
-// first. spared tells that the end of the LUN has data, so that none was written there.
+// takeOver passes a LUN to every node in turn and then restores it. It returns the takeovers, slowest first.
+// spared reports that the end of the LUN holds data, so no test data was written.
 func (r *run) takeOver(ctx context.Context, t tester) (done []takeover, spared bool, err error) {
 	f := failover{tester: t, run: r, how: "fence"}
 	if r.joined() {
-		f.how = "preempt" // a reset of the LUN could slow down others of the same SAN
+		f.how = "preempt" // a LUN reset could slow down other LUNs of the same SAN
 	}
 	done, err = f.round(ctx)
-	err = errors.Join(err, t.clean(ctx)) // first: without a reservation, any node can remove the data
+	err = errors.Join(err, t.clean(ctx)) // clear the keys first: without a reservation, any node can remove the test data
 	if !f.spared {
 		err = errors.Join(err, f.unmark(ctx))
 	}
@@ -83,7 +83,7 @@ func (r *run) takeOver(ctx context.Context, t tester) (done []takeover, spared b
 	return done, f.spared, err
 }
 
-// failover is the test in progress.
+// failover is the state of a failover test.
 type failover struct {
 	tester
 	run    *run
@@ -114,7 +114,7 @@ func (f *failover) round(ctx context.Context) (done []takeover, err error) {
 			return nil, err
 		}
 		if !res.Conflict {
-			return nil, wrong("%s took the LUN over, but %s can still write", seen[to].Name, seen[from].Name)
+			return nil, verdictf("%s took the LUN over, but %s can still write", seen[to].Name, seen[from].Name)
 		}
 	}
 	return done, nil
@@ -131,8 +131,8 @@ func (f *failover) take(ctx context.Context, from, to int) error {
 	}
 	for _, q := range steps {
 		err := f.must(ctx, to, q)
-		if answer := answered(""); errors.As(err, &answer) {
-			return wrong("the takeover from %s fails: %s", f.lun.seen[from].Name, oneLine(err))
+		if answer := targetError(""); errors.As(err, &answer) {
+			return verdictf("the takeover from %s fails: %s", f.lun.seen[from].Name, oneLine(err))
 		}
 		if err != nil {
 			return err
@@ -141,7 +141,7 @@ func (f *failover) take(ctx context.Context, from, to int) error {
 	return f.mark(ctx, to)
 }
 
-// mark has a node write what the next one must read, unless there is data.
+// mark makes a node write test data for the next owner to read, unless the block holds user data.
 func (f *failover) mark(ctx context.Context, i int) error {
 	if f.spared {
 		return nil
@@ -152,17 +152,17 @@ func (f *failover) mark(ctx context.Context, i int) error {
 		return err
 	}
 	if res.Conflict {
-		return wrong("%s has the LUN, but cannot write", n.Name)
+		return verdictf("%s has the LUN, but cannot write", n.Name)
 	}
 	f.spared = res.Spared
 	return nil
 }
 
-// must does a step on a node that may not be refused.
+// must runs a step on a node and treats a reservation conflict as an error.
 func (f *failover) must(ctx context.Context, i int, q *apipb.ProbeLunRequest) error {
 	res, err := f.step(ctx, f.lun.seen[i], q)
 	if err == nil && res.Conflict {
-		err = wrong("%s, %s: reservation conflict", f.lun.seen[i].Name, q.Step)
+		err = verdictf("%s, %s: reservation conflict", f.lun.seen[i].Name, q.Step)
 	}
 	return err
 }
@@ -189,7 +189,7 @@ func (f *failover) unmark(ctx context.Context) error {
 	return fmt.Errorf("test data may be left in the last block of the LUN, which the next validation removes: %s", strings.Join(faults, "; "))
 }
 
-// joined tells whether the nodes are in a cluster, whose machines may use other LUNs of the same SAN.
+// joined reports whether the nodes are in a cluster, whose VMs may use other LUNs of the same SAN.
 func (r *run) joined() bool {
 	return slices.ContainsFunc(r.nodes, func(n *node) bool { return n.desc.GetJoined() })
 }

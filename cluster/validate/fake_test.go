@@ -25,32 +25,32 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // start is when the fakes' clock begins.
 var start = time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC)
 
-// fake is a node without a machine; its LUNs are in memory.
+// fake is a node without a real server; its LUNs are in memory.
 type fake struct {
 	desc  *apipb.NodeDescription
 	ahead time.Duration
 	down  error
 	luns  map[string]*disk.Memory // by URL
 	holds map[string]string       // by URL
-	cut   map[string]bool         // addresses, and ports (:7401), that it does not reach
+	cut   map[string]bool         // addresses and ports (:7401) that the node cannot reach
 	shut  string                  // the port on which nobody listens
 	slow  int64                   // µs of each read
 	most  uint32                  // the largest packet that its switch lets through
-	finds *apipb.SurveyResponse   // what its server has
-	older bool                    // it does not know Survey, nor the latest steps of ProbeLun
-	hang  string                  // the step in which it hangs for ever
-	gone  bool                    // it hangs
-	deaf  bool                    // no answers to its gossip arrive
-	spent time.Duration           // since start, by its clock; each fence takes as long as fence
+	finds *apipb.SurveyResponse   // response to Survey
+	older bool                    // the node supports neither Survey nor the latest steps of ProbeLun
+	hang  string                  // step in which the node hangs forever
+	gone  bool                    // the node is hung
+	deaf  bool                    // the node gets no gossip responses
+	spent time.Duration           // fake time elapsed since start; each fence adds the duration fence
 	fence time.Duration
-	// answer changes what a step answers.
+	// answer modifies the response to a step.
 	answer func(q *apipb.ProbeLunRequest, res *apipb.ProbeLunResponse)
 	at     func(q *apipb.ProbeLunRequest) // is called before each step
 	mu     sync.Mutex
 	steps  []string
 }
 
-// pair is two nodes that have nothing against them, and two LUNs.
+// pair returns two healthy nodes that share two LUNs.
 func pair() (*fake, *fake) {
 	q, v := disk.NewMemory(500<<20, 512), disk.NewMemory(8<<30, 512)
 	q.SetInfo(func(i *disk.Info) {
@@ -163,7 +163,7 @@ func keysOf(have disk.Reservations) (out []uint64) {
 	return out
 }
 
-// begin is what a step meets first: a node that hangs, or does not know it.
+// begin runs before each step, and simulates a hung node or an unknown step.
 func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 	f.mu.Lock()
 	f.steps = append(f.steps, q.Step)
@@ -264,7 +264,7 @@ func validated(t *testing.T, opt Options, nodes ...*fake) *apipb.Report {
 	var last *apipb.Report
 	rep, err := Run(t.Context(), members, opt, func(u *apipb.ValidateUpdate) { last = u.Report })
 	if err != nil || last != rep {
-		t.Fatal(rep, err)
+		t.Fatalf("Run = %v, %v, want no error and the same report as in the last update", rep, err)
 	}
 	return rep
 }

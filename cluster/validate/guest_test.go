@@ -13,12 +13,12 @@ import (
 	"quorate/test/lab/scsivm"
 )
 
-// TestGuest tests a LUN that kernels have, as one of Fibre Channel.
+// TestGuest validates a kernel-attached LUN, like a Fibre Channel LUN, in a guest.
 func TestGuest(t *testing.T) {
 	scsivm.Run(t, scsivm.Options{Test: "TestInGuest", Paths: 2, Size: 2 << 30, MemoryMiB: 512, Limit: 6 * time.Minute})
 }
 
-// onKernel is a fake node with a path of its own to a LUN: on each real one, it has the same name.
+// onKernel is a fake node with its own path to a LUN. On real nodes, the path has the same name everywhere.
 type onKernel struct {
 	onSAN
 	path string

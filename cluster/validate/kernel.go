@@ -9,16 +9,17 @@ import (
 	"quorate/disk/san"
 )
 
-// ofKernel tells whether a node reaches the LUN through its kernel.
+// ofKernel reports whether a node accesses the LUN through its kernel.
 func (l *lun) ofKernel() bool {
 	return slices.ContainsFunc(l.seen, func(n *node) bool { return san.OfKernel(n.luns[l.id].Url) })
 }
 
-// spared reports a LUN of the kernel that is not tested, and tells whether it is one.
+// skipKernelLUN reports whether a kernel-attached LUN must not be tested, and if so adds a check that says
+// why.
 //
-// One that only some nodes offer may be their own, or be in use on the others. One of the cluster has the
-// same paths as the test, which would take unit attentions that are meant for the cluster.
-func (r *run) spared(l *lun) bool {
+// A LUN that only some nodes offer may be local to them, or in use on the others. A LUN that the cluster uses
+// shares its paths with the test, which would consume unit attentions that are meant for the cluster.
+func (r *run) skipKernelLUN(l *lun) bool {
 	if !l.ofKernel() {
 		return false
 	}

@@ -13,7 +13,7 @@ import (
 
 const byKernel = "/dev/disk/by-id/wwn-1"
 
-// kernelPair is two nodes whose only LUN is their kernels'.
+// kernelPair returns two nodes whose only LUN is kernel-attached.
 func kernelPair() (a, b *fake) {
 	a, b = pair()
 	for _, f := range []*fake{a, b} {
@@ -22,7 +22,8 @@ func kernelPair() (a, b *fake) {
 	return a, b
 }
 
-// TestLUNsOfKernelsAreSpared: no command goes to one that a node does not offer, or that the cluster uses.
+// TestLUNsOfKernelsAreSpared checks that no command is sent to a kernel-attached LUN that a node does not
+// offer or that the cluster uses.
 func TestLUNsOfKernelsAreSpared(t *testing.T) {
 	for _, c := range []struct {
 		check, result string
@@ -49,11 +50,11 @@ func TestLUNOfTheKernelWithDataIsNotChosenAsWitness(t *testing.T) {
 	b.holds[byKernel] = "swap space"
 	luns, err := LUNs(t.Context(), []Member{{"s1", a}, {"s2", b}}, nil)
 	if err != nil || len(luns) != 1 || luns[0].Unsuitable != "it contains swap space" {
-		t.Errorf("%+v, %v", luns, err)
+		t.Errorf("LUNs = %+v, %v, want one LUN that is unsuitable because of swap space", luns, err)
 	}
 }
 
-// withDevice is a server that has the device that is named, and a portal that does not answer.
+// withDevice is a server that has the named device and an unresponsive portal.
 type withDevice struct{ *fake }
 
 func (f withDevice) SanDevice(ctx context.Context, _ string) ([]*apipb.SanTarget, error) {
@@ -68,7 +69,7 @@ func TestNamedDeviceNeedsNoPortal(t *testing.T) {
 	a, b := kernelPair()
 	portals := []string{"192.0.2.1:3260"}
 	if luns, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", withDevice{b}}}, portals, byKernel); err != nil || len(luns) != 1 {
-		t.Errorf("%+v, %v", luns, err)
+		t.Errorf("LUNs with a named device = %+v, %v, want one LUN", luns, err)
 	}
 	if _, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", b}}, portals, byKernel); err == nil || !strings.Contains(err.Error(), "node s2") {
 		t.Errorf("s2 lacks the device: %v", err)
@@ -79,6 +80,6 @@ func TestServersWithOneNVMeHostID(t *testing.T) {
 	a, b := pair()
 	a.desc.NvmeHostIds, b.desc.NvmeHostIds = []string{"1", "2"}, []string{"3", "2"}
 	if got := Shared(a.desc, b.desc); len(got) != 1 || !strings.Contains(got[0], "the same NVMe host ID 2") {
-		t.Errorf("%q", got)
+		t.Errorf("Shared = %q, want only the NVMe host ID 2", got)
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// stillFor is how long the reservations of a LUN must stay as they are before keys of a validation
-// count as left behind. One that is running changes them several times a second.
+// stillFor is how long a LUN's reservations must stay unchanged before validation keys are considered
+// leftovers. A running validation changes them several times a second.
 const stillFor = 2 * time.Second
 
-// tidy removes keys and reservations that a validation has left because it was interrupted, or because
-// one of its nodes failed. It returns false if the LUN cannot be tested now.
-func (r *run) tidy(ctx context.Context, t tester) bool {
+// removeLeftovers removes keys and reservations left by a validation that was interrupted or lost a node. It
+// returns false if the LUN cannot be tested now.
+func (r *run) removeLeftovers(ctx context.Context, t tester) bool {
 	if r.usedAs(t.lun.id) != "" || t.lun.one.Holds != "" {
 		return true
 	}

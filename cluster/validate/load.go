@@ -10,21 +10,20 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// slowWrites is the time until a write is durable above which a LUN is too slow as the witness: the
-// election timeout of the profile `normal`, 1.5 s, must be ten times the longest write.
+// slowWrites is the durable write latency above which a LUN is too slow for the witness: the election timeout
+// of the profile `normal`, 1.5 s, must be ten times the longest write.
 const slowWrites = 150 * time.Millisecond
 
-// checkLoad has all nodes read and write a free LUN at once, and measures how long writes take until they are
-// durable. A cluster at work is spared: its machines may use other LUNs of the same SAN.
+// checkLoad makes all nodes read and write a free LUN at once, and measures the latency of durable writes. It
+// is skipped in an existing cluster, whose VMs may use other LUNs of the same SAN.
 func (r *run) checkLoad(ctx context.Context, l *lun) {
 	c := &apipb.Check{
 		Category: Storage, Name: "Writes under load", Subject: l.name(),
-		Advice: r.withProfileAdvice("The election timeout must be ten times the longest write to the witness, and databases in machines " +
-			"wait for each such write. Check the load of the SAN, its write cache and the storage network."),
+		Advice: r.withProfileAdvice("The election timeout must be ten times the longest write to the witness, and databases in VMs " + "wait for each such write. Check the load of the SAN, its write cache and the storage network."),
 	}
 	if r.joined() {
 		c.Result, c.Advice = Skipped, ""
-		c.Text = "left out, because the load would slow down the machines of the cluster"
+		c.Text = "left out, because the load would slow down the cluster's VMs"
 		r.add(c)
 		return
 	}
@@ -57,13 +56,13 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 	c.Result, c.Text = grade(Warning, append(slow, older...), strings.Join(fine, "; ")+cache(l.able))
 	if len(failed) > 0 {
 		c.Result, c.Text = Failed, "writes cannot be made durable: "+strings.Join(failed, "; ")
-		c.Advice = "Look for errors in the SAN's log. Do not use a LUN that refuses to flush its cache (SYNCHRONIZE CACHE): a power cut of the SAN would lose data of machines."
+		c.Advice = "Look for errors in the SAN's log. Do not use a LUN that refuses to flush its cache (SYNCHRONIZE CACHE): VMs would lose data if the SAN lost power."
 		l.unfit = "writes to it cannot be made durable"
 	}
 	r.add(c)
 }
 
-// cache says whether a LUN needs flushes, if that is known.
+// cache describes whether a LUN needs flushes, if that is known.
 func cache(able *apipb.ProbeLunResponse) string {
 	switch {
 	case able.GetWriteCache():

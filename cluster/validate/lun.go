@@ -17,8 +17,8 @@ const (
 	slowReads = 20 * time.Millisecond
 	// lunTimeout limits the test of one LUN.
 	lunTimeout = 2 * time.Minute
-	// cleanTimeout limits the clearing of keys by one node, which also runs after the context has ended.
-	// If that node hangs, the next one does it.
+	// cleanTimeout limits one node's attempt to clear the keys, which runs even after the context is done. If
+	// that node hangs, the next node tries.
 	cleanTimeout = 10 * time.Second
 )
 
@@ -26,7 +26,7 @@ const (
 type tester struct {
 	lun     *lun
 	session string
-	// took is how long each node's last step of those took that all did at once.
+	// took holds each node's latency in the last step that ran on all nodes at once.
 	took []time.Duration
 }
 
@@ -40,17 +40,17 @@ func (t tester) step(ctx context.Context, n *node, q *apipb.ProbeLunRequest) (*a
 	case err != nil:
 		return nil, fmt.Errorf("%s, %s: %w", n.Name, q.Step, err)
 	case res.Error != "":
-		return nil, fmt.Errorf("%s, %s: %w", n.Name, q.Step, answered(res.Error))
+		return nil, fmt.Errorf("%s, %s: %w", n.Name, q.Step, targetError(res.Error))
 	}
 	return res, nil
 }
 
-// answered is what the target, or the way to it, answered to a node.
-type answered string
+// targetError is an error that a node got from the target or from the path to it.
+type targetError string
 
-func (a answered) Error() string { return string(a) }
+func (a targetError) Error() string { return string(a) }
 
-// tester returns what tests a LUN in this run.
+// tester returns the tester for a LUN in this run.
 func (r *run) tester(l *lun) tester {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(l.id)) // never fails
@@ -64,7 +64,7 @@ func (t tester) key(n int) uint64 {
 	return san.ProbeKeys | uint64(h.Sum32()&0xffff)<<16 | uint64(n+1)
 }
 
-// leftOut ends the reason why a LUN is not written to.
+// leftOut is appended to the reason why a LUN is not written to.
 const leftOut = ". Left out: reservations, arbitration, failover, flushes and writes under load"
 
 // testLUN tests one LUN on the nodes that see it, and sets unfit if the LUN is not suitable.
@@ -74,7 +74,7 @@ func (r *run) testLUN(ctx context.Context, l *lun) {
 	defer cancel()
 	t := r.tester(l)
 	defer t.close(ctx)
-	if !r.tidy(ctx, t) {
+	if !r.removeLeftovers(ctx, t) {
 		return
 	}
 	r.checkLatency(ctx, t)
@@ -110,7 +110,7 @@ func (r *run) testLUN(ctx context.Context, l *lun) {
 	r.add(c)
 }
 
-// usedAs returns what the nodes' cluster uses a LUN for, or an empty text.
+// usedAs returns what the cluster uses a LUN for, or "" if the LUN is unused.
 func (r *run) usedAs(id string) string {
 	for _, n := range r.nodes {
 		if use := n.desc.GetDisks()[id]; use != "" {
@@ -178,8 +178,8 @@ func percentile(sorted []int64, p int) time.Duration {
 	return time.Duration(sorted[max(rank, 1)-1]) * time.Microsecond
 }
 
-// checkAbilities asks the target what it supports, and reports what is missing. It returns nil if
-// no node got an answer.
+// checkAbilities queries the target's capabilities and reports missing ones. It returns nil if no node got a
+// response.
 func (r *run) checkAbilities(ctx context.Context, t tester) *apipb.ProbeLunResponse {
 	c := &apipb.Check{Category: Storage, Name: "Abilities", Subject: t.lun.name(), Result: Passed}
 	defer r.add(c)
@@ -218,8 +218,8 @@ func (r *run) checkAbilities(ctx context.Context, t tester) *apipb.ProbeLunRespo
 	return able
 }
 
-// checkResets finds out how a target ends the commands of other nodes at a reset, which is part of
-// every fence: with an answer, or without one (TAS in the control mode page, SPC-4 7.5.8).
+// checkResets checks whether a reset, which is part of every fence, aborts other nodes' commands with a
+// status or silently (TAS in the control mode page, SPC-4 7.5.8).
 func (r *run) checkResets(l *lun, able *apipb.ProbeLunResponse) {
 	if able == nil || !able.Reservations {
 		return
@@ -233,7 +233,7 @@ func (r *run) checkResets(l *lun, able *apipb.ProbeLunResponse) {
 		c.Result, c.Advice = Skipped, ""
 		c.Text = "unknown while the LUN is reserved: whether a reset answers the commands of other nodes"
 	case !*able.TaskAborted:
-		c.Result, c.Text = Warning, "a reset may drop the commands of other nodes without an answer (TAS=0): when a node is fenced, machines on the other nodes can pause for one or two seconds"
+		c.Result, c.Text = Warning, "a reset may drop the commands of other nodes without an answer (TAS=0): when a node is fenced, VMs on the other nodes can pause for one or two seconds"
 	}
 	r.add(c)
 }

@@ -33,7 +33,7 @@ func (r *run) network(ctx context.Context) {
 	r.reach(ctx, subnets)
 }
 
-// subnets are the networks, with the nodes that have an address there.
+// subnets maps each network to the nodes that have an address in it.
 func (r *run) subnets() map[string][]*node {
 	out := map[string][]*node{}
 	for _, n := range r.nodes {
@@ -178,8 +178,8 @@ func mtuOn(n *node, network string) uint32 {
 	return 0
 }
 
-// sizeCheck tests whether packets of the interfaces' full size arrive unfragmented. A switch that
-// drops them lets every connection begin, and blocks it at the first full packet.
+// sizeCheck tests whether full-size packets arrive unfragmented. If a switch drops them, connections open
+// normally and then hang at the first full packet.
 func sizeCheck(network string, paths []*path) *apipb.Check {
 	c := &apipb.Check{
 		Category: Network, Name: "Packet size", Subject: network,

@@ -12,8 +12,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// ports tests the ports of noded and of gossip on the paths on which clusterd's port is reached: a
-// firewall that was opened for one port alone is found before the cluster depends on the others.
+// ports tests the ports of noded and gossip on every path on which clusterd's port is reachable. This finds a
+// firewall that was opened for only one port before the cluster depends on the others.
 func (r *run) ports(ctx context.Context, reached map[*node][]*path) {
 	r.begin("testing the other ports between all nodes")
 	paths := map[*node][]*path{}
@@ -45,13 +45,13 @@ func (r *run) ports(ctx context.Context, reached map[*node][]*path) {
 	}
 }
 
-// Gossiper is a Node that can also find out whether others answer its gossip, which uses UDP.
+// Gossiper is a Node that can also test whether other nodes respond to its gossip, which uses UDP.
 type Gossiper interface {
 	// ReachGossip is Reach for the addresses of gossip.
 	ReachGossip(ctx context.Context, addresses []string) ([]*apipb.Reached, error)
 }
 
-// gossipFrom has a member try the ports of gossip over UDP that it reaches over TCP. Servers in no
+// gossipFrom makes a member test over UDP the gossip ports that it can reach over TCP. Servers outside a
 // cluster do not gossip.
 func gossipFrom(ctx context.Context, n *node, paths []*path) {
 	g, ok := n.Node.(Gossiper)
@@ -77,9 +77,9 @@ func gossipFrom(ctx context.Context, n *node, paths []*path) {
 	}
 }
 
-// refused is how the network reports a port on which nobody listens (ECONNREFUSED), as do the ports of
-// noded and gossip on a server in no cluster. A firewall that answers with "port unreachable" looks the
-// same, and is found only in a cluster.
+// refused is the error text for a port without a listener (ECONNREFUSED), such as the noded and gossip ports
+// of a server outside a cluster. A firewall that responds with "port unreachable" looks the same, and is
+// detected only in a cluster.
 const refused = "connection refused"
 
 func portsCheck(network string, paths []*path) *apipb.Check {

@@ -24,7 +24,7 @@ func (r *run) profile() cluster.Profile {
 }
 
 func normalProfile() cluster.Profile {
-	p, _ := cluster.ProfileNamed("normal") // it exists
+	p, _ := cluster.ProfileNamed("normal") // this profile always exists
 	return p
 }
 

@@ -38,7 +38,7 @@ func TestLatencyIsJudgedByTheProfileInUse(t *testing.T) {
 		for _, check := range checks {
 			if check.Result != c.result || !strings.Contains(check.Advice, c.advice) ||
 				c.advice == "" && strings.Contains(check.Advice, "wan") {
-				t.Errorf("%+v: %v", c, check)
+				t.Errorf("got check %v, want %+v", check, c)
 			}
 		}
 	}

@@ -27,9 +27,9 @@ func (r *run) checkQEMUBuilds(found surveys) {
 	}
 	c := &apipb.Check{
 		Category: System, Name: "QEMU features", Subject: strings.Join(asked, ", "),
-		Advice: "Install your distribution's complete QEMU with its device modules, or give machines other hardware.",
+		Advice: "Install your distribution's complete QEMU with its device modules, or give the VMs other hardware.",
 	}
-	c.Result, c.Text = grade(Warning, faults, "QEMU has all devices that machines use")
+	c.Result, c.Text = grade(Warning, faults, "QEMU has all devices that VMs use")
 	c.Text = strings.Join(append([]string{c.Text}, limits...), "; ")
 	r.add(c)
 }

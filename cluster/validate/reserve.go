@@ -13,9 +13,8 @@ import (
 	"quorate/disk"
 )
 
-// Reservations tests one LUN, by its identity, before a cluster depends on it: whether its
-// reservations keep nodes from writing. The LUN must be empty. The error says what is wrong with
-// it.
+// Reservations tests the LUN with the given identity before a cluster depends on it: its reservations must
+// keep nodes from writing. The LUN must be empty. The error describes the defect.
 func Reservations(ctx context.Context, members []Member, session, id string) error {
 	r := &run{opt: Options{Session: session}, report: &apipb.Report{}, update: func(*apipb.ValidateUpdate) {}}
 	for _, m := range members {
@@ -61,7 +60,7 @@ func (r *run) checkReservations(ctx context.Context, t tester) {
 			loose = d.loose(ctx)
 		}
 		if err := t.clean(ctx); errors.Is(err, errTaken) {
-			t.lun.unfit = blame(c, err, "")
+			t.lun.unfit = failCheck(c, err, "")
 			r.add(c)
 			return
 		} else if err != nil {
@@ -100,7 +99,7 @@ func (d duel) play(ctx context.Context) error {
 		node    *node
 		request *apipb.ProbeLunRequest
 		refused bool   // must end in a reservation conflict
-		wrong   string // what a deviation means
+		wrong   string // error text if the result differs
 	}
 	write := func() *apipb.ProbeLunRequest { return &apipb.ProbeLunRequest{Step: "write"} }
 	for _, s := range []act{
@@ -132,7 +131,7 @@ func (d duel) play(ctx context.Context) error {
 	return nil
 }
 
-// loose lists what the target accepts although it should refuse it.
+// loose lists the commands that the target accepts although it should reject them.
 func (d duel) loose(ctx context.Context) []string {
 	res, err := d.step(ctx, d.a, &apipb.ProbeLunRequest{Step: "reserve", Key: d.keyA ^ 0xff00, Type: allRegistrants})
 	switch {
@@ -144,11 +143,11 @@ func (d duel) loose(ctx context.Context) []string {
 	return nil
 }
 
-// errTaken means that somebody began to use a LUN while it was tested.
+// errTaken means that another cluster started using a LUN during the test.
 var errTaken = errors.New("the LUN was taken into use during the test")
 
-// cleaner is added to the keys by which nodes clean up. A target may keep the registration of a session
-// that was lost, with the key that the node had in the test: so that one must be another's.
+// cleaner is added to the keys with which nodes clean up. A target may keep the registration of a lost
+// session under the node's test key, so the cleanup key must differ from it.
 const cleaner = 0x8000
 
 // clean removes every key of a test from the LUN, with whichever node can do it, even after ctx has ended.
@@ -166,8 +165,8 @@ func (t tester) clean(ctx context.Context) error {
 	return fmt.Errorf("keys of this test may be left on the LUN (run the validation again, or clear them on the SAN): %s", strings.Join(faults, "; "))
 }
 
-// removeKeys preempts each key of a test, and takes the node's own back, which ends its reservation (SPC-4
-// 5.13.11.2). A CLEAR would also remove the key of a cluster that takes the LUN at this moment.
+// removeKeys preempts each test key and then unregisters the node's own key, which releases its reservation
+// (SPC-4 5.13.11.2). A CLEAR would also remove the key of a cluster that is taking the LUN at this moment.
 func (t tester) removeKeys(ctx context.Context, n *node, own uint64) error {
 	have, err := t.step(ctx, n, &apipb.ProbeLunRequest{Step: "read-keys"})
 	switch {
@@ -186,7 +185,7 @@ func (t tester) removeKeys(ctx context.Context, n *node, own uint64) error {
 		}
 	}
 	for _, q := range append(steps, &apipb.ProbeLunRequest{Step: "register"}) {
-		// A conflict of a preempt says that the key has gone: its node took it back.
+		// A conflict on preempt means that the key is gone: its node unregistered it.
 		if res, err := t.step(ctx, n, q); err != nil || res.Conflict && q.Victim == 0 {
 			return cmp.Or(err, fmt.Errorf("%s, %s: reservation conflict", n.Name, q.Step))
 		}
@@ -207,7 +206,7 @@ func (t tester) close(ctx context.Context) {
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, n := range t.lun.seen {
-		wg.Go(func() { _, _ = t.step(ctx, n, &apipb.ProbeLunRequest{Step: "close"}) }) // it also ends by itself
+		wg.Go(func() { _, _ = t.step(ctx, n, &apipb.ProbeLunRequest{Step: "close"}) }) // the session also times out by itself
 	}
 	wg.Wait()
 }

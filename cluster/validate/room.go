@@ -6,16 +6,16 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// checkRoom looks for nodes whose machines and groups would have no room on the others, whether or not
-// the settings of placement demand that room.
-func (r *run) checkRoom() {
+// checkSpareCapacity reports nodes whose VMs and groups would not fit on the other nodes, whether or not the
+// placement settings require a reserve.
+func (r *run) checkSpareCapacity() {
 	s := r.opt.State
 	if s == nil {
 		return
 	}
 	c := &apipb.Check{
 		Category: System, Name: "Room for a failure", Subject: "cluster " + s.GetCluster().GetName(),
-		Advice: "Add memory or a node, or stop machines that are not needed. `clusterctl placement set --reserve 1` warns of this from now on, and with `--refuse-starts` no start uses this room.",
+		Advice: "Add memory or a node, or stop VMs that are not needed. `clusterctl placement set --reserve 1` warns about this from now on, and with `--refuse-starts` no start uses the reserved capacity.",
 	}
 	up := 0
 	for _, n := range s.Nodes {

@@ -19,11 +19,10 @@ type Shown struct {
 	LUN *apipb.Lun
 }
 
-// LUNs lists the LUNs that the members see, at the portals and at the targets that they keep,
-// sorted by identity. A member that sees none because of a failure is an error; a single
-// unavailable target beside others is not.
+// LUNs lists the LUNs that the members see at the portals and at their stored targets, sorted by identity. It
+// fails if a member sees no LUN because of an error, but not if only one of several targets is unavailable.
 //
-// Those of named that are devices of the kernel are looked at too, and every member must have them.
+// Kernel devices among named are inspected too, and every member must have them.
 func LUNs(ctx context.Context, members []Member, portals []string, named ...string) ([]Shown, error) {
 	disks := slices.DeleteFunc(slices.Clone(named), func(name string) bool { return !san.OfKernel(name) })
 	r := &run{opt: Options{Portals: portals, Disks: disks}, report: &apipb.Report{}, update: func(*apipb.ValidateUpdate) {}}
@@ -43,7 +42,7 @@ func LUNs(ctx context.Context, members []Member, portals []string, named ...stri
 			lun = r.nodes[0].luns[l.id]
 		}
 		c := quorum.Candidate{ID: l.id, Name: l.name(), Size: lun.Size, SeenBy: len(l.seen)}
-		if l.ofKernel() && l.one.Holds != "" { // it may be meant for something else
+		if l.ofKernel() && l.one.Holds != "" { // the LUN may be meant for another purpose
 			c.Unsuitable = "it contains " + l.one.Holds
 		}
 		out = append(out, Shown{c, lun})

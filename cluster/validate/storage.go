@@ -19,9 +19,9 @@ type lun struct {
 	id   string
 	seen []*node
 	one  *apipb.Lun // as the first node sees it
-	// able is what the target said that it supports, or nil.
+	// able holds the capabilities that the target reported, or nil.
 	able *apipb.ProbeLunResponse
-	// taken tells that every node took it over, the slowest in the time took.
+	// taken reports that every node took the LUN over; took is the slowest takeover.
 	taken bool
 	took  time.Duration
 	// unfit is why the cluster cannot use the LUN, or empty.
@@ -66,7 +66,7 @@ func (r *run) storage(ctx context.Context) {
 		return
 	}
 	for _, l := range luns {
-		if r.spared(l) {
+		if r.skipKernelLUN(l) {
 			continue
 		}
 		r.checkSame(l)
@@ -83,7 +83,7 @@ func (r *run) storage(ctx context.Context) {
 	r.checkRoles(luns)
 }
 
-// listLUNs stores each node's LUNs, and returns what could not be listed.
+// listLUNs stores each node's LUNs, and returns the listing errors by node.
 func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 	var mu sync.Mutex
 	faults := map[*node][]string{}
@@ -107,7 +107,7 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 						n.luns[id] = l
 					case twins(n.luns[id], l):
 						n.twins[id] = l
-					case san.OfKernel(n.luns[id].Url): // the name that was given, or Quorate's own iSCSI
+					case san.OfKernel(n.luns[id].Url): // prefer the name that the user gave, or Quorate's own iSCSI
 						n.luns[id] = l
 					}
 				}
@@ -130,8 +130,8 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 	return faults
 }
 
-// kernelLUN looks at a LUN of a node's kernel. A node of a cluster is spared: its volumes may use the same
-// path, and would miss what the SAN reports to whoever asks first (unit attentions).
+// kernelLUN inspects a kernel-attached LUN of a node. It refuses cluster members: their volumes may use the
+// same path, and would miss unit attentions, which the SAN reports only to the first command.
 func kernelLUN(ctx context.Context, n *node, path string) ([]*apipb.SanTarget, error) {
 	k, ok := n.Node.(Kernel)
 	if !ok || n.desc.GetJoined() {
@@ -140,7 +140,7 @@ func kernelLUN(ctx context.Context, n *node, path string) ([]*apipb.SanTarget, e
 	return k.SanDevice(ctx, path)
 }
 
-// identity is what identifies the same LUN on every node.
+// identity returns the key that identifies a LUN across nodes.
 func identity(l *apipb.Lun) string {
 	switch {
 	case l.Id != "":
@@ -200,7 +200,7 @@ func (r *run) checkSame(l *lun) {
 	r.add(c)
 }
 
-// checkRoles chooses a witness and a LUN for machines among the suitable LUNs.
+// checkRoles chooses a witness and a LUN for VMs among the suitable LUNs.
 func (r *run) checkRoles(luns []*lun) {
 	if slices.ContainsFunc(r.nodes, func(n *node) bool { return n.desc.Joined }) {
 		for _, name := range []string{"Witness", "Volume"} {
@@ -239,8 +239,8 @@ const minVolume = 1 << 30
 
 func (r *run) checkVolume(luns []*lun, witness string) {
 	c := &apipb.Check{
-		Category: Storage, Name: "Volume", Subject: r.names(), Result: Warning, Text: "besides the witness, no LUN is suitable as a shared volume for machines",
-		Advice: "Create an empty LUN for machines that every node sees, of at least " + size(minVolume) + ".",
+		Category: Storage, Name: "Volume", Subject: r.names(), Result: Warning, Text: "besides the witness, no LUN is suitable as a shared volume for VMs",
+		Advice: "Create an empty LUN for VMs that every node sees, of at least " + size(minVolume) + ".",
 	}
 	var best *lun
 	for _, l := range luns {

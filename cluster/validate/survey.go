@@ -12,7 +12,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// Surveyor is a Node that can also say what follows from the settings and packages of its server.
+// Surveyor is a Node that can also report on the configuration and packages of its server.
 type Surveyor interface {
 	// Survey resolves the names of hosts, at most MaxReach at once, and reports the time source and the
 	// installed programs. The error is ErrOlder if the version of the node cannot do it.
@@ -22,7 +22,7 @@ type Surveyor interface {
 // ErrOlder means that a node's version does not know a request.
 var ErrOlder = errors.New("its version of Quorate is too old to report this")
 
-// surveys are the answers of the nodes, and why the others have not answered.
+// surveys holds the nodes' responses, and the errors of the nodes that did not respond.
 type surveys struct {
 	of     map[*node]*apipb.SurveyResponse
 	silent []string
@@ -63,7 +63,7 @@ func (r *run) survey(ctx context.Context) surveys {
 	return out
 }
 
-// conclude adds a check of what nodes answered. Nodes that did not answer make it a warning.
+// conclude adds a check that is based on the surveys. Nodes that did not respond make it a warning.
 func (r *run) conclude(c *apipb.Check, faults, silent []string, fine string) {
 	c.Subject = r.names()
 	if len(silent) == len(r.nodes) {
@@ -74,7 +74,7 @@ func (r *run) conclude(c *apipb.Check, faults, silent []string, fine string) {
 	r.add(c)
 }
 
-// checkTimeSources looks for clocks that nobody corrects. They may be equal today, and differ in a month.
+// checkTimeSources reports clocks that are not synchronized. They may agree today and drift apart in a month.
 func (r *run) checkTimeSources(found surveys) {
 	var fine, faults []string
 	for _, n := range r.nodes {
@@ -94,9 +94,9 @@ func (r *run) checkTimeSources(found surveys) {
 	}, faults, found.silent, strings.Join(fine, "; "))
 }
 
-// checkResolution compares the addresses that each node finds for the names of the nodes with the
-// addresses that these have. Every node also looks for its own name: a copied server may have the
-// original's in /etc/hosts.
+// checkResolution compares the addresses to which each node resolves the node names with the nodes' real
+// addresses. Every node also resolves its own name: a cloned server may have the original's address in
+// /etc/hosts.
 func (r *run) checkResolution(found surveys) {
 	var faults []string
 	for _, n := range r.nodes {
@@ -105,7 +105,7 @@ func (r *run) checkResolution(found surveys) {
 			if i < 0 {
 				continue
 			}
-			if why := r.misled(n, r.nodes[i], h); why != "" {
+			if why := r.resolutionFault(n, r.nodes[i], h); why != "" {
 				faults = append(faults, why)
 			}
 		}
@@ -116,14 +116,14 @@ func (r *run) checkResolution(found surveys) {
 	}, faults, found.silent, "every node finds the right address for the name of every node")
 }
 
-// misled says what is wrong with what a node finds for the name of another one, or of itself.
-func (r *run) misled(n, of *node, h *apipb.ResolvedHost) string {
+// resolutionFault describes the error in node n's resolution of a node's name, or returns "".
+func (r *run) resolutionFault(n, of *node, h *apipb.ResolvedHost) string {
 	if len(h.Addresses) == 0 {
 		return fmt.Sprintf("%s does not find the name %s: %s", n.Name, h.Host, h.Error)
 	}
 	for _, text := range h.Addresses {
 		if a, err := netip.ParseAddr(text); n == of && err == nil && a.IsLoopback() {
-			continue // as Debian has it: 127.0.1.1 for the server's own name
+			continue // Debian maps the server's own name to 127.0.1.1
 		}
 		if has(of, text) {
 			continue
@@ -142,8 +142,8 @@ func has(n *node, address string) bool {
 	return slices.ContainsFunc(n.desc.Addresses, func(a *apipb.Address) bool { return a.Host == address })
 }
 
-// checkPrograms looks for programs that all nodes need, and for others that only some have: what uses
-// them cannot fail over to the rest.
+// checkPrograms reports missing programs that all nodes need, and optional programs that only some nodes
+// have: groups that use them cannot fail over to the other nodes.
 func (r *run) checkPrograms(found surveys) {
 	with, known := map[string]bool{}, 0
 	for _, s := range found.of {
@@ -165,6 +165,6 @@ func (r *run) checkPrograms(found surveys) {
 	}
 	r.conclude(&apipb.Check{
 		Category: System, Name: "Programs",
-		Advice: "Install the same packages on every node; the names are those of Debian. What uses a program can only run where it is installed.",
-	}, faults, found.silent, fmt.Sprintf("of %d programs and packages that machines and groups use, all nodes have the same", known))
+		Advice: "Install the same packages on every node; the names are Debian's. A VM or group that needs a program can run only where it is installed.",
+	}, faults, found.silent, fmt.Sprintf("all nodes have the same of the %d programs and packages that VMs and groups use", known))
 }

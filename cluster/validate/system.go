@@ -16,7 +16,7 @@ import (
 const (
 	clockWarning = time.Second
 	clockFailed  = 10 * time.Second
-	// clockReadings is how often a clock is read. The reading with the shortest round trip counts.
+	// clockReadings is how many times a clock is read. The reading with the shortest round trip is used.
 	clockReadings = 3
 )
 
@@ -41,7 +41,7 @@ func (r *run) describe(ctx context.Context, members []Member) {
 			c.Advice = "Check that clusterd runs there (systemctl status quorate-clusterd) and that its API port can be reached from here."
 		} else {
 			d := nodes[i].desc
-			c.Text = fmt.Sprintf("%s, clusterd %s, %s, %d processors, %d MiB", d.Name, d.Version, d.Os, d.Cpus, d.MemoryMib)
+			c.Text = fmt.Sprintf("%s, clusterd %s, %s, %d CPUs, %d MiB", d.Name, d.Version, d.Os, d.Cpus, d.MemoryMib)
 			r.nodes = append(r.nodes, nodes[i])
 		}
 		r.add(c)
@@ -57,7 +57,7 @@ func (r *run) describeOne(ctx context.Context, m Member) (*node, error) {
 		d, err := m.Node.Describe(ctx)
 		ended := r.opt.Now()
 		if err != nil && i > 0 {
-			break // its description is known
+			break // an earlier call returned the description
 		}
 		if err != nil {
 			return nil, err
@@ -128,8 +128,8 @@ func (r *run) checkMembership() {
 	r.add(c)
 }
 
-// checkAuthority warns of a cluster whose authority was not replaced since each node had its key: a
-// removed node could sign certificates.
+// checkAuthority warns if the cluster's CA has not been replaced since every node had its key: a removed node
+// could sign certificates.
 func (r *run) checkAuthority() {
 	for _, n := range r.nodes {
 		if !n.desc.AuthorityEverywhere {
@@ -222,14 +222,14 @@ func (r *run) same(name, result, advice string, value func(*apipb.NodeDescriptio
 func (r *run) checkVersions() {
 	r.same("Versions", Warning, "Install the same version of Quorate on every node. Different versions are only supported during an upgrade.",
 		func(d *apipb.NodeDescription) string { return d.Version })
-	r.same("QEMU versions", Warning, "Install the same version of QEMU on every node: a machine may be unable to migrate from a newer version to an older one.",
+	r.same("QEMU versions", Warning, "Install the same version of QEMU on every node: a VM may be unable to migrate from a newer version to an older one.",
 		func(d *apipb.NodeDescription) string { return d.QemuVersion })
 	r.same("Operating systems", Warning, "Install the same updates on every node and restart those with an older kernel. `clusterctl update run` does it for one node at a time.",
 		func(d *apipb.NodeDescription) string { return strings.TrimSpace(d.Os + ", Linux " + d.Kernel) })
 }
 
-// checkKeepers reports servers whose noded could not serve a cluster: `create` would refuse them. In a
-// cluster, `status` shows how each noded is.
+// checkKeepers reports servers whose noded could not serve a cluster, which `create` would refuse. In a
+// cluster, `status` shows the health of each noded.
 func (r *run) checkKeepers() {
 	var faults []string
 	for _, n := range r.nodes {
@@ -249,18 +249,18 @@ func (r *run) checkProcessors() {
 	emulated := slices.ContainsFunc(r.nodes, func(n *node) bool { return n.desc.Accelerator == "tcg" })
 	result := Failed
 	if emulated {
-		result = Warning // the processor is emulated
+		result = Warning // the CPU is emulated
 	}
-	r.same("Processor vendor", result, "Live migration needs processors of one vendor. Between these nodes, machines can only be moved with a restart.",
+	r.same("Processor vendor", result, "Live migration needs CPUs of one vendor. Between these nodes, VMs can only be moved with a restart.",
 		func(d *apipb.NodeDescription) string { return d.CpuVendor })
-	r.same("Processor family and model", Warning, "Give machines a processor model that all nodes support. Otherwise live migration between these nodes is refused.",
+	r.same("Processor family and model", Warning, "Give VMs a CPU model that all nodes support. Otherwise live migration between these nodes is refused.",
 		func(d *apipb.NodeDescription) string {
 			return strings.TrimSpace(fmt.Sprintf("%s, %s", d.CpuFamily, d.CpuModel))
 		})
 }
 
-// checkModels finds the processor model that all nodes support, and checks whether they support the
-// cluster's.
+// checkModels finds the CPU model that all nodes support, and checks whether they support the cluster's
+// model.
 func (r *run) checkModels() {
 	c := &apipb.Check{Category: System, Name: "Processor model", Subject: r.names(), Result: Passed}
 	var nodes []migration.Processor
@@ -279,13 +279,13 @@ func (r *run) checkModels() {
 	lacking := migration.Lacking(cmp.Or(set, migration.DefaultModel), nodes)
 	switch best, err := migration.Baseline(nodes); {
 	case set == migration.AutoModel && err == nil:
-		c.Text = "machines of the cluster get the newest model that all nodes support, at present " + migration.Auto(nodes)
+		c.Text = "the cluster's VMs get the newest model that all nodes support, at present " + migration.Auto(nodes)
 	case len(lacking) > 0 && set != "" && set != migration.AutoModel:
-		c.Result, c.Text = Warning, fmt.Sprintf("machines of the cluster get the model %s: %s", set, strings.Join(lacking, "; "))
-		c.Advice = "Running machines with this model cannot migrate to such a node. Set a model that all nodes support with `clusterctl cluster cpu set auto`, then stop and start the machines."
+		c.Result, c.Text = Warning, fmt.Sprintf("the cluster's VMs get the model %s: %s", set, strings.Join(lacking, "; "))
+		c.Advice = "Running VMs with this model cannot migrate to such a node. Set a model that all nodes support with `clusterctl cluster cpu set auto`, then stop and start the VMs."
 	case err != nil:
 		c.Result, c.Text = Warning, err.Error()
-		c.Advice = "Between these nodes, some machines can only be moved with a restart."
+		c.Advice = "Between these nodes, some VMs can only be moved with a restart."
 	case set != "" && set != best:
 		c.Text = fmt.Sprintf("every node supports the cluster's model, %s, and %s", set, best)
 	default:
@@ -301,19 +301,19 @@ func (r *run) checkAccelerators() {
 		case "kvm":
 			c.Result, c.Text = Passed, "KVM works"
 		case "tcg":
-			c.Result, c.Text = Warning, "machines are emulated (TCG), which is many times slower: "+n.desc.AcceleratorNote
+			c.Result, c.Text = Warning, "VMs are emulated (TCG), which is many times slower: "+n.desc.AcceleratorNote
 			c.Advice = "Enable virtualisation in the firmware (VT-x, AMD-V) and load the module kvm_intel or kvm_amd."
 		default:
-			c.Result, c.Text = Failed, "machines cannot run: "+n.desc.AcceleratorNote
+			c.Result, c.Text = Failed, "VMs cannot run: "+n.desc.AcceleratorNote
 			c.Advice = "Install qemu-system-x86, and run clusterd as root."
 		}
 		r.add(c)
 	}
 }
 
-// checkFuse looks for a time limit on the answers of FUSE servers; noded is one, because it serves
-// the volumes. A request that waits for a failover takes longer than most limits, and the kernel
-// then ends all use of the mount (Documentation/admin-guide/sysctl/fs.rst).
+// checkFuse reports a kernel timeout for FUSE requests. noded serves the volumes through FUSE, and a request
+// that waits for a failover exceeds most timeouts; the kernel then aborts the whole mount
+// (Documentation/admin-guide/sysctl/fs.rst).
 func (r *run) checkFuse() {
 	c := &apipb.Check{
 		Category: System, Name: "FUSE timeouts", Subject: r.names(),
@@ -327,10 +327,10 @@ func (r *run) checkFuse() {
 			seconds uint32
 		}{{"default_request_timeout", l.GetDefaultRequestTimeout()}, {"max_request_timeout", l.GetMaxRequestTimeout()}} {
 			if s.seconds > 0 {
-				faults = append(faults, fmt.Sprintf("on %s fs.fuse.%s is %d s: if an answer takes longer, as in a failover, the kernel disconnects the volumes from machines", n.Name, s.name, s.seconds))
+				faults = append(faults, fmt.Sprintf("on %s fs.fuse.%s is %d s: if a response takes longer, as in a failover, the kernel disconnects the volumes from the VMs", n.Name, s.name, s.seconds))
 			}
 		}
 	}
-	c.Result, c.Text = grade(Warning, faults, "the kernel has no time limit for answers of the volumes")
+	c.Result, c.Text = grade(Warning, faults, "the kernel has no timeout for requests to the volumes")
 	r.add(c)
 }

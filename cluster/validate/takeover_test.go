@@ -15,8 +15,8 @@ import (
 	"quorate/disk/san"
 )
 
-// asked changes the answers to a step about the reservation of a witness, which arbitration uses, or to
-// one about another.
+// asked modifies the responses to a step with the given reservation type. Arbitration uses the witness's
+// type.
 func asked(step string, typ uint32, do func(*apipb.ProbeLunResponse)) func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse) {
 	return answering(step, func(q *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) {
 		if q.Type == typ {
@@ -25,7 +25,7 @@ func asked(step string, typ uint32, do func(*apipb.ProbeLunResponse)) func(*apip
 	})
 }
 
-// both gives a pair the same answers, as from one target.
+// both makes both nodes of a pair get the same responses, as from one target.
 func both(answer func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse)) func(a, b *fake) {
 	return func(a, b *fake) { a.answer, b.answer = answer, answer }
 }
@@ -49,7 +49,7 @@ func held(f *fake, do func(*apipb.ProbeLunResponse)) {
 
 var unusable = []string{"Witness", "Volume"}
 
-// takeovers are what can be wrong with a LUN when nodes take it from each other, or lose their power.
+// takeovers lists the faults that the takeover and write cache tests must find.
 var takeovers = []finding{
 	{"two winners", both(asked("reserve", witnessType, granted)), "Arbitration", Failed, "s1, s2 all reserved the LUN at the same moment", unusable},
 	{"no winner", both(asked("reserve", witnessType, denied)), "Arbitration", Failed, "of s1, s2, nobody reserved the LUN", unusable},
@@ -85,37 +85,37 @@ var takeovers = []finding{
 		r.Error = "sense key 5, 24/00"
 	})), "Write cache", Warning, "writes with FUA are refused although the target reports that it supports them", nil},
 	{"a cache that is not reported", both(reported(func(r *apipb.ProbeLunResponse) { r.WriteCache = nil })), "Write cache", Warning, "no caching mode page", nil},
-	{"no write cache", both(reported(func(r *apipb.ProbeLunResponse) { *r.WriteCache, *r.Fua = false, false })), "Write cache", Passed, "(WCE=0): writes that were answered survive a loss of power. SYNCHRONIZE CACHE succeeds; FUA is not supported", nil},
+	{"no write cache", both(reported(func(r *apipb.ProbeLunResponse) { *r.WriteCache, *r.Fua = false, false })), "Write cache", Passed, "(WCE=0): acknowledged writes survive a loss of power. SYNCHRONIZE CACHE succeeds; FUA is not supported", nil},
 }
 
-// TestDataAtTheEndIsSpared: the takeovers are tested without test data.
+// TestDataAtTheEndIsSpared checks that takeovers are tested without test data if the end of the LUN is in
+// use.
 func TestDataAtTheEndIsSpared(t *testing.T) {
 	a, b := pair()
 	both(answering("mark", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.Spared = true }))(a, b)
 	rep := validated(t, Options{}, a, b)
 	if c := check(t, rep, "Failover"); c.Result != Passed || !strings.Contains(c.Text, "no test data was written") {
-		t.Errorf("%v", c)
+		t.Errorf("Failover check = %v, want passed without test data", c)
 	}
 	if steps := append(a.steps, b.steps...); slices.Contains(steps, "check") || slices.Contains(steps, "unmark") {
-		t.Errorf("%v", steps)
+		t.Errorf("steps = %v, want neither check nor unmark", steps)
 	}
 }
 
-// TestClusterAtWorkHasNoResets: a LUN is taken over without a reset while machines may use others.
-func TestClusterAtWorkHasNoResets(t *testing.T) {
+// TestNoResetsInRunningCluster checks that a LUN is taken over without a reset while VMs may use other LUNs.
+func TestNoResetsInRunningCluster(t *testing.T) {
 	a, b := pair()
 	a.desc.Joined, b.desc.Joined = true, true
 	if c := check(t, validated(t, Options{}, a, b), "Failover"); c.Result != Passed {
-		t.Errorf("%v", c)
+		t.Errorf("Failover check = %v, want passed", c)
 	}
 	if slices.Contains(append(a.steps, b.steps...), "fence") || a.luns[volumeLUN].Resets() > 0 {
 		t.Error("a LUN was reset")
 	}
 }
 
-// TestWitnessAtWork: nobody contends for the witness of a cluster, but all nodes must see the same
-// holder.
-func TestWitnessAtWork(t *testing.T) {
+// TestWitnessInUse checks that nodes do not contend for a cluster's witness, but must see the same holder.
+func TestWitnessInUse(t *testing.T) {
 	for _, c := range []struct {
 		more   uint64
 		result string
@@ -131,12 +131,12 @@ func TestWitnessAtWork(t *testing.T) {
 		}
 		b.answer = answering("read-keys", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.Holder += c.more })
 		if k := check(t, validated(t, Options{}, a, b), "Arbitration"); k.Result != c.result || !strings.Contains(k.Text, c.text) {
-			t.Errorf("%v", k)
+			t.Errorf("Arbitration check = %v, want %s with %q", k, c.result, c.text)
 		}
 	}
 }
 
-// TestKernelOfAClusterIsSpared: a node of a cluster does not open LUNs of its kernel.
+// TestKernelOfAClusterIsSpared checks that a cluster member does not open kernel-attached LUNs.
 func TestKernelOfAClusterIsSpared(t *testing.T) {
 	a, b := pair()
 	b.desc.Joined = true
@@ -146,7 +146,7 @@ func TestKernelOfAClusterIsSpared(t *testing.T) {
 			continue
 		}
 		if want := map[string]string{"s1": "disk /dev/sdz: no such device", "s2": "disk /dev/sdz: a node of a cluster does not test LUNs of its kernel"}[c.Subject]; c.Result != Failed || c.Text != want {
-			t.Errorf("%v", c)
+			t.Errorf("got check %v, want failed with %q", c, want)
 		}
 	}
 }
@@ -161,8 +161,8 @@ func check(t *testing.T, rep *apipb.Report, name string) *apipb.Check {
 	return rep.Checks[i]
 }
 
-// TestNodeDiesInTheTest: a node hangs for ever in one step or another. The other one removes what it has
-// registered, and the report names it.
+// TestNodeDiesInTheTest checks that when a node hangs in any step, the other node removes its keys and the
+// report names it.
 func TestNodeDiesInTheTest(t *testing.T) {
 	for step, name := range map[string]string{"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "flush": "Write cache"} {
 		synctest.Test(t, func(t *testing.T) {
@@ -170,7 +170,7 @@ func TestNodeDiesInTheTest(t *testing.T) {
 			a.hang = step
 			c := check(t, validated(t, Options{}, a, b), name)
 			if c.Result == Passed || !strings.Contains(c.Text, "s1, "+step) {
-				t.Errorf("%s: %v", step, c)
+				t.Errorf("with a hang in %s, check = %v, want a finding that names s1 and the step", step, c)
 			}
 			for url, m := range a.luns {
 				if have, err := m.Nexus("look").Reservations(t.Context()); err != nil || len(have.Keys) > 0 || have.Type != 0 {
@@ -181,8 +181,8 @@ func TestNodeDiesInTheTest(t *testing.T) {
 	}
 }
 
-// TestClusterTakesTheLUNMeanwhile: in any step of a test, a cluster clears the LUN, registers and reserves
-// it. Its key stays, and the test is no failure.
+// TestClusterTakesTheLUNMeanwhile checks that when a cluster takes the LUN during any step, its key is kept
+// and the test is skipped.
 func TestClusterTakesTheLUNMeanwhile(t *testing.T) {
 	for step, name := range map[string]string{"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "unmark": "Failover"} {
 		a, b := pair()
@@ -208,7 +208,7 @@ func TestClusterTakesTheLUNMeanwhile(t *testing.T) {
 		b.at = a.at
 		rep := validated(t, Options{}, a, b)
 		if c := check(t, rep, name); c.Result != Skipped || c.Text != errTaken.Error() {
-			t.Errorf("%s: %v", step, c)
+			t.Errorf("with the LUN taken in %s, check = %v, want skipped with errTaken", step, c)
 		}
 		have, err := a.luns[witnessLUN].Nexus("observer").Reservations(t.Context())
 		if err != nil || !slices.Equal(have.Keys, []disk.Key{99}) || have.Holder != 99 {
@@ -217,8 +217,8 @@ func TestClusterTakesTheLUNMeanwhile(t *testing.T) {
 	}
 }
 
-// TestLeftovers: all nodes lost their power in a test, so that the LUNs are still reserved. The next
-// validation removes that, and finds nothing wrong. It leaves a LUN alone that another one is testing.
+// TestLeftovers checks that a validation removes the reservations left after all nodes lost power during a
+// test, but does not touch a LUN that another validation is testing.
 func TestLeftovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := pair()
@@ -233,7 +233,7 @@ func TestLeftovers(t *testing.T) {
 		}
 		rep := validated(t, Options{}, a, b)
 		if c := check(t, rep, "Leftovers"); rep.Errors+rep.Warnings > 0 || c.Result != Passed || !strings.Contains(c.Text, "were removed: 1") {
-			t.Errorf("%v", rep.Checks)
+			t.Errorf("checks = %v, want one leftover key removed and no findings", rep.Checks)
 		}
 	})
 	synctest.Test(t, func(t *testing.T) {

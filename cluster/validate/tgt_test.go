@@ -41,10 +41,10 @@ func TestTarget(t *testing.T) {
 		weak = Passed
 	}
 	began := time.Now()
-	// By a clock that is 100 times slower, a takeover on a busy machine takes no longer than on a SAN.
+	// The clock runs 100 times slower, so that a takeover on a busy host appears no slower than on a SAN.
 	now := func() time.Time { return start.Add(time.Since(began) / 100) }
 	opt := Options{Session: "t", Now: now, Portals: []string{portal}}
-	for _, left := range []bool{false, true} { // the first leaves nothing
+	for _, left := range []bool{false, true} { // the first run has no leftovers
 		if left {
 			leave(t, portal)
 		}
@@ -70,8 +70,8 @@ func TestTarget(t *testing.T) {
 	}
 }
 
-// leave is a server that loses its power in the middle of an arbitration: it has reserved a LUN and
-// written there, and nobody takes that back.
+// leave simulates a server that loses power during an arbitration: it reserves a LUN, writes to it, and never
+// cleans up.
 func leave(t *testing.T, portal string) {
 	t.Helper()
 	s, err := san.Open(san.Options{StateDir: t.TempDir(), Log: zap.NewNop()})
@@ -86,7 +86,7 @@ func leave(t *testing.T, portal string) {
 	for _, step := range []string{"register", "reserve", "mark"} {
 		res, err := s.Probe(t.Context(), san.ProbeRequest{URL: found[0].LUNs[0].URL, Step: step, Key: san.ProbeKeys | 1, Type: uint8(witnessType), Session: "dead"})
 		if err != nil || res.Conflict || res.Error != "" || res.Spared {
-			t.Fatalf("%s: %+v, %v", step, res, err)
+			t.Fatalf("Probe(%s) = %+v, %v, want success", step, res, err)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 // mostTogether limits the LUNs that are taken over at once: a node has 64 sessions for tests.
 const mostTogether = 32
 
-// checkTogether takes all free LUNs over at the same moment, as after the failure of a node that owned
-// them all. Some SANs carry out one reset after the other, or lose one of several.
+// checkTogether takes all free LUNs over at the same moment, as after the failure of a node that owned them
+// all. Some SANs serialize resets, or lose one of several.
 func (r *run) checkTogether(ctx context.Context, luns []*lun) {
 	free := slices.DeleteFunc(slices.Clone(luns), func(l *lun) bool { return l.unfit != "" || !l.taken })
 	free = free[:min(len(free), mostTogether)]
@@ -53,10 +53,10 @@ func (r *run) checkTogether(ctx context.Context, luns []*lun) {
 		len(free), slowest.Round(time.Millisecond), alone.Round(time.Millisecond))
 	if slowest > slowTakeover {
 		c.Result = Warning
-		c.Advice = "Check the load of the SAN and the storage network: after the failure of a node, its machines wait for this."
+		c.Advice = "Check the load of the SAN and the storage network: after a node failure, its VMs wait for this takeover."
 	}
 	if err := errors.Join(faults...); err != nil {
-		unfit := blame(c, err, "it cannot be taken over at the same moment as others")
+		unfit := failCheck(c, err, "it cannot be taken over at the same moment as others")
 		for i, l := range free {
 			if faults[i] != nil {
 				l.unfit = unfit

@@ -8,8 +8,9 @@ import (
 	"quorate/disk/iscsi"
 )
 
-// twins tells whether one node sees two LUNs that have the same identity (VPD page 0x83, SPC-4 7.8.6),
-// rather than two paths to one: their sizes or serial numbers differ, or one target has both.
+// twins reports whether a and b, as seen by one node, are two LUNs with the same identity (VPD page 0x83,
+// SPC-4 7.8.6) rather than two paths to one LUN: their sizes or serial numbers differ, or one target has
+// both.
 func twins(a, b *apipb.Lun) bool {
 	if a.Size != b.Size || a.Serial != b.Serial {
 		return true
@@ -19,8 +20,8 @@ func twins(a, b *apipb.Lun) bool {
 	return err == nil && err2 == nil && iscsi.SameName(here, there) && one != other
 }
 
-// checkTwins fails for a LUN whose identity another one has too. It returns false if it is not to be
-// tested: nodes could mean different LUNs by the same name.
+// checkTwins fails a LUN that shares its identity with another LUN. It then returns false, and the LUN must
+// not be tested: nodes could refer to different LUNs by the same name.
 func (r *run) checkTwins(l *lun) bool {
 	var faults []string
 	for _, n := range l.seen {

@@ -51,12 +51,12 @@ type Sizer interface {
 	ReachSized(ctx context.Context, addresses []string, sizes []uint32) ([]*apipb.Reached, error)
 }
 
-// Kernel is a Node that can also look at a LUN of its kernel, of Fibre Channel, SAS or dm-multipath.
+// Kernel is a Node that can also inspect a kernel-attached LUN: Fibre Channel, SAS or dm-multipath.
 type Kernel interface {
 	SanDevice(ctx context.Context, path string) ([]*apipb.SanTarget, error)
 }
 
-// MaxDisks limits the LUNs of kernels in a run.
+// MaxDisks limits the kernel-attached LUNs in a run.
 const MaxDisks = 256
 
 // MaxReach limits the addresses of one call of Reach.
@@ -114,11 +114,11 @@ type node struct {
 	desc *apipb.NodeDescription
 	// given is the name by which the user named the node.
 	given string
-	// ahead is how far its clock is ahead of ours; blur is the accuracy.
+	// ahead is the offset of the node's clock from the local clock; blur is the uncertainty of that offset.
 	ahead, blur time.Duration
 	luns        map[string]*apipb.Lun // by identity, as seen by this node
-	twins       map[string]*apipb.Lun // others with the same identity
-	// lacksNamed says that it cannot use a device of the kernel that the user has named.
+	twins       map[string]*apipb.Lun // other LUNs with the same identity
+	// lacksNamed is set if the node cannot use a kernel device that the user named.
 	lacksNamed bool
 }
 
@@ -150,7 +150,7 @@ func Run(ctx context.Context, members []Member, opt Options, update func(*apipb.
 		r.checkTimeSources(found)
 		r.checkPrograms(found)
 		r.checkQEMUBuilds(found)
-		r.checkRoom()
+		r.checkSpareCapacity()
 		r.checkResolution(found)
 		r.network(ctx)
 		r.checkVLANs(ctx, found)
@@ -197,8 +197,8 @@ func (r *run) names() string {
 	return strings.Join(out, ", ")
 }
 
-// nodesAtOnce limits how many nodes are asked at the same time: all answers go to one clusterd,
-// which may be the leader of a cluster.
+// nodesAtOnce limits concurrent requests to nodes: all responses go to one clusterd, which may be the leader
+// of a cluster.
 const nodesAtOnce = 8
 
 // each calls do for every node, several at once, and waits for all.

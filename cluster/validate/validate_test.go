@@ -20,7 +20,7 @@ func TestNothingWrong(t *testing.T) {
 	rep := validated(t, Options{}, a, b)
 	for _, c := range rep.Checks {
 		if c.Result != Passed {
-			t.Errorf("%v", c)
+			t.Errorf("got check %v, want passed", c)
 		}
 	}
 	if rep.Errors+rep.Warnings != 0 || len(rep.Checks) < 20 {
@@ -46,14 +46,14 @@ func answering(step string, do func(*apipb.ProbeLunRequest, *apipb.ProbeLunRespo
 	}
 }
 
-// finding is what can be wrong with a pair, and the check that says so.
+// finding is a fault of a pair of nodes, and the check that must report it.
 type finding struct {
 	name   string
 	wrong  func(a, b *fake)
 	check  string
 	result string
 	text   string
-	also   []string // checks that follow from it
+	also   []string // other checks that fail as a consequence
 }
 
 var general = []finding{
@@ -194,11 +194,11 @@ var general = []finding{
 	}, "Reservations", Failed, "s2, write: path lost", []string{"Volume", "Witness"}},
 }
 
-// findings are of all files.
+// findings combines the findings of all test files.
 var findings = slices.Concat(general, takeovers)
 
-// TestFindings has one thing wrong at a time, and looks for the check that says
-// so, what it says, and that no other check fails.
+// TestFindings injects one fault at a time, and checks that the right check reports it and that no other
+// check fails.
 func TestFindings(t *testing.T) {
 	for _, tc := range findings {
 		t.Run(tc.name, func(t *testing.T) {
@@ -229,8 +229,8 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-// TestReservationsOfOneLUN: a LUN that lies is refused for what it did, another is
-// not looked at.
+// TestReservationsOfOneLUN checks that a LUN with broken reservations is refused with the reason, and that
+// other LUNs are not tested.
 func TestReservationsOfOneLUN(t *testing.T) {
 	a, b := pair()
 	members := []Member{{"s1", a}, {"s2", b}}
@@ -269,8 +269,9 @@ func TestInUse(t *testing.T) {
 	}
 }
 
-// TestClusterAtWorkIsSpared: the load on a free LUN would slow down machines on other LUNs of the SAN.
-func TestClusterAtWorkIsSpared(t *testing.T) {
+// TestNoLoadTestInRunningCluster checks that the load test is skipped, because it would slow down VMs on
+// other LUNs of the SAN.
+func TestNoLoadTestInRunningCluster(t *testing.T) {
 	a, b := pair()
 	for _, joined := range []bool{false, true} {
 		a.steps, b.steps, a.desc.Joined, b.desc.Joined = nil, nil, joined, joined
@@ -281,8 +282,8 @@ func TestClusterAtWorkIsSpared(t *testing.T) {
 	}
 }
 
-// TestHealthyClusterHasNoErrors: its disks are in use, and what its witness answers to other
-// nodes is a conflict. That is no fault of theirs, and the report says what was left out.
+// TestHealthyClusterHasNoErrors checks that disks in use and reservation conflicts on the witness are not
+// errors, and that the report lists the skipped tests.
 func TestHealthyClusterHasNoErrors(t *testing.T) {
 	a, b := pair()
 	for _, f := range []*fake{a, b} {
@@ -318,14 +319,14 @@ func TestHealthyClusterHasNoErrors(t *testing.T) {
 	}
 }
 
-// TestLUNsOfWhatAnswers: a portal that is away hides no LUN of another target; where nothing
-// is seen, it is named.
-func TestLUNsOfWhatAnswers(t *testing.T) {
+// TestLUNsWithUnreachablePortal checks that an unreachable portal hides no LUN of another target, and is
+// named if no LUN is found.
+func TestLUNsWithUnreachablePortal(t *testing.T) {
 	a, b := pair()
 	members, away := []Member{{"s1", a}, {"s2", b}}, []string{"192.168.0.9:3260"}
 	luns, err := LUNs(t.Context(), members, away)
 	if err != nil || len(luns) != 2 || luns[0].SeenBy != 2 || luns[0].LUN.Url != "iscsi://san/q/1" {
-		t.Errorf("%v, %v", luns, err)
+		t.Errorf("LUNs = %v, %v, want two LUNs seen by both nodes", luns, err)
 	}
 	b.luns = nil
 	if _, err := LUNs(t.Context(), members, away); err == nil || !strings.Contains(err.Error(), "node s2") || !strings.Contains(err.Error(), away[0]) {
@@ -333,13 +334,13 @@ func TestLUNsOfWhatAnswers(t *testing.T) {
 	}
 }
 
-// TestPortalFails says which node does not reach which portal.
+// TestPortalFails checks that the report names the node and the portal that it cannot reach.
 func TestPortalFails(t *testing.T) {
 	a, b := pair()
 	rep := validated(t, Options{Portals: []string{"192.168.0.1:3260"}}, a, b)
 	i := slices.IndexFunc(rep.Checks, func(c *apipb.Check) bool { return c.Name == "SAN answers" })
 	if c := rep.Checks[i]; c.Result != Failed || c.Subject != "s1" || !strings.Contains(c.Text, "portal 192.168.0.1:3260: no route to host") {
-		t.Errorf("%v", c)
+		t.Errorf("got check %v, want a failure of s1 that names the portal", c)
 	}
 }
 
@@ -352,7 +353,8 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-// TestPathsAreNoTwins: another portal or another target leads to the same LUN.
+// TestPathsAreNoTwins checks that a second portal or target to the same LUN is not reported as a duplicate
+// identity.
 func TestPathsAreNoTwins(t *testing.T) {
 	one := &apipb.Lun{Url: "iscsi://10.0.0.1:3260/iqn.san:a/1", Id: "naa.1", Serial: "A", Size: 1 << 30}
 	for _, c := range []struct {
@@ -368,7 +370,7 @@ func TestPathsAreNoTwins(t *testing.T) {
 		{"iscsi://10.0.1.1:3260/iqn.san:b/1", "A", 2 << 30, true},
 	} {
 		if got := twins(one, &apipb.Lun{Url: c.url, Id: "naa.1", Serial: c.serial, Size: c.size}); got != c.want {
-			t.Errorf("%+v: %v", c, got)
+			t.Errorf("twins(%+v) = %v, want %v", c, got, c.want)
 		}
 	}
 }
@@ -383,14 +385,14 @@ func external(own ...string) []*apipb.VirtualNetworkInfo {
 	return []*apipb.VirtualNetworkInfo{v}
 }
 
-// TestVirtualNetworkOnEveryNode passes, by another name on one.
+// TestVirtualNetworkOnEveryNode checks that the check passes when one node's bridge has a different name.
 func TestVirtualNetworkOnEveryNode(t *testing.T) {
 	a, b := pair()
 	a.desc.VirtualNetworks = external("s2=br1")
 	for _, c := range validated(t, Options{}, a, b).Checks {
 		if c.Name == "Virtual network" {
 			if c.Result != Passed || c.Text != "its bridge exists on every node and is up" {
-				t.Errorf("%v", c)
+				t.Errorf("got check %v, want passed", c)
 			}
 			return
 		}
@@ -398,7 +400,8 @@ func TestVirtualNetworkOnEveryNode(t *testing.T) {
 	t.Error("it was not looked for")
 }
 
-// TestOneServerNamedTwice is not compared with itself; two that were copied are told apart.
+// TestOneServerNamedTwice checks that a server is not compared with itself, and that two clones are
+// distinguished.
 func TestOneServerNamedTwice(t *testing.T) {
 	a, b := pair()
 	b.desc.Name, a.desc.Instance, b.desc.Instance = "s1", "i1", "i1"
@@ -414,8 +417,9 @@ func TestOneServerNamedTwice(t *testing.T) {
 	}
 }
 
-// TestRoomForAFailure: s1 has what s2 has no room for, while the settings of placement demand none.
-func TestRoomForAFailure(t *testing.T) {
+// TestSpareCapacity checks that a capacity shortage is reported even if the placement settings require no
+// reserve.
+func TestSpareCapacity(t *testing.T) {
 	a, b := pair()
 	for _, c := range []struct {
 		s2     *pb.Node
@@ -434,7 +438,7 @@ func TestRoomForAFailure(t *testing.T) {
 		rep := validated(t, Options{State: s}, a, b)
 		i := slices.IndexFunc(rep.Checks, func(k *apipb.Check) bool { return k.Name == "Room for a failure" })
 		if i < 0 || rep.Checks[i].Result != c.result || !strings.Contains(rep.Checks[i].Text, c.text) {
-			t.Errorf("%s: %v", c.text, rep.Checks)
+			t.Errorf("checks = %v, want a capacity check with %q", rep.Checks, c.text)
 		}
 	}
 }

@@ -32,7 +32,7 @@ func (c webConsole) pressBeside(checkpoint, button string) {
 // checkpoints creates two checkpoints, reverts to the first while the VM runs, and deletes both.
 func (c webConsole) checkpoints(machine string) {
 	b := c.b
-	b.Press("Machines")
+	b.Press("VMs")
 	c.wizard(machine, "Make a checkpoint", map[string]string{"Name": "first"}, machine+" has the checkpoint “first” now.")
 	c.s.Must("s1", "checkpoint", "create", machine, "--name", "second")
 	b.Press("Show " + machine)
@@ -41,10 +41,10 @@ func (c webConsole) checkpoints(machine string) {
 	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written since"))?.querySelector("strong").textContent`
 	b.Until("see the second one as the current one", current+` === "second"`)
 	c.pressBeside("first", "Go back…")
-	b.Sees("Take " + machine + " back to the checkpoint “first”?")
+	b.Sees("Revert " + machine + " to the checkpoint “first”?")
 	b.Shots("checkpoint-question")
 	b.Press("Do it")
-	b.Sees(machine + " has gone back to the checkpoint.")
+	b.Sees(machine + " was reverted to the checkpoint.")
 	b.Until("see the first one as the current one", current+` === "first"`)
 	b.Sees(machine + " runs on")
 	c.s.Must("s1", "vm", "stop", "--hard", machine)
@@ -80,7 +80,7 @@ func (c webConsole) backups(machine, target string) {
 	c.hasMark(machine+"-restored", "earlier")
 	c.hasMark(machine, "spoilt")
 
-	b.Press("Machines")
+	b.Press("VMs")
 	b.Press(machine)
 	b.Press("Start")
 	b.Sees(machine + " runs on")

@@ -30,22 +30,22 @@ func TestWebConsole(t *testing.T) {
 
 	c := webConsole{s, b}
 	c.wizard("Summary", "Validate the cluster", nil, "What was found")
-	c.wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node-and-disk-majority"}, "3 of 3 votes are there")
+	c.wizard("Storage", "Configure the quorum", map[string]string{"Mode": "node-and-disk-majority"}, "3 of 3 votes are present")
 	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume1"}, "Volume1 is there")
 
 	img, err := guest.Build(t.Context(), guest.Options{})
 	s.Check(err)
 	s.Must("s1", "media", "add", img.Path)
 	image := filepath.Base(img.Path)
-	c.wizard("Machines", "New machine", map[string]string{"Name": "web1", "Memory": "256 MiB", "Processors": "1", "Disk": "1 GiB", "Image for the disk": image, "Make it": "", "Start it": ""}, "web1 was created on Volume1")
-	c.wizard("", "Make a machine highly available", nil, "web1 runs on")
-	c.wizard("Machines", "Import a machine", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "Processors": "1"}, "copy1 is highly available")
-	c.wizard("Show copy1", "Delete this machine", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
-	c.wizard("Machines", "New machine", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""}, "shop is highly available")
+	c.wizard("VMs", "New VM", map[string]string{"Name": "web1", "Memory": "256 MiB", "CPUs": "1", "Disk": "1 GiB", "Image for the disk": image, "Make it": "", "Start it": ""}, "web1 was created on Volume1")
+	c.wizard("", "Make a VM highly available", nil, "web1 runs on")
+	c.wizard("VMs", "Import a VM", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "CPUs": "1"}, "copy1 is highly available")
+	c.wizard("Show copy1", "Delete this VM", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
+	c.wizard("VMs", "New VM", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""}, "shop is highly available")
 
 	c.movedToS2("web1")
 	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume2"}, "Volume2 is there")
-	b.Press("Machines")
+	b.Press("VMs")
 	c.wizard("web1", "Move to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
 	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
 	c.buttons()
@@ -97,7 +97,7 @@ func (c webConsole) commandsWork(name string) {
 
 // buttons presses the buttons that do not open a wizard.
 func (c webConsole) buttons() {
-	c.b.Press("Machines")
+	c.b.Press("VMs")
 	c.b.Press("shop")
 	for _, step := range []struct{ press, says string }{
 		{"Start", "shop runs on"}, {"Save", "its memory is saved"}, {"Start", "shop runs on"}, {"Switch off", "This cuts the power"}, {"Do it", "shop is off."},
@@ -125,12 +125,12 @@ func (c webConsole) everyPage() {
 	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
 	for _, page := range []struct{ press, shot, says string }{
 		{"Summary", "summary", "of them may still fail"},
-		{"Machines", "machines", "2 machines"},
+		{"VMs", "machines", "2 VMs"},
 		{"web1", "machine", "Where it can run"},
 		{"Services", "services", "2 services"},
 		{"Files", "service", "192.168.100.60"},
 		{"Nodes", "nodes", "2 of 2 nodes are up"},
-		{"s2", "node", "The quorum would stand"},
+		{"s2", "node", "The cluster would keep quorum"},
 		{"Storage", "storage", "used directly by s1, s2"},
 		{"Networks", "networks", "Clients"},
 		{"Events", "events", "by root@s1"},
@@ -186,7 +186,7 @@ func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at 
 
 // movedToS2 live-migrates a VM, and watches until its owner has changed.
 func (c webConsole) movedToS2(machine string) {
-	c.b.Press("Machines")
+	c.b.Press("VMs")
 	c.b.Press(machine)
 	c.b.Sees(machine + " runs on ")
 	if strings.Contains(c.b.Text(), machine+" runs on s2") {
@@ -205,15 +205,15 @@ func (c webConsole) movedToS2(machine string) {
 	c.b.Shots("move")
 	c.b.Sees(machine + " runs on s2.")
 	c.s.Must("s1", "migration", "set", "--bandwidth", "0")
-	c.b.Press("Machines")
+	c.b.Press("VMs")
 	c.b.Until("see the new current owner", `document.querySelector('tr[data-name="`+machine+`"] a[href^="/node"]').textContent === "s2"`)
 	c.s.Tell("%s was live-migrated, and its current owner is s2", machine)
 }
 
 func (c webConsole) drainedAndBack() {
 	c.wizard("Nodes", "Drain a node", map[string]string{"Node": "s2"}, "s2 is drained")
-	c.wizard("Show s2", "Resume this node", nil, "s2 takes machines again")
-	c.b.Press("Machines")
+	c.wizard("Show s2", "Resume this node", nil, "s2 accepts VMs again")
+	c.b.Press("VMs")
 	c.b.Press("web1")
 	c.b.Sees("web1 runs on s2.")
 	c.b.Press("Nodes")
@@ -240,7 +240,7 @@ func (c webConsole) powerCut() {
 		}
 	}
 	if owner != "s2" {
-		b.Press("Machines")
+		b.Press("VMs")
 		b.Press("web1")
 		b.Press("Live migrate to " + owner)
 		b.Sees("web1 runs on " + owner + ".")
@@ -249,7 +249,7 @@ func (c webConsole) powerCut() {
 	b.Run(`window.samePage = true; ""`)
 	s.Kill(owner)
 	b.Sees(owner + " is down")
-	b.Sees("2 of 3 votes are there")
+	b.Sees("2 of 3 votes are present")
 	b.Until("see the machine run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
 	s.Tell("the page shows the loss of %s, which served it, and web1 on %s", owner, s.Other(owner))
 	b.Shots("summary-node-down")
@@ -277,7 +277,7 @@ func (c webConsole) powerCut() {
 		return nil
 	})
 	signIn(s, b, s.Other(owner), nil, "")
-	b.Sees("3 of 3 votes are there")
+	b.Sees("3 of 3 votes are present")
 }
 
 // readerFindsNothingToPress signs in as a read-only user.
@@ -287,12 +287,12 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	s.Check(os.WriteFile(filepath.Join(s.Lab.AdminConfig(), stage.Cluster+".yaml"), []byte(out), 0o600))
 	b := browser.Start(t, browser.Options{Hosts: []string{stage.Address}, Dial: s.Lab.Dial})
 	signIn(s, b, lab.Admin, []string{"--cluster", stage.Cluster}, "")
-	for _, page := range []string{"Summary", "Machines", "web1", "Services", "Files", "Nodes", "s2", "Storage", "Networks", "Events"} {
+	for _, page := range []string{"Summary", "VMs", "web1", "Services", "Files", "Nodes", "s2", "Storage", "Networks", "Events"} {
 		b.Press(page)
 		b.Until("see "+page, `!document.title.includes("cannot be shown") && document.querySelector(".who").textContent.includes("rita")`)
 		b.Until("find nothing to press on "+page, `!document.querySelector('main form[method=post], main a.button')`)
 	}
-	b.Press("Machines")
+	b.Press("VMs")
 	b.Press("shop")
 	b.Sees("before the update")
 	b.Sees("verified:")
@@ -307,11 +307,11 @@ func withoutQuorum(t *testing.T, s *stage.Stage) {
 	s.TakeLUN("Q")
 	b := browser.Start(t, browser.Options{Hosts: []string{s1Address}, Dial: s.Lab.Dial})
 	signIn(s, b, "s1", nil, "https://"+s1Address+":7443/")
-	b.Sees("1 of 3 votes is there, and 2 are needed.")
+	b.Sees("1 of 3 votes is present, and 2 are needed.")
 	b.Sees("quorum force")
-	b.Sees("is not heard")
+	b.Sees("is unreachable")
 	b.Shots("summary-no-quorum")
-	b.Press("Machines")
+	b.Press("VMs")
 	b.Press("web1")
 	b.Sees("The state of web1 is not known.")
 	b.Shots("machine-no-quorum")

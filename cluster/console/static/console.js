@@ -1,5 +1,5 @@
-// Keeps an open page as the cluster is. The server sends the new content of <main> whenever it has changed;
-// without this script, a reload shows the same.
+// Keeps an open page in sync with the cluster. The server sends the new content of <main> whenever it has changed;
+// without this script, a reload shows the same content.
 "use strict"
 
 const calm = matchMedia("(prefers-reduced-motion: reduce)").matches
@@ -22,17 +22,17 @@ function childrenOf(parent) {
 }
 
 /**
- * patch makes an element like another one. What stays the same keeps its focus, its text being typed, and
- * whether it is open.
+ * patch updates an element to match another one. Unchanged elements keep their focus, their typed text, and
+ * their open state.
  * @param {Element} is
  * @param {Element} next
  */
 function patch(is, next) {
-  if (is.isEqualNode(next) || is.hasAttribute("data-own")) return // a script of its own changes that one
+  if (is.isEqualNode(next) || is.hasAttribute("data-own")) return // another script manages this element
   for (const { name } of [...is.attributes]) if (!next.hasAttribute(name) && name !== "open") is.removeAttribute(name)
   for (const { name, value } of [...next.attributes]) if (is.getAttribute(name) !== value) is.setAttribute(name, value)
   const had = childrenOf(is), wanted = childrenOf(next)
-  // These go first, so that no element that stays has to be moved, by which it would lose the focus.
+  // Remove obsolete elements first, so that no remaining element has to be moved, which would drop its focus.
   for (const [key, node] of had) if (!wanted.has(key)) node.remove()
   let at = is.firstChild
   for (const [key, want] of wanted) {
@@ -40,7 +40,7 @@ function patch(is, next) {
     if (same instanceof Element && want instanceof Element) patch(same, want)
     else if (same && same.nodeValue !== want.nodeValue) same.nodeValue = want.nodeValue
     const node = same ?? want
-    while (same instanceof Element && at instanceof Text) { // the text is put back when it is its turn
+    while (same instanceof Element && at instanceof Text) { // the text node is reinserted later
       const text = at
       at = at.nextSibling
       text.remove()
@@ -51,7 +51,7 @@ function patch(is, next) {
 }
 
 /**
- * tiles are the machines on the page, which glide from node to node.
+ * tiles returns the VM tiles on the page, which glide from node to node.
  * @returns {Map<string, Element>}
  */
 const tiles = () => new Map([...document.querySelectorAll(".vm[data-name]")].map(e => [e.getAttribute("data-name") ?? "", e]))
@@ -77,7 +77,7 @@ const timeOnly = new Intl.DateTimeFormat(language, { timeStyle: "medium" })
 const withDay = new Intl.DateTimeFormat(language, { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit" })
 
 /**
- * localize writes times as the clock of the user has them, with the day unless it is today.
+ * localize shows times in the time zone of the user, with the date unless it is today.
  * @param {Element} within
  */
 function localize(within) {
@@ -106,7 +106,7 @@ function update(main, html) {
 }
 
 /**
- * follow keeps a page up to date, also through the loss of the node that serves it.
+ * follow keeps a page up to date, even if the node that serves it fails.
  * @param {Element} main
  * @param {Element} said
  */
@@ -120,14 +120,14 @@ function follow(main, said) {
     said.classList.remove("is-lost")
     seen = Date.now()
   }
-  // What is sent once a second shows that the server is there.
+  // The server sends a heartbeat once a second.
   const connect = () => {
     updates?.close()
     asked = Date.now()
     updates = new EventSource("/live?page=" + encodeURIComponent(page))
     updates.addEventListener("same", here)
     updates.onmessage = message => { update(main, JSON.parse(message.data)); here() }
-    // An EventSource does not tell why it was refused. If the session is over, any page leads to the sign-in.
+    // An EventSource does not report why it was refused. If the session has expired, any page redirects to the sign-in.
     updates.onerror = () => {
       if (updates?.readyState !== EventSource.CLOSED) return
       fetch("/account", { method: "HEAD" }).then(r => { if (r.url.endsWith("/signin")) location.assign(r.url) }, () => {})
@@ -135,7 +135,7 @@ function follow(main, said) {
   }
   connect()
 
-  // A server that lost its power closes no connection. Another one may have its address by now.
+  // A server that lost its power closes no connection. Another node may have taken over its address by now.
   const patience = 4000
   setInterval(() => {
     if (updates?.readyState !== EventSource.CLOSED && Date.now() - Math.max(seen, asked) <= patience) return
@@ -144,10 +144,10 @@ function follow(main, said) {
     said.classList.add("is-lost")
     if (Date.now() - asked >= patience) connect()
   }, 1000)
-  // A request to a node that is away would end on the browser's error page.
+  // A request to a node that is down would end on the browser's error page.
   main.addEventListener("submit", event => { if (lost) event.preventDefault() })
 
-  // A list follows what is typed into its filter.
+  // Update a list as the user types into its filter.
   let typing = 0
   main.addEventListener("input", ({ target }) => {
     const form = target instanceof Element && target.closest("form.filters")
@@ -165,7 +165,7 @@ localize(document.body)
 const main = document.querySelector("main[data-page]"), said = document.querySelector(".said")
 if (main && said) follow(main, said)
 
-// The key "/" leads to the search: that of the list, if the page has one.
+// The key "/" focuses the search field: the list's filter, if the page has one.
 addEventListener("keydown", event => {
   if (event.key !== "/" || event.ctrlKey || event.altKey || event.metaKey) return
   if (event.target instanceof Element && event.target.closest("input, textarea, select, [data-own]")) return

@@ -1,7 +1,7 @@
-// What the pages with the screen and with the serial console of a machine have in common: a connection that
-// comes back by itself, and the keyboard's way out.
+// Code shared by the screen and serial console pages of a VM: a connection that
+// reconnects automatically, and the key that releases the keyboard.
 
-/** The server ends a connection with these when another one is of no use (cluster/console/screen.go). */
+/** The server uses these close codes when reconnecting would not help (cluster/console/screen.go). */
 const signedOut = 4401, forbidden = 4403
 
 /** firstWait and maxWait are how long the page waits before it connects again, in milliseconds. */
@@ -24,13 +24,13 @@ export const part = find(".remote", HTMLElement), view = find(".remote .view", H
 const link = find(".remote .link", HTMLElement)
 
 /**
- * say tells the user how the connection is. An empty text: as it should be.
+ * say shows the connection status. An empty text means that the connection is healthy.
  * @param {string | undefined} text
  */
 export const say = text => { if (link.textContent !== text) link.textContent = text ?? "" }
 
 /**
- * keep connects to the machine, and again whenever that ends: the machine may have moved or restarted.
+ * keep connects to the VM and reconnects whenever the connection ends: the VM may have migrated or restarted.
  * @param {(socket: WebSocket) => void} use is given each new connection
  */
 export function keep(use) {
@@ -39,7 +39,7 @@ export function keep(use) {
     const socket = new WebSocket(location.origin.replace(/^http/, "ws") + part.dataset.url)
     socket.binaryType = "arraybuffer"
     const works = () => { say(""); wait = firstWait }
-    // A serial console may have nothing to say. What the server refuses, it refuses at once.
+    // A serial console may stay silent. If the server refuses a connection, it does so immediately.
     let quiet = 0
     socket.addEventListener("open", () => { quiet = setTimeout(works, 1000) })
     socket.addEventListener("message", event => {
@@ -61,7 +61,7 @@ export function keep(use) {
   connect()
 }
 
-// The machine gets every key, Tab and Escape too. This one leads back to the buttons, as in Remote Desktop.
+// The VM gets every key, including Tab and Escape. This shortcut returns the focus to the buttons, as in Remote Desktop.
 part.addEventListener("keydown", event => {
   if (event.code !== "Home" || !event.ctrlKey || !event.altKey) return
   event.preventDefault()
@@ -73,7 +73,7 @@ part.addEventListener("keydown", event => {
 find("#full", HTMLButtonElement).addEventListener("click", async () => {
   if (document.fullscreenElement) return document.exitFullscreen()
   await part.requestFullscreen()
-  // Where a browser can do so, Escape then goes to the machine too, and leaves when it is held down.
+  // If the browser supports it, Escape then goes to the VM too; holding it down leaves full screen.
   const keyboard = /** @type {{ keyboard?: { lock(): Promise<void> } }} */ (navigator).keyboard
   await keyboard?.lock()
 })

@@ -1,4 +1,4 @@
-// The screen of a machine, by noVNC.
+// The screen of a VM, using noVNC.
 import RFB from "/static/lib/novnc/core/rfb.js"
 import { find, keep, view } from "./remote.js"
 
@@ -38,7 +38,7 @@ const keyTime = 40
 async function type(all) {
   const to = screen
   for (const c of all) {
-    if (!to || screen !== to) return // the rest of a password does not go to whatever comes next
+    if (!to || screen !== to) return // do not send the rest of a password to a new connection
     const withShift = !alone.includes(c), code = codes[(withShift ? shifted : alone).indexOf(c)] ?? ""
     if (withShift) to.sendKey(shiftKey, "ShiftLeft", true)
     to.sendKey(keysyms.get(c) ?? c.charCodeAt(0), code)

@@ -1,4 +1,4 @@
-// The serial console of a machine, by xterm.js.
+// The serial console of a VM, using xterm.js.
 import { FitAddon } from "/static/lib/xterm/addon-fit.mjs"
 import { Terminal } from "/static/lib/xterm/xterm.mjs"
 import { keep, view } from "./remote.js"
