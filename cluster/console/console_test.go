@@ -271,7 +271,7 @@ func TestLongLists(t *testing.T) {
 	has(t, b, s.URL+"/machines?find="+url.QueryEscape("БУХ"), "1 of 4007 VMs")
 	has(t, b, s.URL+"/machines?find=files", "0 of 4007 VMs", "/group?name=Files")
 	has(t, b, s.URL+"/machines?node=a01", "64 VMs")
-	has(t, b, s.URL+"/machines?off=on", "1 machine<", "vWS08-WEB01")
+	has(t, b, s.URL+"/machines?off=on", "1 VM<", "vWS08-WEB01")
 	has(t, b, s.URL+"/nodes?find=a6", "name=a62", "!name=a59")
 	has(t, b, s.URL+"/machine?name=vm-0612", "Live migrate to the best node", ">a62</option>", "!>a07</option>")
 	has(t, b, s.URL+"/storage", "63 nodes use it directly")

@@ -191,7 +191,7 @@ func TestRestoreInPlace(t *testing.T) {
 		form.Set("step", "do")
 		return form
 	}
-	hasAll(t, ask(protected), "has checkpoints, which do not fit other disks")
+	hasAll(t, ask(protected), "has checkpoints, which would not match the restored disks")
 	question := ask("vWS08-DC01")
 	hasAll(t, question, "All data that vWS08-DC01 wrote since this restore point will be lost", "Its power is cut", "backup restore vWS08-DC01@p3 --target nas --replace")
 	stale := confirm(question)

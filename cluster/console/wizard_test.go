@@ -45,7 +45,7 @@ func TestWizards(t *testing.T) {
 		{"import", url.Values{"files": {"shop.ova"}, "volume": {"Volume1"}}, "the sound card", "shop is highly available", []string{"anna imports [shop.ova]", "anna adds shop"}},
 		{"volume", url.Values{"disk": {"Cluster Disk 3"}}, "clusterctl csv add", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force false"}},
 		{"volume", url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}}, "All data on Cluster Disk 3 will be lost.", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force true"}},
-		{"quorum", url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}}, "The nodes and a witness disk vote.", "3 of 3 votes are there", []string{"anna sets node-and-disk-majority Cluster Disk 3"}},
+		{"quorum", url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}}, "The nodes and a witness disk vote.", "3 of 3 votes are present", []string{"anna sets node-and-disk-majority Cluster Disk 3"}},
 		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "migrates live → WS08R2-S2", "WS08R2-S1 is drained", []string{"anna drains WS08R2-S1 save"}},
 		{"validate", nil, "clusterctl validate", "Run a time service on every node.", nil},
 	} {

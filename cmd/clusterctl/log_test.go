@@ -16,7 +16,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// LogCollect answers for s1 alone.
+// LogCollect returns logs only for s1.
 func (f *fake) LogCollect(ctx context.Context, r *connect.Request[apipb.LogCollectRequest], out *connect.ServerStream[apipb.LogPiece]) error {
 	_ = f.answer(ctx, r.Msg)
 	if r.Msg.Node != "s1" {
@@ -64,11 +64,11 @@ func unpacked(t *testing.T, path string) map[string]string {
 	}
 }
 
-func TestLogsAreCollectedFromWhoeverAnswers(t *testing.T) {
+func TestLogCollectSkipsUnreachableNodes(t *testing.T) {
 	f, path := newFake(t), filepath.Join(t.TempDir(), "a.tar.gz")
 	r := f.run(t, "log", "collect", path, "--since", "1969-12-31")
 	if r.status != 0 || !strings.Contains(r.out, "nobody answers there") || !strings.Contains(r.out, "The logs are in") {
-		t.Fatalf("%+v", r)
+		t.Fatalf("log collect = %+v, want status 0, the unreachable node and the archive's path", r)
 	}
 	files := unpacked(t, path)
 	for name, want := range map[string]string{
@@ -86,7 +86,7 @@ func TestLogsAreCollectedFromWhoeverAnswers(t *testing.T) {
 	}
 }
 
-func TestLogCollectRefusesWhatCannotBe(t *testing.T) {
+func TestLogCollectRejectsInvalidArguments(t *testing.T) {
 	f, dir := newFake(t), t.TempDir()
 	for line, want := range map[string]string{
 		"--since 1h --until 2h": "--until is not after --since",
