@@ -84,7 +84,7 @@ dpkg-deb --raw-extract "$1/old.deb" "$1/tree"
 sed -i 's/^Version: .*/&+1/' "$1/tree/DEBIAN/control"
 dpkg-deb -Znone --build "$1/tree" "$1/newer.deb"`, "sh", dir)
 	if out, err := sh.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("build the packages: %v: %s", err, out)
 	}
 	return filepath.Join(dir, "old.deb"), filepath.Join(dir, "newer.deb")
 }

@@ -117,7 +117,7 @@ func (p *play) changed(hosts []string, args ...string) (changes int) {
 	p.t.Helper()
 	out, err := p.run(hosts, args...)
 	if err != nil {
-		p.t.Fatalf("%v: %s", err, out)
+		p.t.Fatalf("ansible-playbook: %v: %s", err, out)
 	}
 	recap := regexp.MustCompile(`(?m)^s\d .* changed=(\d+) `).FindAllStringSubmatch(out, -1)
 	if len(recap) != len(hosts) {

@@ -71,7 +71,7 @@ func Start(t testing.TB, o Options) *Browser {
 			t.Errorf("a script fails: %s %v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
 		case *cdplog.EventEntryAdded:
 			if strings.Contains(e.Entry.Text, "Content Security Policy") {
-				t.Errorf("%s: %s", e.Entry.URL, e.Entry.Text)
+				t.Errorf("security policy violation on %s: %s", e.Entry.URL, e.Entry.Text)
 			}
 		case *network.EventRequestWillBeSent:
 			if u, err := url.Parse(e.Request.URL); err == nil && u.Host != "" && !allowed(o.Hosts, u.Hostname()) {
@@ -206,7 +206,7 @@ func (b *Browser) Number(expression string) float64 {
 	b.t.Helper()
 	n, err := chromedp.Run(b.ctx, chromedp.Evaluate[float64](expression, chromedp.EvalAwaitPromise))
 	if err != nil {
-		b.t.Fatalf("%s: %v", expression, err)
+		b.t.Fatalf("evaluate %s: %v", expression, err)
 	}
 	return n
 }

@@ -72,7 +72,7 @@ func (b *Browser) Accessible(axe []byte) {
 		b.fits(v)
 		found := b.Run(`axe.run({ resultTypes: ["violations"] }).then(r => r.violations.filter(v => v.impact === "serious" || v.impact === "critical").map(v => v.id + ": " + v.nodes[0].html).join("\n"))`)
 		if found != "" {
-			b.t.Errorf("%s, %s: %s", b.Run("location.href"), v, found)
+			b.t.Errorf("accessibility problems on %s in the view %s: %s", b.Run("location.href"), v, found)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestChaos(t *testing.T) {
 		t.Error(err)
 	}
 	for _, v := range violations {
-		t.Errorf("%s: %s", v.kind, v.text)
+		t.Errorf("violation of the kind %s: %s", v.kind, v.text)
 	}
 	if t.Failed() || *minutes > 0 {
 		t.Logf("the logs of seed %d are in %s; begin with commands.log", o.seed, logs)

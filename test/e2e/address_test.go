@@ -121,7 +121,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	take := func(verb, ip string) {
 		t.Helper()
 		if _, errs, code := exec(s, lab.Admin, "ip", "addr", verb, ip+"/24", "dev", "eth0"); code != 0 {
-			t.Fatal(errs)
+			t.Fatalf("ip addr %s %s failed: %s", verb, ip, errs)
 		}
 	}
 	refused := func(args ...string) {

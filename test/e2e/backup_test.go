@@ -35,7 +35,7 @@ func fails(s *stage.Stage, status int, text string, args ...string) {
 // sameDisk fails unless a VM's disk has the same contents as a file.
 func sameDisk(s *stage.Stage, machine, file string) {
 	if out, code := s.Sh("s1", "cmp /ClusterStorage/Volume1/"+machine+"/disk0.raw "+file); code != 0 {
-		s.Fatalf("%s", out)
+		s.Fatalf("the disk of %s differs from %s: %s", machine, file, out)
 	}
 }
 
@@ -75,7 +75,7 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Tell("%s%s%s", s.Must("s1", "backup", "list"), s.Must("s1", "backup", "jobs"), s.Must("s1", "backup", "status"))
 	p := backupPoints(s, stage.Machine)
 	if len(p) != 4 || !p[0].Full || p[1].Full || p[1].Disks[0].Method != "bitmap" || p[3].Full || p[3].Consistency != "off" || p[3].VerifiedMS == 0 || p[2].VerifiedMS != 0 {
-		t.Fatalf("%+v", p)
+		t.Fatalf("restore points = %+v, want four: a full one, a bitmap increment, an unverified one, and a verified increment of the stopped VM", p)
 	}
 
 	// The last restore point was read through the checkpoint's overlay, and must equal the disk after the

@@ -118,7 +118,7 @@ func TestSingleNICSetup(t *testing.T) {
 	for _, node := range []string{"s1", "s2"} {
 		if out, code := s.Sh(node, "ip link set br0 down && ip link set eth2 down && ip link add virbr0 type bridge && "+
 			"ip addr add 192.168.122.1/24 dev virbr0 && ip link set virbr0 up"); code != 0 {
-			t.Fatal(out)
+			t.Fatalf("creating the bridge virbr0 failed: %s", out)
 		}
 	}
 	create := []string{"create", "--name", "c", "--node", "s1", "--node", "192.168.0.12", "--portal", portal, "--ip", "192.168.0.200"}

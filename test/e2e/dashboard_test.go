@@ -139,7 +139,7 @@ func startPrometheus(t *testing.T, s *stage.Stage, program string) string {
 	config := "global: {scrape_interval: 2s}\nscrape_configs:\n- job_name: quorate\n  static_configs:\n"
 	for i, node := range s.Lab.Nodes() {
 		if out, code := s.Sh(node, `printf 'metrics:\n  listen: ":7403"\n' >>/etc/quorate/clusterd.yaml`); code != 0 {
-			t.Fatal(out)
+			t.Fatalf("enabling metrics on %s failed: %s", node, out)
 		}
 		s.Check(s.Lab.StopDaemon(t.Context(), node, "clusterd"))
 		s.StartDaemon(node, "clusterd")

@@ -29,7 +29,7 @@ func TestFirstHourGoesAsTheManualSays(t *testing.T) {
 	s.Check(err)
 	image := regexp.MustCompile("`(debian-[^`]*)`").FindStringSubmatch(string(page))[1]
 	if out, code := s.Sh("s1", "cp --sparse=always "+img.Path+" /run/"+image); code != 0 {
-		t.Fatal(out)
+		t.Fatalf("copying the guest image failed: %s", out)
 	}
 	line, ran := "", 0
 	for _, part := range chapter.Split(string(page), -1) {

@@ -11,10 +11,10 @@ import (
 	"quorate/test/stage"
 )
 
-// TestServerThatCannotTakePartIsNotLeftBehind checks that a failed join leaves no node behind, and succeeds
+// TestFailedJoinLeavesNoNode checks that a failed join leaves no node behind, and succeeds
 // after the fault is fixed. First clusterd.yaml names the wrong noded port, and then another program occupies
 // that port.
-func TestServerThatCannotTakePartIsNotLeftBehind(t *testing.T) {
+func TestFailedJoinLeavesNoNode(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "WS08R2-CL01", "--portal", "192.168.0.1:3260", "--node", "s1", "--node", "S2")

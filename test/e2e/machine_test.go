@@ -25,9 +25,9 @@ func sh(s *stage.Stage, line string) {
 	}
 }
 
-// TestMachineIsWhatItsSettingsSay checks that an imported image boots, that the VM's memory is accounted
+// TestVMFollowsItsSettings checks that an imported image boots, that the VM's memory is accounted
 // correctly however its settings change, and that a stop reports whether the guest shut down.
-func TestMachineIsWhatItsSettingsSay(t *testing.T) {
+func TestVMFollowsItsSettings(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -38,7 +38,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 		}
 	}
 	if _, errs, code := exec(s, lab.Admin, "sh", "-c", "head -c 9000001 /dev/urandom > '/tmp/"+medium+"'"); code != 0 {
-		t.Fatal(errs)
+		t.Fatalf("creating the ISO file failed: %s", errs)
 	}
 	must("media", "add", "/tmp/"+medium)
 	sent, _, _ := exec(s, lab.Admin, "sha256sum", "/tmp/"+medium)
@@ -54,7 +54,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 	refused("used by "+stage.Machine, "media", "add", "/tmp/"+medium, "--replace")
 	var list []struct{ Machines []string }
 	if err := json.Unmarshal([]byte(must("media", "list", "-o", "json")), &list); err != nil || len(list) != 1 || len(list[0].Machines) != 1 {
-		t.Fatalf("%+v, %v", list, err)
+		t.Fatalf("media list = %+v, %v, want one ISO image that one VM uses", list, err)
 	}
 	s.Home("s2") // a live migration with the ISO image
 	s.Home("s1")

@@ -19,11 +19,11 @@ func TestNodeLocalISOBlocksMigration(t *testing.T) {
 	s.Home("s1")
 	for _, path := range []string{own, shared} {
 		if out, code := s.Sh("s1", "head -c 1M /dev/zero > "+path); code != 0 {
-			t.Fatal(out)
+			t.Fatalf("creating %s failed: %s", path, out)
 		}
 	}
 	if out := s.Must("s2", "vm", "insert", stage.Machine, own); !strings.Contains(out, "is in the drive of "+stage.Machine+" now") {
-		t.Fatal(out)
+		t.Fatalf("vm insert printed %q, want it to report that the ISO image is in the drive now", out)
 	}
 	for _, more := range [][]string{{"--check"}, nil} {
 		out, errs, code := s.Ctl("s1", append([]string{"live-migrate", stage.Machine, "--to", "s2"}, more...)...)
@@ -47,7 +47,7 @@ func TestNodeLocalISOBlocksMigration(t *testing.T) {
 		t.Fatalf("its settings:\n%s", out)
 	}
 	if out := s.Must("s1", "vm", "insert", stage.Machine, shared); !strings.Contains(out, "which is off") {
-		t.Fatal(out)
+		t.Fatalf("vm insert printed %q, want it to mention that the VM is off", out)
 	}
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Counts()

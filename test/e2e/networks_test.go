@@ -48,9 +48,9 @@ const (
 	storageNet   = "192.168.0.0/24"
 )
 
-// TestOneNetworkLostCostsAWarning cuts each cluster network on the leader in turn, and checks that no node is
+// TestSingleNetworkLossOnlyWarns cuts each cluster network on the leader in turn, and checks that no node is
 // declared dead, the leader stays, nothing moves, and a warning names the node and network.
-func TestOneNetworkLostCostsAWarning(t *testing.T) {
+func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -59,7 +59,7 @@ func refusesHarmedStates(s *stage.Stage) {
 		"missing": "cp $f /tmp/state && rm $f",
 	} {
 		if out, code := s.Sh("s1", "set -e; f=$(echo "+stateFiles+"); "+harm+"; echo $f > /tmp/state.name; sync"); code != 0 {
-			s.Fatalf("%s: %s", what, out)
+			s.Fatalf("damaging the saved state (%s) failed: %s", what, out)
 		}
 		_, errs, code := s.Ctl("s1", "vm", "start", stage.Machine)
 		if code == 0 || !strings.Contains(errs, "discard-state") {

@@ -25,11 +25,11 @@ func TestSensitivityChangesAtRuntime(t *testing.T) {
 		}
 		s.Check(json.Unmarshal([]byte(s.Must("s3", "cluster", "show", "-o", "json")), &c))
 		if c.Sensitivity != name || len(c.Pending) > 0 {
-			t.Fatalf("%+v", c)
+			t.Fatalf("cluster = %+v, want the sensitivity %s and nothing pending", c, name)
 		}
 	}
 	if _, errs, code := s.Ctl("s1", "cluster", "set", "--sensitivity", "hasty"); code != 2 {
-		t.Fatalf("%d: %s", code, errs)
+		t.Fatalf("setting an unknown sensitivity exited with status %d, want 2: %s", code, errs)
 	}
 	for _, kind := range []string{"node-down", "group-moved"} {
 		if list := events(s, "s1", kind); len(list) > 0 {

@@ -34,6 +34,6 @@ func TestShareThatCannotGuardIsRefused(t *testing.T) {
 		}
 	}
 	if q, err := s.QuorumOf("s2"); err != nil || q.Mode != "node-and-disk-majority" || q.Witness.State != "online" {
-		t.Fatalf("%+v, %v", q, err)
+		t.Fatalf("quorum = %+v, %v, want node-and-disk-majority with an online witness", q, err)
 	}
 }

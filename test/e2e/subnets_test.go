@@ -24,7 +24,7 @@ func renumber(t *testing.T, s *stage.Stage, from, to string) {
 		for net, dev := range map[string]string{"0": "eth1", "100": "br0", "101": "eth2"} {
 			line := fmt.Sprintf("ip addr add %s.%s.%d/24 dev %s && ip addr del %s.%s.%d/24 dev %s", to, net, 11+i, dev, from, net, 11+i, dev)
 			if out, code := s.Sh(node, line); code != 0 {
-				s.Fatalf("%s: %s", line, out)
+				s.Fatalf("the command %q failed: %s", line, out)
 			}
 		}
 	}

@@ -20,10 +20,10 @@ func interfaceOf(s *stage.Stage, node, ip string) string {
 	return ""
 }
 
-// TestAddressesThatAreTakenAwayComeBack checks that the cluster's address and a group's address are restored
+// TestRemovedAddressesAreRestored checks that the cluster's address and a group's address are restored
 // after removal, with events. It also adds resources to the running group: one that fails to start reports
 // why, and stays.
-func TestAddressesThatAreTakenAwayComeBack(t *testing.T) {
+func TestRemovedAddressesAreRestored(t *testing.T) {
 	t.Parallel()
 	const ip = "192.168.100.60"
 	s := stage.Raise(t, 2)
@@ -45,7 +45,7 @@ func TestAddressesThatAreTakenAwayComeBack(t *testing.T) {
 			return nil
 		})
 		if _, errs, code := exec(s, owner, "ip", "addr", "del", addr+"/24", "dev", interfaceOf(s, owner, addr)); code != 0 {
-			t.Fatal(errs)
+			t.Fatalf("removing the address %s from %s failed: %s", addr, owner, errs)
 		}
 		s.Eventually(addr+" is back, and that is told", func() error {
 			if interfaceOf(s, owner, addr) == "" {

@@ -93,9 +93,9 @@ func hasKey(s *stage.Stage, node string) bool {
 // s1Address is the address of the first node.
 const s1Address = "192.168.100.11"
 
-// TestWhoGetsIn checks the access of an unknown client, a removed node, a holder of the stolen CA key, and
+// TestAccessControl checks the access of an unknown client, a removed node, a holder of the stolen CA key, and
 // administrators. It also checks that a joining node does not get the CA's key.
-func TestWhoGetsIn(t *testing.T) {
+func TestAccessControl(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()

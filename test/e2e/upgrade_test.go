@@ -79,7 +79,7 @@ func roll(t *testing.T, from string) {
 	})
 	s.Must("s1", "cluster", "upgrade")
 	if f := formatOf(s, "s2"); f.Format != cluster.Format {
-		t.Fatalf("%+v", f)
+		t.Fatalf("format after the upgrade = %+v, want %d", f, cluster.Format)
 	}
 	s.Tell("the database is of format %d", cluster.Format)
 	s.Home("s1")

@@ -42,7 +42,7 @@ func TestValidate(t *testing.T) {
 	}
 	for _, node := range []string{"s1", "s2"} {
 		if out, code := s.Sh(node, "ip link set eth2 mtu 9000"); code != 0 {
-			t.Fatal(out)
+			t.Fatalf("setting the MTU on %s failed: %s", node, out)
 		}
 	}
 	if out, _, code := s.Ctl("s1", "validate"); code != 6 || !strings.Contains(out, "a packet of 9000 bytes does not arrive") {

@@ -60,7 +60,7 @@ func TestMachineMovesBetweenBridges(t *testing.T) {
 		t.Fatalf("a network in use is removed: %d, %s", code, errs)
 	}
 	if out, code := s.Sh("s1", "ip link set br0 down"); code != 0 {
-		t.Fatal(out)
+		t.Fatalf("taking br0 down failed: %s", out)
 	}
 	s.Eventually("it is told that s1's bridge is down", func() error {
 		if out := s.Must("s2", "vnet", "list"); !strings.Contains(out, "problem on s1") {

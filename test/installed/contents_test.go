@@ -31,7 +31,7 @@ func built(t *testing.T) (deb, rpm string) {
 	one := func(pattern string) string {
 		found, err := filepath.Glob(filepath.Join(dir, pattern))
 		if err != nil || len(found) != 1 {
-			t.Fatalf("%s: %q, %v", pattern, found, err)
+			t.Fatalf("files that match %s = %q, %v, want one", pattern, found, err)
 		}
 		return found[0]
 	}

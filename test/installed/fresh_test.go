@@ -55,7 +55,7 @@ func TestInFreshDebian(t *testing.T) {
 	output(t, "debootstrap", "--variant=minbase", "--include=ca-certificates,iproute2", "bookworm", root)
 	debs, err := filepath.Glob(filepath.Join(checkout, "bin", "quorate_*.deb"))
 	if err != nil || len(debs) != 1 {
-		t.Fatal(debs, err)
+		t.Fatalf("built packages = %v, %v, want one", debs, err)
 	}
 	output(t, "cp", debs[0], filepath.Join(root, "quorate.deb"))
 	output(t, "cp", "main-job.sh", root)

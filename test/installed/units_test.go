@@ -82,7 +82,7 @@ func TestUnitsDrainOnlyWhenNodedIsStopped(t *testing.T) {
 				cmd := exec.Command("sh", "../../packaging/drain", step)
 				cmd.Env = append(c.env, "PATH="+dir+":/usr/bin:/bin", "RUNTIME_DIRECTORY="+dir)
 				if out, err := cmd.CombinedOutput(); err != nil {
-					t.Fatalf("%s: %v\n%s", step, err, out)
+					t.Fatalf("run the step %s: %v\n%s", step, err, out)
 				}
 			}
 			log, _ := os.ReadFile(filepath.Join(dir, "log"))

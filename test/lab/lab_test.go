@@ -100,7 +100,7 @@ func TestNetworksAndSAN(t *testing.T) {
 	}
 	out, code := sh(t, l, "s1", "iscsi-ls -s iscsi://192.168.0.1:3260")
 	if code != 0 {
-		t.Fatal(out)
+		t.Fatalf("iscsi-ls exited with status %d, want 0: %s", code, out)
 	}
 	for _, want := range []string{TargetIQN, "Size:499M", "Size:1023G", "Size:199M", "Size:499G"} /* it rounds down */ {
 		if !strings.Contains(out, want) {
@@ -164,7 +164,7 @@ func TestKillHangStart(t *testing.T) {
 	st, err := l.Status(ctx)
 	must(t, err)
 	if st.Nodes[0].Power != Hung || st.Nodes[1].Power != On || st.SAN.Power != On {
-		t.Errorf("Status after a cut and a power cycle = %+v, want the cut to persist", st)
+		t.Errorf("Status = %+v, want s1 hung, and s2 and the SAN on", st)
 	}
 	must(t, l.Wake(ctx, "s1"))
 	sh(t, l, "s1", "true")
@@ -176,7 +176,7 @@ func TestKillHangStart(t *testing.T) {
 	st, err = l.Status(ctx)
 	must(t, err)
 	if st.Nodes[0].Power != Off || st.Nodes[0].Processes != 0 {
-		t.Errorf("%+v", st.Nodes[0])
+		t.Errorf("status of s1 after Kill = %+v, want off without processes", st.Nodes[0])
 	}
 	must(t, l.Start(ctx, "s1"))
 	if out, _ := sh(t, l, "s1", "cat /var/lib/quorate/f"); out != "kept" {

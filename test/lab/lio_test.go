@@ -186,12 +186,12 @@ func TestLIO(t *testing.T) {
 		t.Log(h, out)
 		if code != 0 {
 			log, _ := os.ReadFile(l.LogPath(sanBox, sanDaemon))
-			t.Fatalf("%s", log)
+			t.Fatalf("the helper exited with status %d; log of the SAN:\n%s", code, log)
 		}
 		must(t, l.RestartSAN(testContext(t)))
 	}
 	rideOut(t, l)
 	if out, _ := sh(t, l, "s1", "iscsi-ls iscsi://"+Portal); !strings.Contains(out, TargetIQN) {
-		t.Error(out)
+		t.Errorf("iscsi-ls printed %q, want the target %s", out, TargetIQN)
 	}
 }

@@ -96,7 +96,7 @@ func clusterOnAShare(t *testing.T, a, b *client) {
 	began := time.Now()
 	out, err := a.ctl("create", "--name", "nfs", "--node", a.own, "--node", b.own, "--share", clusterShare)
 	if err != nil {
-		t.Fatal(out, err)
+		t.Fatalf("clusterctl create: %v: %s", err, out)
 	}
 	t.Logf("created after %v: %s", time.Since(began), out)
 	s, _ := a.whole(t, "a", "b")
@@ -119,7 +119,7 @@ func clusterOnAShare(t *testing.T, a, b *client) {
 func backupTargetIsMounted(t *testing.T, a, b *client) {
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "points"), 0o700))
 	if out, err := a.ctl("backup", "target", "add", "nfs://"+a.server+"/points"); err != nil {
-		t.Fatal(out, err)
+		t.Fatalf("backup target add: %v: %s", err, out)
 	}
 	var targets []struct {
 		Folder, Fault string
@@ -127,7 +127,7 @@ func backupTargetIsMounted(t *testing.T, a, b *client) {
 	}
 	out, _ := b.ctl("backup", "target", "list", "-o", "json")
 	if err := json.Unmarshal([]byte(out), &targets); err != nil || len(targets) != 1 || targets[0].Fault != "" || targets[0].Size == 0 {
-		t.Fatal(out, err)
+		t.Fatalf("backup targets = %s (%v), want one with a size and no fault", out, err)
 	}
 	mounted := func() bool {
 		tables, _ := filepath.Glob("/proc/[0-9]*/mountinfo") // each daemon has its own

@@ -69,7 +69,7 @@ func takes(t *testing.T, f *os.File) time.Duration {
 	return until(t, "the lock on "+f.Name()+" is to be had", func() bool {
 		err := lock(f, unix.F_WRLCK)
 		if err != nil && !taken(err) {
-			t.Fatal(err)
+			t.Fatalf("take the lock: %v", err)
 		}
 		return err == nil
 	})

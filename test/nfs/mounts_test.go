@@ -63,7 +63,7 @@ func refused(t *testing.T, what, dir, why string) {
 	_, shared := witness.Shared(dir)
 	for err, sentinel := range map[error]error{witness.Guarded(dir): witness.ErrUnguarded, shared: witness.ErrUnshared} {
 		if why == "" && err != nil || why != "" && (!errors.Is(err, sentinel) || !strings.Contains(err.Error(), why)) {
-			t.Errorf("%s: %v", what, err)
+			t.Errorf("%s: got the error %v, want the reason %q", what, err, why)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func validates(t *testing.T, n *node, args []string, passed ...string) {
 		Checks []struct{ Category, Name, Subject, Result, Text string }
 	}
 	if err := json.Unmarshal(out, &report); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("parse the validation report: %v: %s", err, out)
 	}
 	for _, c := range report.Checks {
 		if c.Category != validate.Storage {

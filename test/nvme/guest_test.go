@@ -94,7 +94,7 @@ func until(t *testing.T, what string, try func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
 	if err := wait.Poll(context.Background(), 2*time.Minute, try); err != nil {
-		t.Fatalf("%s: %v", what, err)
+		t.Fatalf("wait for %s: %v", what, err)
 	}
 	return time.Since(began).Round(time.Millisecond)
 }

@@ -185,7 +185,7 @@ func volumeHeldUp(s *stage.Stage) {
 	s.Home("s1")
 	coordinate(s, "s1")
 	if out, code := s.Sh("s2", "(exec 3>"+file+"; echo s2 >&3; exec sleep 600) > /dev/null 2>&1 < /dev/null & until test -s "+file+"; do sleep 0.1; done"); code != 0 {
-		s.Fatalf("%s", out)
+		s.Fatalf("opening a file on s2 failed: %s", out)
 	}
 	_, _, before := s.MustStatus("s1").Owner()
 	boots := len(s.Console().Boots)
@@ -226,7 +226,7 @@ func volumeFull(s *stage.Stage) {
 	s.Run()
 	pid := pidOf(s, "s1")
 	if out, code := s.Sh("s2", "head -c 8M /dev/urandom > "+dir+"/other && sync "+dir+"/other && sha256sum "+dir+"/other > /run/other"); code != 0 {
-		s.Fatalf("%s", out)
+		s.Fatalf("writing a file on s2 failed: %s", out)
 	}
 	if out, code := s.Sh("s2", "dd if=/dev/zero of="+dir+"/filler bs=1M"); code == 0 || !strings.Contains(out, "No space left") {
 		s.Fatalf("it was not filled up: %s", out)

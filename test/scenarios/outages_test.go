@@ -99,7 +99,7 @@ func sanPathOfCoordinator(s *stage.Stage) {
 		coordinated(s, host)
 		s.Counts()
 		if err := hosts(s, host); err != nil {
-			s.Fatalf("%v", err)
+			s.Fatalf("check the witness host: %v", err)
 		}
 		s.Heal(other, lab.Storage)
 	})

@@ -255,7 +255,7 @@ func groupOnOtherPath(s *stage.Stage) {
 	}
 	lostOf(0)
 	if events := since(); events["resource-failed"]+events["resource-restarted"]+events["group-moved"] > 0 {
-		s.Fatalf("%v", events)
+		s.Fatalf("events = %v, want no resource failure, restart or group move", events)
 	}
 	s.Must("s1", "group", "stop", "db")
 	s.Must("s1", "group", "remove", "db")

@@ -116,7 +116,7 @@ func (c *backupCheck) applied(s *pb.State) {
 			c.w.fail("backup", "job %d is lost", id)
 		case s.EndedBackups[i].Outcome != pb.BackupOutcome_BACKUP_OUTCOME_DONE:
 		case s.EndedBackups[i].Point.Id != c.stored[id]:
-			c.w.fail("backup", "job %d is done with the point %s, and has stored %q", id, s.EndedBackups[i].Point.Id, c.stored[id])
+			c.w.fail("backup", "job %d completed with the restore point %s, but stored %q", id, s.EndedBackups[i].Point.Id, c.stored[id])
 		default:
 			c.w.done.Backups++
 			if s.EndedBackups[i].Attempts > 1 {
@@ -306,7 +306,7 @@ func (d backupData) Remove(ctx context.Context, _ *pb.BackupTarget, machine stri
 	check.points[machine] = slices.DeleteFunc(check.points[machine], func(p protection.Point) bool {
 		goes := slices.Contains(ids, p.ID)
 		if goes && p.Labels[backupjob.LabelSchedule] == "" {
-			d.c.w.fail("backup", "%s removes %s, which somebody asked for", d.c.n.name, p.ID)
+			d.c.w.fail("backup", "%s removes the manually created restore point %s", d.c.n.name, p.ID)
 		} else if goes {
 			d.c.w.done.BackupsExpired++
 			expiredOf[p.UUID] = true
@@ -316,7 +316,7 @@ func (d backupData) Remove(ctx context.Context, _ *pb.BackupTarget, machine stri
 	for _, uuid := range sorted(expiredOf) {
 		left := slices.DeleteFunc(slices.Clone(check.points[machine]), func(p protection.Point) bool { return p.UUID != uuid })
 		if len(left) < keptPoints {
-			d.c.w.fail("backup", "%s leaves %d points of %s, and the schedule keeps %d", d.c.n.name, len(left), uuid, keptPoints)
+			d.c.w.fail("backup", "%s leaves %d restore points of %s, but the schedule keeps %d", d.c.n.name, len(left), uuid, keptPoints)
 		}
 	}
 	return nil

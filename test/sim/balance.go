@@ -33,7 +33,7 @@ func (c *balanceCheck) applied(incarnation uint64, cmd *pb.Command) {
 	c.w.done.Balanced++
 	key := inGroup{incarnation, k.Group}
 	if last, is := c.moved[key]; is && max(cmd.AtMs-last, last-cmd.AtMs) < time.Hour.Milliseconds() {
-		c.w.fail("balance", "%s moves for the load at %d ms, and did at %d", k.Group, cmd.AtMs, last)
+		c.w.fail("balance", "load balancing migrates %s at %d ms, and already did at %d", k.Group, cmd.AtMs, last)
 	}
 	c.moved[key] = cmd.AtMs
 }
@@ -59,7 +59,7 @@ func (c *balanceCheck) begins(by *clusterd, update uint64, run uint32) {
 	c.ran[key] = true
 	for _, m := range by.n.machines {
 		if m.in == by.incarnation && m.executes() {
-			c.w.fail("update", "%s runs the command of update %d, and %s, process %d", by.n.name, update, m.group, m.pid)
+			c.w.fail("update", "%s runs the command of update %d while it runs %s, process %d", by.n.name, update, m.group, m.pid)
 		}
 	}
 }

@@ -86,7 +86,7 @@ func (c *layerCheck) present(group string) []uint64 { return cluster.PresentLaye
 func (c *layerCheck) reads(m *machine) {
 	d := c.of(m.group)
 	if has := d.view(m.layers); m.n.mayWrite(m.volume) && (has == nil || !maps.Equal(has, d.want)) {
-		c.w.fail("layers", "%s on %s finds %v in the layers %v, and wrote %v", m.group, m.n.name, has, m.layers, d.want)
+		c.w.fail("layers", "%s on %s reads %v from the layers %v, but wrote %v", m.group, m.n.name, has, m.layers, d.want)
 	}
 }
 

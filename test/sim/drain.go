@@ -90,7 +90,7 @@ func (c *drainCheck) checkDrained(incarnation, id uint64) {
 	}
 	for _, m := range n.machines {
 		if m.in == incarnation && m.executes() {
-			c.w.fail("drain", "%s is stated to be drained, and runs %s, process %d", n.name, m.group, m.pid)
+			c.w.fail("drain", "%s is reported as drained, but runs %s, process %d", n.name, m.group, m.pid)
 		}
 	}
 }
@@ -128,7 +128,7 @@ func (c *drainCheck) recordDesires(incarnation uint64, s *pb.State, cmd *pb.Comm
 func (c *drainCheck) left(s *pb.State) string {
 	for _, id := range sorted(s.Nodes) {
 		if d := s.Nodes[id].Drain; d != nil && d.DoneMs == 0 && d.Waits == "" && !strings.HasPrefix(cluster.UpdateWaits(s), s.Nodes[id].Name+" ") {
-			return fmt.Sprintf("%s is not drained, and nothing says why: %v", s.Nodes[id].Name, d)
+			return fmt.Sprintf("the drain of %s is incomplete without a reported reason: %v", s.Nodes[id].Name, d)
 		}
 	}
 	if x := s.Cluster.Disarmed; x != nil {

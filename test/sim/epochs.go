@@ -55,7 +55,7 @@ func (c *epochsCheck) see(kind, name string, now owned) {
 	case now.epoch < was.epoch:
 		c.w.fail("epochs", "the epoch of %s %s went from %d to %d", kind, name, was.epoch, now.epoch)
 	case now.epoch == was.epoch && now.owner != was.owner && !strings.HasSuffix(kind, "node"):
-		c.w.fail("epochs", "by epoch %d %s %s is owned by s%d, and was by s%d", now.epoch, kind, name, now.owner, was.owner)
+		c.w.fail("epochs", "in epoch %d, %s %s is owned by s%d, but was owned by s%d", now.epoch, kind, name, now.owner, was.owner)
 	}
 	c.have[key] = now
 }

@@ -25,7 +25,7 @@ func (c *keyCheck) reserved(x *nexus, r disk.ReserveOut) {
 		}
 		c.held[x] = true
 		if by := c.removed[x]; by != "" {
-			c.w.fail("key", "%s registers key %v with %s again, from which %s has removed it", x.n.name, x.key, x.l.name, by)
+			c.w.fail("key", "%s registers key %v with %s again after %s removed it", x.n.name, x.key, x.l.name, by)
 		}
 	}
 }

@@ -13,6 +13,6 @@ func (c *leaseCheck) proved(in uint64, p *pb.FenceProof) {
 		return
 	}
 	if d := n.noded; d.state == "active" && d.in == in && d.conf.epoch == p.Epoch && d.until > n.mono() {
-		c.w.fail("lease", "%s's lease of epoch %d counts as over, and lasts for %v", n.name, p.Epoch, d.until-n.mono())
+		c.w.fail("lease", "%s's lease of epoch %d is considered expired, but lasts another %v", n.name, p.Epoch, d.until-n.mono())
 	}
 }

@@ -44,7 +44,7 @@ func (c *livenessCheck) leader() (lead *clusterd) {
 func (c *livenessCheck) wrong() string {
 	lead := c.leader()
 	if lead == nil {
-		return "nobody leads"
+		return "there is no leader"
 	}
 	for _, n := range c.w.nodes {
 		if n.clusterd == nil || n.clusterd.incarnation != c.w.incarnation {

@@ -64,7 +64,7 @@ func (c *machineCheck) begins(m *machine) {
 	// incarnation.
 	latest := c.current[m.key()]
 	if fresh := !m.incoming && m.stint == 0; !fresh && latest != nil && m.stint != c.stints[m.key()] {
-		c.w.fail("machine", "%s goes on as process %d on %s with what it knew before another ran, process %d on %s", m.group, m.pid, m.n.name, latest.pid, latest.n.name)
+		c.w.fail("machine", "%s resumes as process %d on %s with memory from before process %d ran on %s", m.group, m.pid, m.n.name, latest.pid, latest.n.name)
 	}
 	c.stints[m.key()]++
 	m.stint = c.stints[m.key()]

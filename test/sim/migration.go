@@ -12,10 +12,10 @@ func (c *migrationCheck) ended(x *sourceEnd) {
 	t := x.k.target.m
 	switch {
 	case x.outcome == migration.Stayed && !here && !x.m.p.dead && x.started:
-		c.w.fail("migration", "the move of %s is said to have left it on %s, and there it is %v", x.act.Group, x.c.n.name, x.m.runState())
+		c.w.fail("migration", "the migration of %s reports that the VM stayed on %s, but its state there is %v", x.act.Group, x.c.n.name, x.m.runState())
 	case x.outcome == migration.Moved && here:
-		c.w.fail("migration", "%s is said to have moved, and is still on %s", x.act.Group, x.c.n.name)
+		c.w.fail("migration", "%s is reported as migrated, but is still on %s", x.act.Group, x.c.n.name)
 	case x.outcome == migration.Moved && (t == nil || !t.ran):
-		c.w.fail("migration", "%s is said to have moved, and never ran on its target", x.act.Group)
+		c.w.fail("migration", "%s is reported as migrated, but never ran on its target", x.act.Group)
 	}
 }

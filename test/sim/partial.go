@@ -105,7 +105,7 @@ func (c *livenessCheck) wrongBeside() string {
 		if c.w.needsWitness() {
 			return ""
 		}
-		return "nobody leads"
+		return "there is no leader"
 	}
 	s := lead.db.State()
 	for _, id := range sorted(s.Nodes) {
@@ -121,7 +121,7 @@ func (c *livenessCheck) wrongBeside() string {
 		}
 		told := slices.ContainsFunc(c.w.nodes, func(n *node) bool { return v.Status[n.id].GetState() == cluster.PathLost })
 		if (l.gone || l.down) && !told {
-			return fmt.Sprintf("nobody says that the LUN of %s is lost: %v", name, v.Status)
+			return fmt.Sprintf("no node reports that the LUN of %s is lost: %v", name, v.Status)
 		}
 	}
 	for _, name := range sorted(s.Groups) {

@@ -168,7 +168,7 @@ func (c *orderCheck) landed(x *nexus, off int64, number uint64) {
 	}
 	at := written{x.l, x.n, off}
 	if c.newest[at] > number {
-		x.l.w.fail("order", "a write that %s has given up landed at %d of %s, after a newer one", x.n.name, off, x.l.name)
+		x.l.w.fail("order", "a write that %s abandoned landed at offset %d of %s after a newer write", x.n.name, off, x.l.name)
 	}
 	if c.newest == nil {
 		c.newest = map[written]uint64{}

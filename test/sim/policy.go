@@ -107,7 +107,7 @@ func (c *policyCheck) assigned(incarnation uint64, s *pb.State, atMs int64, k *p
 		}
 	}
 	if limited && within > times {
-		c.w.fail("policy", "%s has gone elsewhere %d times since it failed, and may %d times in %v: %v", k.Name, within, times, period, g)
+		c.w.fail("policy", "%s has failed over %d times, but the limit is %d times in %v: %v", k.Name, within, times, period, g)
 	}
 }
 
@@ -141,7 +141,7 @@ func (c *policyCheck) runs(m *machine) {
 		}
 		for _, groups := range p.apart {
 			if slices.Contains(groups, m.group) && slices.Contains(groups, other.group) {
-				c.w.fail("policy", "%s and %s run on %s, and are kept apart", m.group, other.group, m.n.name)
+				c.w.fail("policy", "%s and %s both run on %s despite an anti-affinity rule", m.group, other.group, m.n.name)
 			}
 		}
 	}

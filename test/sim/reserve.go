@@ -67,11 +67,11 @@ func (c *reserveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command)
 	}
 	c.last[incarnation] = now
 	if now.spare >= 0 && !now.carries(0) {
-		c.w.fail("reserve", "%d machines have lost their nodes, and have no room on the others, though it was kept: %+v", now.lost, now.up)
+		c.w.fail("reserve", "%d VMs have lost their nodes and do not fit on the others, although capacity was reserved: %+v", now.lost, now.up)
 	}
 	if k := cmd.GetGroupDesire(); grows && set.GetRefuse() && c.reached(s) {
 		if n := int(set.Reserve); n < len(now.up) && !now.carries(n) {
-			c.w.fail("reserve", "%s may start, and there is no room left for the loss of %d nodes: %+v", k.GetName(), n, now.up)
+			c.w.fail("reserve", "%s was admitted, but no capacity is left for the loss of %d nodes: %+v", k.GetName(), n, now.up)
 		}
 		c.w.done.Admitted++
 	}
@@ -140,7 +140,7 @@ func (c *reserveCheck) told(s *pb.State) string {
 	if !c.w.isShort() || n == 0 || n >= len(now.up) || now.carries(n) == (len(s.Cluster.Shortages) == 0) {
 		return ""
 	}
-	return fmt.Sprintf("room for the loss of %d nodes: %v by count, and told is %v: %+v", n, now.carries(n), s.Cluster.Shortages, now.up)
+	return fmt.Sprintf("capacity for the loss of %d nodes: computed %v, but the reported shortages are %v: %+v", n, now.carries(n), s.Cluster.Shortages, now.up)
 }
 
 // reserve configures the capacity reserve for node losses.

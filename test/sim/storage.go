@@ -47,7 +47,7 @@ func (c *storageCheck) begins(group, volume string) {
 // starts is called when a process of a machine is made.
 func (c *storageCheck) starts(m *machine) {
 	if f := c.folders[m.group][m.volume]; (f == nil || !f.whole) && c.w.incarnation == 0 {
-		c.w.fail("storage", "%s starts on %s from %s, which has not all that it wrote", m.group, m.n.name, m.volume)
+		c.w.fail("storage", "%s starts on %s from %s, which lacks some of its writes", m.group, m.n.name, m.volume)
 	}
 }
 
@@ -67,7 +67,7 @@ func (c *storageCheck) removed(n *node, group, volume string) {
 			return
 		}
 	}
-	c.w.fail("storage", "%s removes from %s the only folder with all that %s wrote", n.name, volume, group)
+	c.w.fail("storage", "%s removes from %s the only directory with all writes of %s", n.name, volume, group)
 }
 
 // usable reports whether this node can access directories on a volume.

@@ -34,7 +34,7 @@ func (c *volumeCheck) coordinating(a *attached, epoch uint64, found stamp) {
 		return
 	}
 	if found.kind == stampCoordinator && found.epoch > epoch {
-		c.w.fail("volume", "%s coordinates %s by epoch %d, and finds what was written by epoch %d", a.d.n.name, a.name, epoch, found.epoch)
+		c.w.fail("volume", "%s coordinates %s in epoch %d, but finds metadata from epoch %d", a.d.n.name, a.name, epoch, found.epoch)
 	}
 	if last.epoch <= epoch {
 		c.epoch[a.l] = now

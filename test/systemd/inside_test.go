@@ -159,7 +159,7 @@ func unfit(t *testing.T) {
 	} {
 		out, err := run("/usr/bin/clusterctl", "resource", "add", "shop", "x", "--type", "service", "unit="+unit)
 		if err == nil || !strings.Contains(out, want) {
-			t.Errorf("%s: %v: %s", unit, err, out)
+			t.Errorf("resource add with the unit %s = %v: %s; want an error with %q", unit, err, out, want)
 		}
 	}
 }
@@ -297,7 +297,7 @@ func shutdown(t *testing.T) {
 	}
 	for _, state := range states() {
 		if state != "offline" {
-			t.Errorf("%v", states())
+			t.Errorf("resource states = %v, want all offline", states())
 			break
 		}
 	}

@@ -46,7 +46,7 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	}
 	want(connect.CodeInvalidArgument, "private key")(root.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{EncryptTo: []string{"AGE-SECRET-KEY-1ABC"}})))
 	if res, err := admin.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{AtOnce: new(uint32(1))})); err != nil || res.Msg.HoldMs != 60_000 || res.Msg.AtOnce != 1 {
-		t.Errorf("%v, %v", res, err)
+		t.Errorf("BackupTargetSet = %v, %v, want a hold of 60000 ms and one job at once", res, err)
 	}
 	want(connect.CodeNotFound, "no backup of")(admin.BackupShow(t.Context(), connect.NewRequest(&apipb.BackupShowRequest{Point: &apipb.BackupChoice{Machine: "..", Point: "../x"}})))
 
@@ -62,7 +62,7 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	want(0, "")(admin.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Every: new("daily"), Except: []string{"WEB"}, CallersTimeZone: "Europe/Berlin"})))
 	res, err := admin.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Keep: new("7 days"), CallersTimeZone: "Asia/Tokyo"}))
 	if err != nil || res.Msg.Every != "1d" || res.Msg.Keep != "7d" || res.Msg.TimeZone != "Europe/Berlin" || res.Msg.Except[0] != "web" {
-		t.Errorf("%v, %v", res, err)
+		t.Errorf("schedule = %v, %v, want every 1d, keep 7d, Europe/Berlin, except web", res, err)
 	}
 }
 

@@ -48,7 +48,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 		}
 		status, text := n.Get("/metrics")
 		if status != http.StatusOK {
-			t.Fatalf("%s: %d %s", n.Name, status, text)
+			t.Fatalf("GET on %s returned status %d, want 200: %s", n.Name, status, text)
 		}
 		for _, line := range []string{
 			"quorate_member 1", "quorate_quorum 1", "quorate_votes 3", "quorate_votes_needed 2", `quorate_node_up{node="s3"} 1`, "quorate_noded_up 1", "quorate_lease_valid 1",
@@ -120,7 +120,7 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	}
 	test, err := api.NotifyTest(t.Context(), connect.NewRequest(&apipb.NotifyTestRequest{Name: "hook"}))
 	if err != nil || len(test.Msg.Results) != len(c.Nodes) || slices.ContainsFunc(test.Msg.Results, func(r *apipb.SentTest) bool { return r.Error != "" }) {
-		t.Fatalf("%v, %v", test, err)
+		t.Fatalf("test notification = %v, %v, want a success from each node", test, err)
 	}
 	leads := c.Status(c.Nodes[0]).Quorum.Leader
 	at := slices.IndexFunc(c.Nodes[:], func(n *Node) bool { return n.Name == leads })

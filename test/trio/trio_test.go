@@ -94,7 +94,7 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 		t.Fatalf("the folder was renamed before: %v", err)
 	}
 	if settings, err := vm.Load(filepath.Join(volume, "shop")); err != nil || settings.Name != "shop" || vm.IsRenamed(filepath.Join(volume, "shop"), "copy") {
-		t.Errorf("%+v, %v", settings, err)
+		t.Errorf("settings after the rename = %+v, %v, want the name shop and no pending rename", settings, err)
 	}
 	if _, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: "shop", Wait: true})); err != nil {
 		t.Error(err)
@@ -124,7 +124,7 @@ func machineShutsItselfDown(t *testing.T, c *Cluster, machine string) {
 	n.process(machine).shutDown()
 	c.Until(machine+" is off", func() bool { return state().State == "offline" && state().Desired == "stopped" })
 	if g := state(); g.Ended != "guest" || len(c.Running(machine)) != 0 {
-		t.Errorf("%v", g)
+		t.Errorf("group after the guest's shutdown = %v, want it stopped by the guest, without a process", g)
 	}
 	if slices.ContainsFunc(events(t, n), func(text string) bool { return strings.Contains(text, "its process ended") }) {
 		t.Error("a guest that shuts down is reported as a failure")

@@ -16,7 +16,7 @@ func TestBootSectorMatchesItsSource(t *testing.T) {
 	object, built := filepath.Join(t.TempDir(), "guest.o"), filepath.Join(t.TempDir(), "guest.bin")
 	for _, argv := range [][]string{{"as", "-o", object, "guest.asm"}, {"ld", "-Ttext=0x7c00", "--oformat", "binary", "-o", built, object}} {
 		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %v: %s", argv, err, out)
+			t.Fatalf("run %v: %v: %s", argv, err, out)
 		}
 	}
 	if got, err := os.ReadFile(built); err != nil || !bytes.Equal(got, bootSector) {

@@ -1,8 +1,8 @@
-// Package rig is a cluster on the lab for tests in which operations meet: two volumes, a small backup target,
-// and VMs whose guest is one boot sector that reports its writes.
+// Package rig provides a lab cluster for tests of overlapping operations: two volumes, a small backup target,
+// and VMs whose guest is a single boot sector that reports its writes.
 //
-// It is called by test/chaos and by other end-to-end tests. It knows the product only by its command line and
-// its files, so it also runs the programs of earlier commits. It needs root, and TestMain must call
+// test/chaos and other end-to-end tests use it. It accesses the product only through its command line and
+// files, so it can also run the programs of earlier commits. It needs root, and TestMain must call
 // box.MaybeInit first.
 package rig
 

@@ -80,7 +80,7 @@ func TestBox(t *testing.T) {
 	}
 	code, err := b.Exec(context.Background(), []string{"sh", "-c", "kill -9 $$"}, nil, Stdio{})
 	if err != nil || code != 137 {
-		t.Errorf("%d %v", code, err)
+		t.Errorf("Exec = %d, %v, want the status 137", code, err)
 	}
 	if _, err := b.Exec(context.Background(), []string{"no-such-program"}, nil, Stdio{}); err == nil {
 		t.Error("no-such-program ran")
@@ -128,7 +128,7 @@ func TestDaemonsHangAndKill(t *testing.T) {
 	ds, err := b.Daemons(ctx)
 	must(t, err)
 	if len(ds) != 1 || ds[0].PID != 0 || ds[0].Exit != 137 {
-		t.Errorf("%+v", ds)
+		t.Errorf("Daemons = %+v, want one that has exited with 137", ds)
 	}
 	if n := count(t, b); n != 3 {
 		t.Errorf("%d processes: what the daemon has started should have stayed", n)

@@ -17,6 +17,6 @@ func TestBuild(t *testing.T) {
 	}
 	t.Logf("%+v", img)
 	if r, err := Verify(img.Path); err != nil || r.Last != 0 || len(r.Faults) != 0 {
-		t.Errorf("%+v, %v", r, err)
+		t.Errorf("Verify of a new image = %+v, %v, want no records and no faults", r, err)
 	}
 }
