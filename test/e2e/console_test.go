@@ -157,7 +157,7 @@ func createdByThePage(s *stage.Stage, b *browser.Browser) {
 	for line := range strings.Lines(b.Text()) {
 		if strings.HasPrefix(line, "clusterctl ") {
 			if out, code := s.Sh("s1", line); code != 0 {
-				s.Fatalf("%s%s", line, out)
+				s.Fatalf("the command %q failed: %s", line, out)
 			}
 			ran++
 		}
@@ -176,7 +176,7 @@ func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at 
 	}
 	var login struct{ URL, Code, Fingerprint string }
 	if err := json.Unmarshal([]byte(out), &login); err != nil || login.Fingerprint == "" {
-		s.Fatalf("%v: %s", err, out)
+		s.Fatalf("parse the sign-in details: %v; want JSON with a fingerprint, got %s", err, out)
 	}
 	b.Open(cmp.Or(at, login.URL))
 	b.Fill("Code", strings.ToLower(login.Code))

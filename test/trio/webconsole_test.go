@@ -56,7 +56,7 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 			t.Fatal(err)
 		}
 		if len(res.Msg.Nodes) != 2 || !strings.HasPrefix(res.Msg.Url, "https://127.") || len(res.Msg.Fingerprint) != 32*3-1 {
-			t.Errorf("%v", res.Msg)
+			t.Errorf("sign-in response = %v, want two nodes, a loopback URL and a SHA-256 fingerprint", res.Msg)
 		}
 		return url.Values{"code": {res.Msg.Code}}
 	}
