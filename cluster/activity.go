@@ -269,7 +269,7 @@ func (a activity) describe() string {
 	case a.task.GetCommitted():
 		return text + ". That step cannot be cancelled. " + lastStepRemedy(a.node)
 	case a.op == opStorageCleanup:
-		return text + ". Wait for it: it ends within a minute if its node is healthy"
+		return text + ". Wait for it: it finishes within a minute if its node is healthy"
 	}
 	return text + ". Wait for it"
 }
@@ -290,7 +290,7 @@ func (a activity) progress() string {
 	case t.Total > 0:
 		return fmt.Sprintf("%d %% of %s done", TaskPercent(t), quantity.Text(t.Total))
 	case a.queued:
-		return "0 % done, waiting for its turn"
+		return "0 % done, queued"
 	}
 	return "no progress reported yet"
 }

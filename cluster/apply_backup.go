@@ -135,7 +135,7 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	switch {
 	case k.SlotMs == k.AfterMs || len(machines) == 0:
 	case k.UntilMs == 0:
-		d.event(c, Error, "backup-missed", b.Name, "the schedule %s missed its backup of %s, because the cluster did not run then: %s",
+		d.event(c, Error, "backup-missed", b.Name, "the schedule %s missed its backup of %s, because the cluster was not running at that time: %s",
 			b.Name, time.UnixMilli(k.SlotMs).UTC().Format("2006-01-02 15:04 MST"), someNames(machines))
 	default:
 		for _, g := range machines {
@@ -367,7 +367,7 @@ func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 		d.event(c, Info, "backup-verified", k.Machine, "the restore point %s of %s in %s is intact", k.Point, k.Machine, k.Target)
 		return ok()
 	}
-	d.event(c, Error, "backup-damaged", k.Machine, "the point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Damage)
+	d.event(c, Error, "backup-damaged", k.Machine, "the restore point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Damage)
 	g := d.s.Groups[k.Machine]
 	if g == nil {
 		return ok()
@@ -379,7 +379,7 @@ func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 	g.Backups.Damaged = append(g.Backups.Damaged, k.Target)
 	if g.Backups.Latest[k.Target].GetId() == k.Point {
 		delete(g.Backups.Latest, k.Target)
-		setFailed(g, k.Target, "its latest point is damaged")
+		setFailed(g, k.Target, "its latest restore point is damaged")
 	}
 	return ok()
 }

@@ -84,7 +84,7 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 		forgetDamage(g, k.Name)
 	}
 	delete(d.s.BackupTargets, k.Name)
-	d.event(c, Info, "backup-target-removed", k.Name, "%s is no longer a backup target; its points stay where they are", k.Name)
+	d.event(c, Info, "backup-target-removed", k.Name, "%s is no longer a backup target; its restore points are kept", k.Name)
 	return ok()
 }
 
@@ -128,7 +128,7 @@ func (d *Database) backupScheduleRemove(c *pb.Command, k *pb.BackupScheduleRemov
 	}
 	d.dropScheduled(c, k.Name, "its schedule was removed")
 	delete(d.s.BackupSchedules, k.Name)
-	d.event(c, Info, "backup-schedule-removed", k.Name, "the schedule %s was removed; its points stay", k.Name)
+	d.event(c, Info, "backup-schedule-removed", k.Name, "the schedule %s was removed; its restore points are kept", k.Name)
 	return ok()
 }
 

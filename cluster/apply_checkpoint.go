@@ -170,7 +170,7 @@ func (d *Database) checkpointDelete(c *pb.Command, k *pb.CheckpointDelete) *pb.R
 		return res
 	}
 	if len(k.Ids) == 0 {
-		return refuse(pb.Code_CODE_INVALID, "the command to delete checkpoints of %s names none", g.Name)
+		return refuse(pb.Code_CODE_INVALID, "the command to delete checkpoints of %s names no checkpoint", g.Name)
 	}
 	if res := d.admit(c, g.Name, opMerge); res != nil {
 		return res

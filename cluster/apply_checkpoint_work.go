@@ -83,7 +83,7 @@ func (d *Database) failRequest(c *pb.Command, g *pb.Group, why string) {
 	d.failTask(g, opRevert, why)
 	text := fmt.Sprintf("the checkpoint %s of %s was not made", r.Name, g.Name)
 	if r.Revert != 0 {
-		text = fmt.Sprintf("%s did not return to the checkpoint %s, and stays off", g.Name, r.Name)
+		text = fmt.Sprintf("%s was not reverted to the checkpoint %s, and stays off", g.Name, r.Name)
 	}
 	d.event(c, Warning, "checkpoint-failed", g.Name, "%s: %s", text, why)
 }
@@ -148,13 +148,13 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 	asked := &pb.Command{AtMs: c.AtMs, AskedBy: r.By}
 	if r.Trash == "" { // otherwise the caller records what was restored
 		d.event(asked, d.warningUnlessPlanned(true), "checkpoint-reverted", g.Name,
-			"%s has returned to the checkpoint %s: what it wrote since then is discarded", g.Name, to.Name)
+			"%s was reverted to the checkpoint %s: the data written since then is discarded", g.Name, to.Name)
 	}
 	if !r.Start {
 		return ok()
 	}
 	if res := d.groupDesire(asked, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED}); res.Code != pb.Code_CODE_OK {
-		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after its return to the checkpoint %s: %s", g.Name, to.Name, res.Message)
+		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after it was reverted to the checkpoint %s: %s", g.Name, to.Name, res.Message)
 	}
 	return ok()
 }
@@ -178,7 +178,7 @@ func (d *Database) checkpointMerged(c *pb.Command, g *pb.Group, id uint64) *pb.R
 	cp := g.Checkpoints
 	gone := CheckpointOf(cp, id)
 	if gone == nil || !gone.Deleted || len(layersAbove(cp, id)) != 1 {
-		return refuse(pb.Code_CODE_STALE, "checkpoint %d of %s is not to be merged", id, g.Name)
+		return refuse(pb.Code_CODE_STALE, "checkpoint %d of %s is not marked for merging", id, g.Name)
 	}
 	applyMerge(cp, gone)
 	cp.Fault, cp.FaultMs = "", 0

@@ -40,7 +40,7 @@ func otherAccepting(s *pb.State, but uint64) bool {
 // refuseDraining refuses a node as a target if it is drained or being drained.
 func (d *Database) refuseDraining(node uint64) *pb.Result {
 	if n := d.s.Nodes[node]; draining(n) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is being drained and accepts nothing: end the drain with `clusterctl node resume %s`", n.Name, shell.Quote(n.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is being drained and accepts no VMs or volumes: end the drain with `clusterctl node resume %s`", n.Name, shell.Quote(n.Name))
 	}
 	return nil
 }
@@ -298,12 +298,12 @@ func (d *Database) startHeldOn(c *pb.Command, n *pb.Node, g *pb.Group, k *pb.Dra
 		if res := d.refuseTakeover(g); res != nil {
 			return res
 		}
-		d.changeOwner(c, g, k.StartOn, "it was stopped for the drain of "+n.Name+", and this node has room for it")
+		d.changeOwner(c, g, k.StartOn, "it was stopped for the drain of "+n.Name+", and this node has capacity for it")
 	}
 	d.forgetHeld(g.Name)
 	d.recordStart(g)
 	g.Desire = pb.Desire_DESIRE_STARTED
-	d.event(c, Info, "group-wanted", g.Name, "%s is to be started on %s: it was stopped for the drain of %s", g.Name, d.nodeName(k.StartOn), n.Name)
+	d.event(c, Info, "group-wanted", g.Name, "%s will be started on %s: it was stopped for the drain of %s", g.Name, d.nodeName(k.StartOn), n.Name)
 	return ok()
 }
 
@@ -314,7 +314,7 @@ func (d *Database) drainWaits(c *pb.Command, k *pb.DrainWaits) *pb.Result {
 	}
 	switch before := n.Drain.Waits; {
 	case before == "" && k.Why != "":
-		d.event(c, Warning, "node-drain-waits", n.Name, "the drain of %s waits, and continues by itself: %s", n.Name, k.Why)
+		d.event(c, Warning, "node-drain-waits", n.Name, "the drain of %s is waiting, and will continue automatically: %s", n.Name, k.Why)
 	case before != "" && k.Why == "":
 		d.event(c, Info, "node-drain-goes-on", n.Name, "the drain of %s continues", n.Name)
 	}

@@ -127,8 +127,8 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		if k.Desire == pb.Desire_DESIRE_STOPPED {
 			word = "stopped"
 		}
-		d.event(c, Info, "group-wanted", g.Name, "%s is to be %s", g.Name, word)
-		d.cancelSave(c, g, "it is to be "+word)
+		d.event(c, Info, "group-wanted", g.Name, "%s will be %s", g.Name, word)
+		d.cancelSave(c, g, "it will be "+word)
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
 		d.cancelSave(c, g, "it was asked to keep running")

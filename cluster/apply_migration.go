@@ -61,7 +61,7 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	if k.Follow != "" {
 		why = "rule " + k.Follow + " keeps them on the same node"
 	}
-	d.event(c, Info, "migration-started", g.Name, "%s will move from %s to %s%s", g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
+	d.event(c, Info, "migration-started", g.Name, "%s will migrate from %s to %s%s", g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
 	d.recordRuleNode(g, k.To)
 	return &pb.Result{Number: g.Migration.Id}
 }
@@ -87,7 +87,7 @@ func (d *Database) migrationBegin(c *pb.Command, k *pb.MigrationBegin) *pb.Resul
 		g.Migration.BegunMs = c.AtMs
 	}
 	g.Migration.Begun = true
-	d.event(c, Info, "migration-begun", g.Name, "%s moves from %s to %s", g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
+	d.event(c, Info, "migration-begun", g.Name, "%s is migrating from %s to %s", g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
 	return ok()
 }
 
@@ -144,7 +144,7 @@ func (d *Database) endMigration(c *pb.Command, g *pb.Group, level, reason string
 	if !d.up(g.Owner) {
 		outcome = "its source " + d.nodeName(g.Owner) + " is down"
 	}
-	d.event(c, level, "migration-ended", g.Name, "the move of %s to %s did not succeed, and %s: %s", g.Name, d.nodeName(g.Migration.To), outcome, reason)
+	d.event(c, level, "migration-ended", g.Name, "the migration of %s to %s did not succeed, and %s: %s", g.Name, d.nodeName(g.Migration.To), outcome, reason)
 	d.recordSetback(g, g.Migration.To, reason)
 	d.failTask(g, opMigration, reason)
 	g.Migration = nil

@@ -227,11 +227,11 @@ func (d *Database) applyPeerStatus(c *pb.Command, r *pb.Replica, theirs *pb.Repl
 	}
 	d.s.Replicas[r.Machine] = next
 	if next.Conflict && !r.Conflict {
-		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the one whose data is to be discarded, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
+		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the cluster whose data you want to discard, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
 	}
 	if next.Role == standby && r.Role != standby {
 		next.SinceMs, next.Late = c.AtMs, false
-		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. Its disks here keep what was not replicated, until it returns", r.Machine, r.Peer)
+		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. Its disks here keep the unreplicated data until the VM is failed back", r.Machine, r.Peer)
 		d.backupsFollowFailover(c, r.Machine)
 		d.standDown(c, r)
 	}

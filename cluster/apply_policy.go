@@ -32,7 +32,7 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case len(k.Fields) == 0:
-		return refuse(pb.Code_CODE_INVALID, "the command for %s sets nothing", k.Name)
+		return refuse(pb.Code_CODE_INVALID, "no policy setting was given for %s", k.Name)
 	}
 	want := k.GetPolicy()
 	if want == nil {

@@ -62,7 +62,7 @@ func refuseTimes(everyMS, keepMS int64) *pb.Result {
 	case everyMS < MinReplicaEvery.Milliseconds() || everyMS > MaxReplicaEvery.Milliseconds():
 		return refuse(pb.Code_CODE_INVALID, "a VM cannot be replicated every %d s: choose a time from %v to %v", everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
 	case keepMS < 0 || keepMS > MaxReplicaKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "the points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
+		return refuse(pb.Code_CODE_INVALID, "the restore points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
 	}
 	return nil
 }
@@ -232,7 +232,7 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 			}
 		}
 	case k.Done && !r.Final:
-		return refuse(pb.Code_CODE_REFUSED, "the last point of %s has not been sent", r.Machine)
+		return refuse(pb.Code_CODE_REFUSED, "the last restore point of %s has not been sent", r.Machine)
 	case k.Done:
 		r.Role, r.LocalNewest, r.SinceMs, r.Final = standby, true, c.AtMs, false
 		d.dropReplicaJobs(g)

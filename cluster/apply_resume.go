@@ -49,7 +49,7 @@ func (d *Database) startAfterDrain(c *pb.Command, n *pb.Node, name string) {
 	if g.Desire != pb.Desire_DESIRE_STARTED {
 		d.recordStart(g)
 		g.Desire = pb.Desire_DESIRE_STARTED
-		d.event(c, Info, "group-wanted", g.Name, "%s is to be started: it was stopped for the drain of %s", g.Name, n.Name)
+		d.event(c, Info, "group-wanted", g.Name, "%s will be started: it was stopped for the drain of %s", g.Name, n.Name)
 	}
 	d.allowStart(g)
 }

@@ -164,7 +164,7 @@ func (d *Database) handOverSaved(c *pb.Command, g *pb.Group) {
 // same one again.
 func describeMove(d *Database, group string, from, to uint64, why string) string {
 	if from == 0 {
-		return fmt.Sprintf("%s starts over on %s: %s", group, d.nodeName(to), why)
+		return fmt.Sprintf("%s restarts from its disk on %s: %s", group, d.nodeName(to), why)
 	}
 	return fmt.Sprintf("%s moved from %s to %s: %s", group, d.nodeName(from), d.nodeName(to), why)
 }

@@ -38,7 +38,7 @@ func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 		used := newest.Shown // nodes whose noded does not respond may have used it
 		for _, n := range d.s.Nodes {
 			if n.Facts.GetTrust().GetSigns() >= newest.Id {
-				return refuse(pb.Code_CODE_REFUSED, "the authority is already being replaced: continue with `clusterctl trust rotate`")
+				return refuse(pb.Code_CODE_REFUSED, "the CA is already being replaced: continue with `clusterctl trust rotate`")
 			}
 			used = used || n.Facts.GetTrust().GetHas() >= newest.Id
 		}
@@ -76,7 +76,7 @@ func (d *Database) authorityAdvance(c *pb.Command, k *pb.AuthorityAdvance) *pb.R
 	t.Authorities = []*pb.Authority{newest}
 	t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool { return a.Authority != newest.Id })
 	d.renewGossip()
-	d.event(c, Info, "authority-replaced", d.s.Cluster.Name, "certificates of the previous authority are no longer valid")
+	d.event(c, Info, "authority-replaced", d.s.Cluster.Name, "certificates from the previous CA are no longer valid")
 	return ok()
 }
 

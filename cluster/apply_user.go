@@ -73,7 +73,7 @@ func (d *Database) administratorRemove(c *pb.Command, k *pb.AdministratorRemove)
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool { return a.RevokedMs != 0 })
 	}
 	if gone == 0 {
-		return refuse(pb.Code_CODE_NOT_FOUND, "%q has no valid certificate that is listed: see `clusterctl user list`", k.User)
+		return refuse(pb.Code_CODE_NOT_FOUND, "%q has no valid certificate on record: see `clusterctl user list`", k.User)
 	}
 	d.event(c, Info, "administrator-removed", k.User, "the certificates of %s were revoked", k.User)
 	return &pb.Result{Number: gone}

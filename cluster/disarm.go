@@ -36,7 +36,7 @@ func (d *Database) disarm(c *pb.Command, k *pb.Disarm) *pb.Result {
 	}
 	d.s.Cluster.Disarms++
 	d.s.Cluster.Disarmed = &pb.Disarmed{Id: d.s.Cluster.Disarms, LeftMs: k.ForMs, SinceMs: max(c.AtMs, 1), Why: k.Why}
-	d.event(c, Warning, "cluster-disarmed", d.s.Cluster.Name, "the cluster is disarmed for %v%s. It moves, starts, takes over and fences nothing by itself", length, withReason(k.Why))
+	d.event(c, Warning, "cluster-disarmed", d.s.Cluster.Name, "the cluster is disarmed for %v%s. It does not move, start, take over or fence anything automatically", length, withReason(k.Why))
 	return ok()
 }
 
@@ -65,7 +65,7 @@ func (d *Database) arm(c *pb.Command, k *pb.Arm) *pb.Result {
 			n.Held = ""
 		}
 	}
-	how := "when its time was over"
+	how := "because the time limit expired"
 	if k.Id == 0 {
 		how = "by an administrator"
 	}

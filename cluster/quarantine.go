@@ -61,7 +61,7 @@ func (d *Database) recordNodeFailure(c *pb.Command, n *pb.Node) {
 		d.event(c, Warning, "node-not-quarantined", n.Name, "%s was declared dead %d times within an hour, but is not quarantined: %s already is, and a cluster of %d nodes quarantines no more at a time", n.Name, quarantineLosses, strings.Join(others, ", "), len(d.s.Nodes))
 	default:
 		n.QuarantinedMs = max(c.AtMs, 1)
-		d.event(c, Warning, "node-quarantined", n.Name, "%s is quarantined, because it was declared dead %d times within an hour: for another hour it gets only what no other node can run. End that earlier with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
+		d.event(c, Warning, "node-quarantined", n.Name, "%s is quarantined, because it was declared dead %d times within an hour: for another hour it gets only VMs that no other node can run. End the quarantine earlier with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
 	}
 }
 

@@ -89,7 +89,7 @@ func (d *Database) roomReport(c *pb.Command, k *pb.RoomReport) *pb.Result {
 		}
 	}
 	if len(k.Shortages) == 0 && len(had) > 0 {
-		d.event(c, Info, "room-kept", d.s.Cluster.Name, "there is room again for the loss of %s", reserveWords(d.s))
+		d.event(c, Info, "room-kept", d.s.Cluster.Name, "there is enough spare capacity again to survive the loss of %s", reserveWords(d.s))
 	}
 	d.s.Cluster.Shortages = k.Shortages
 	return ok()
@@ -118,9 +118,9 @@ func DescribeShortage(s *pb.State, x *pb.Shortage) string {
 		names += fmt.Sprintf(" and %d more", more)
 	}
 	if len(x.Lost) == 0 {
-		return fmt.Sprintf("there is no room for %s (%d MiB) of a lost node", names, x.MemoryMib)
+		return fmt.Sprintf("there is no capacity for %s (%d MiB) of a lost node", names, x.MemoryMib)
 	}
-	return fmt.Sprintf("if %s failed, there would be no room for %s (%d MiB)", nodeNames(s, x.Lost), names, x.MemoryMib)
+	return fmt.Sprintf("if %s failed, there would be no capacity for %s (%d MiB)", nodeNames(s, x.Lost), names, x.MemoryMib)
 }
 
 // refuseRoom refuses a start that would use the reserve.

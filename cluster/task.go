@@ -239,7 +239,7 @@ func TaskWaits(s *pb.State, t *pb.Task) string {
 	case t.Operation == opMerge:
 		why = g.Checkpoints.Fault
 	}
-	return cmp.Or(why, "it waits for its turn")
+	return cmp.Or(why, "it is queued")
 }
 
 // CheckTasks returns an error if the tasks of a database differ from the operations in the fields of its groups.

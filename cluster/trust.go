@@ -68,9 +68,9 @@ func followsAuthority(newest *pb.Authority, n *pb.Node) (done bool, lacks string
 	t := n.Facts.GetTrust()
 	switch {
 	case !newest.Shown:
-		return t.GetHas() >= newest.Id, "has no certificate of the new authority yet"
+		return t.GetHas() >= newest.Id, "has no certificate from the new CA yet"
 	default:
-		return t.GetShows() >= newest.Id, "does not show its new certificate yet"
+		return t.GetShows() >= newest.Id, "does not present its new certificate yet"
 	}
 }
 

@@ -23,13 +23,13 @@ type TrustAction string
 
 // The actions. Each of them may be repeated.
 const (
-	LearnAuthorities TrustAction = "learn the authorities"
-	GetAuthorityKey  TrustAction = "get the authority's key"
-	DropAuthorityKey TrustAction = "delete the authority's key"
+	LearnAuthorities TrustAction = "load the trusted CAs"
+	GetAuthorityKey  TrustAction = "get the CA key"
+	DropAuthorityKey TrustAction = "delete the CA key"
 	GetCertificate   TrustAction = "get a certificate"
-	ShowCertificate  TrustAction = "show the new certificate"
-	MakeGossipKey    TrustAction = "make a key for gossip"
-	GetGossipKey     TrustAction = "get gossip's key"
+	ShowCertificate  TrustAction = "present the new certificate"
+	MakeGossipKey    TrustAction = "generate a gossip key"
+	GetGossipKey     TrustAction = "get the gossip key"
 )
 
 // FollowTrust returns the next steps of a node: one to the newest CA, and one to the newest

@@ -135,7 +135,7 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 			d.beginSave(c, g, 0)
 			continue
 		}
-		d.cancelSave(c, g, "it is to be stopped")
+		d.cancelSave(c, g, "it will be stopped")
 		g.Desire, g.HardStop, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0
 	}
 	held := "stopped"
@@ -229,7 +229,7 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 	}
 	v.Removing = true
 	d.event(c, d.warningUnlessPlanned(true), "volume-removing", v.Name,
-		"%s is to be removed from the cluster", v.Name)
+		"%s will be removed from the cluster", v.Name)
 	return ok()
 }
 

@@ -286,7 +286,7 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 		g.Health, g.Restarts = nil, 0
 		d.event(c, Warning, "guest-restarted", g.Name, "%s is being restarted on %s: %s", g.Name, d.nodeName(g.Owner), k.Why)
 	default:
-		return refuse(pb.Code_CODE_INVALID, "the command for %s names no action that is possible", g.Name)
+		return refuse(pb.Code_CODE_INVALID, "the command for %s names no valid action", g.Name)
 	}
 	g.Answers = append(recent, &pb.WatchAnswer{AtMs: c.AtMs, Act: k.Act, Epoch: g.Epoch})
 	return ok()

@@ -35,7 +35,7 @@ func ParseRemedies(s string) ([]Remedy, error) {
 		case RemedyWait, RemedyPause, RemedyBandwidth, RemedyThrottle:
 			out = append(out, r)
 		default:
-			return nil, fmt.Errorf("%q is not a measure against a copy that does not converge: use wait, pause, bandwidth or throttle", w)
+			return nil, fmt.Errorf("%q is not an action for a migration that does not converge: use wait, pause, bandwidth or throttle", w)
 		}
 	}
 	return out, nil

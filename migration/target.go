@@ -142,7 +142,7 @@ func (t *Target) loaded(now time.Time, in TargetInput) []TargetEffect {
 		case in.Owner == OwnerSelf:
 			return t.start(now)
 		case in.Owner == OwnerElse && !t.renounced.IsZero():
-			return t.end(now, TargetEnded, fmt.Sprintf("the source did not answer for %v, so the migration was ended", t.o.Patience), SendGone{})
+			return t.end(now, TargetEnded, fmt.Sprintf("the source did not answer for %v, so the migration was aborted", t.o.Patience), SendGone{})
 		case in.Owner == OwnerElse:
 			return t.end(now, TargetEnded, "the VM does not belong to this node, and this migration can no longer change that", SendGone{})
 		case in.Owner == OwnerPeer && !t.silent.IsZero() && now.Sub(t.silent) > t.o.Patience && now.Sub(t.renounced) >= t.o.Retry:

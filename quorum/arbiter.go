@@ -108,7 +108,7 @@ func (a *Arbiter) Decide(s Situation) Decision {
 	first := s.Leader == 0 || s.Leader == s.Self // this node has priority for the takeover
 	switch {
 	case a.beat.Generation == 0:
-		return Decision{Take: first || still >= a.timing.Window, Why: "nobody hosts the witness yet"}
+		return Decision{Take: first || still >= a.timing.Window, Why: "no node hosts the witness yet"}
 	case a.beat.Host == s.Self:
 		return Decision{Take: true, Why: "this node hosted the witness before"}
 	case a.beat.Released && first:

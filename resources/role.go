@@ -303,7 +303,7 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		case cancelled:
 			p.phase = Failed // a partial start must be cleaned up
 		default:
-			r.fail(p, fmt.Sprintf("it does not start: %v", err), now)
+			r.fail(p, fmt.Sprintf("it failed to start: %v", err), now)
 		}
 	case LooksAlive, IsAlive:
 		switch {
@@ -325,10 +325,10 @@ func (r *Role) Done(s Step, runs bool, err error, now time.Time) {
 		r.offline(p, "")
 	case Force:
 		if err != nil {
-			p.notBefore, p.detail = now.Add(forceRetryInterval), fmt.Sprintf("it cannot be ended: %v; its stop had failed: %s", err, p.unstopped)
+			p.notBefore, p.detail = now.Add(forceRetryInterval), fmt.Sprintf("it cannot be killed: %v; its stop had failed: %s", err, p.unstopped)
 			return
 		}
-		r.offline(p, fmt.Sprintf("it was ended by force because its stop failed: %s", p.unstopped))
+		r.offline(p, fmt.Sprintf("it was killed because its stop failed: %s", p.unstopped))
 	}
 }
 
