@@ -46,7 +46,7 @@ func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
 	if got := step(61 * time.Second); got != "Arm" {
 		t.Fatalf("its time is over, and the leader does %q", got)
 	}
-	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning || !strings.Contains(e.Text, "armed again when its time was over; it will now act on: s2") {
+	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning || !strings.Contains(e.Text, "armed again because the time limit expired; it will now act on: s2") {
 		t.Errorf("said is %v", e)
 	}
 	if got := step(61 * time.Second); got != "NodeDown" {

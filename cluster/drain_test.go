@@ -274,7 +274,7 @@ func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
 	if w.isDrained() || !strings.Contains(d.Waits, "wiki: no node can run it") || !strings.Contains(d.Waits, "0 MiB are free, 1024 are needed") {
 		t.Fatalf("drain = %v, want it to wait for memory for wiki", d)
 	}
-	if got := w.event("node-drain-waits"); !strings.Contains(got, "waits, and continues by itself") {
+	if got := w.event("node-drain-waits"); !strings.Contains(got, "is waiting, and will continue automatically") {
 		t.Errorf("said is %q", got)
 	}
 	w.room(8192, 8192, 1024)

@@ -144,7 +144,7 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 		"at most 16":                {Out: 17},
 		"too many":                  {Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}},
 		"not a compression setting": {Options: &pb.MigrationOptions{Compression: proto.String("some")}},
-		"not a measure":             {Options: &pb.MigrationOptions{Remedies: proto.String("shoot")}},
+		"not an action":             {Options: &pb.MigrationOptions{Remedies: proto.String("shoot")}},
 		"less than the":             {Options: &pb.MigrationOptions{Bandwidth: proto.Uint64(2), MaxBandwidth: proto.Uint64(1)}},
 		"can be at most":            {Options: &pb.MigrationOptions{Bandwidth: proto.Uint64(1 << 50)}},
 	} {

@@ -201,7 +201,7 @@ func TestRoleSurvivesOptionalResourceFailure(t *testing.T) {
 	if s := w.r.State(w.now); !s.Settled || s.Failed != "" || !slices.Equal(s.Lacks, []string{"log", "tail"}) {
 		t.Fatalf("State = %+v, want settled, not failed, and lacking log and tail", s)
 	}
-	w.is("log", Failed, "it failed once: it does not start: no room")
+	w.is("log", Failed, "it failed once: it failed to start: no room")
 	w.pass(time.Minute) // then it may start again
 	w.next("ip looks-alive", "web looks-alive", "log start")
 	w.next("tail start")
@@ -232,11 +232,11 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	w.r.Want(false)
 	w.next("db stop: it hangs")
 	w.next("db force: it sleeps in the kernel")
-	w.is("db", Stopping, "it cannot be ended: it sleeps in the kernel")
+	w.is("db", Stopping, "it cannot be killed: it sleeps in the kernel")
 	w.next() // and its disk stays
 	w.pass(forceRetryInterval)
 	w.next("db force")
-	w.is("db", Offline, "ended by force because its stop failed: it hangs")
+	w.is("db", Offline, "killed because its stop failed: it hangs")
 	w.next("disk stop")
 }
 

@@ -427,7 +427,7 @@ func TestSpareCapacity(t *testing.T) {
 		text   string
 	}{
 		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 16384}}, Passed, "have room"},
-		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 4096}}, Warning, "if s1 failed, there would be no room for sql (8192 MiB)"},
+		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 4096}}, Warning, "if s1 failed, there would be no capacity for sql (8192 MiB)"},
 		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN}, Warning, "only one node is up"},
 	} {
 		s := &pb.State{

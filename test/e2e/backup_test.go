@@ -111,7 +111,7 @@ func damageIsFound(s *stage.Stage, point string) {
 	damaged, _ := filepath.Glob(filepath.Join(point, "*.qcow2"))
 	s.Check(os.Truncate(damaged[0], 1<<20))
 	fails(s, 1, "damaged", "backup", "verify", stage.Machine, "--target", "nas")
-	if out := s.Must("s1", "status"); !strings.Contains(out, "its latest point is damaged") {
+	if out := s.Must("s1", "status"); !strings.Contains(out, "its latest restore point is damaged") {
 		s.Fatalf("the status does not tell of the damage:\n%s", out)
 	}
 	if out := s.Must("s1", "backup", "run", stage.Machine, "--target", "nas"); !strings.Contains(out, ": full, ") {

@@ -342,7 +342,7 @@ func ownerLosesItsPath(s *stage.Stage) {
 	journal(s, "s1", saidOn(s, "s2"))
 	s.Tell("it runs on s1 %v after s2 lost its path", time.Since(cut).Round(time.Second))
 	events := s.Must("s1", "events")
-	if s.Tell("%s", events); strings.Contains(events, "failed on s2: it does not start") {
+	if s.Tell("%s", events); strings.Contains(events, "failed on s2: it failed to start") {
 		s.Fatalf("it was started again where it has no path")
 	}
 	if _, err, code := s.Ctl("s1", "group", "move", "db", "--to", "s2"); code == 0 || !strings.Contains(err, "it has no path to") {
