@@ -115,7 +115,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 		t.Fatalf("actions = %v, want HoldAddress that tolerates node 3's MAC", acts)
 	}
 	if acts := addressActions(d.State(), d.Holdings(), local(1, true, "192.168.100.200")); len(acts) != 0 {
-		t.Fatalf("all is well, and it does %v", acts)
+		t.Fatalf("actions in a healthy cluster = %v, want none", acts)
 	}
 	for _, l := range []Local{local(2, true, "192.168.100.200"), local(1, true, "192.168.100.199", "192.168.100.200")} {
 		if acts := addressActions(d.State(), d.Holdings(), l); len(acts) != 1 || acts[0] != (DropAddress{Address: l.Addresses[0]}) {

@@ -458,13 +458,13 @@ func TestAgentStartsOnlyWhatIsItsOwn(t *testing.T) {
 		t.Fatal("does not start")
 	}
 	for name, change := range map[string]func(*Local){
-		"no lease":           func(l *Local) { l.Lease = false },
-		"noded is silent":    func(l *Local) { l.Keeper = false },
-		"fenced":             func(l *Local) { l.KeeperState = "fenced" },
-		"an epoch of before": func(l *Local) { l.KeeperEpoch = 0 },
-		"volume is paused":   func(l *Local) { l.Volumes["Volume1"] = LocalVolume{State: "paused", Epoch: 1, Key: key} },
-		"not now":            func(l *Local) { l.WallMS = 0 },
-		"a move has it":      func(l *Local) { l.Moving = map[string]bool{"sql": true} },
+		"no lease":         func(l *Local) { l.Lease = false },
+		"noded is silent":  func(l *Local) { l.Keeper = false },
+		"fenced":           func(l *Local) { l.KeeperState = "fenced" },
+		"a stale epoch":    func(l *Local) { l.KeeperEpoch = 0 },
+		"volume is paused": func(l *Local) { l.Volumes["Volume1"] = LocalVolume{State: "paused", Epoch: 1, Key: key} },
+		"not now":          func(l *Local) { l.WallMS = 0 },
+		"a move has it":    func(l *Local) { l.Moving = map[string]bool{"sql": true} },
 	} {
 		l := local()
 		l.WallMS = 1 << 40

@@ -56,7 +56,7 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		return kinds(c.Step(input(d, now, Heard{Raft: now, Renewed: now, Granted: now})))
 	}
 	if k := step(0); k != "" {
-		t.Fatalf("all is well, and the leader decides %s", k)
+		t.Fatalf("the leader of a healthy cluster decides %s, want nothing", k)
 	}
 	says(2, PathLost)
 	if k := step(time.Second); k != "" {

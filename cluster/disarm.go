@@ -18,7 +18,7 @@ import (
 //
 // The leader counts the remaining time by its own clock, so no two clocks are compared. It commits
 // the remaining time periodically, and a new leader continues from there. Without a leader the time
-// stands still, and nothing happens anyway.
+// is stalled, and nothing happens anyway.
 
 const (
 	// DisarmedAtMost is the longest time for which a cluster can be disarmed by one command.

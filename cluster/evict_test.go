@@ -38,7 +38,7 @@ func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 		t.Fatal("a fenced node keeps what it held")
 	}
 	if told(1, 2) {
-		t.Fatal("a node that has come back is evicted by a database of before")
+		t.Fatal("a node that has come back is evicted by a stale database")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}})
 	if !told(1, 1) || told(1, 2) || told(1, 0) {

@@ -112,7 +112,7 @@ func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 	if got := downs(d); len(got) > 0 {
 		t.Fatalf("it is taken down for what it did before: %v", got)
 	}
-	for what, connected := range map[string]uint64{"its session of before": 1, "its return after a takeover": 0} {
+	for what, connected := range map[string]uint64{"its previous session": 1, "its return after a takeover": 0} {
 		l = at(d, 2, "sql")
 		v = l.Volumes["Volume1"]
 		v.Owing, v.Holders = owes, map[uint64]uint64{1: connected}

@@ -145,7 +145,7 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	}
 	for _, late := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_PAUSED, pb.GroupState_GROUP_STATE_STOPPING} {
 		if r := d.do(status(2, 1, late)); r.Code != pb.Code_CODE_STALE {
-			t.Errorf("a report of before its end says that it is %v: %v", late, r)
+			t.Errorf("after a report that predates its stop, the VM is %v: %v", late, r)
 		}
 	}
 	l.Machines = nil

@@ -104,7 +104,7 @@ func BenchmarkController64(b *testing.B) {
 	in, c := many(), NewController(normal)
 	for b.Loop() {
 		if d := c.Step(in); len(d.Commands)+len(d.Changes) != 0 {
-			b.Fatalf("all is well, and it decides %v", d)
+			b.Fatalf("decisions in a healthy cluster = %v, want none", d)
 		}
 	}
 }

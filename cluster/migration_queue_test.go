@@ -81,7 +81,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d.must(begin(d, "m0")) // idempotent
 	d.refused(begin(d, "m1"), "s2 already has 2 outgoing migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
-		t.Fatalf("two are under way: %s", got)
+		t.Fatalf("with two migrations in progress: %s", got)
 	}
 	var said []string
 	for _, w := range MigrationQueue(d.State()) {

@@ -32,7 +32,7 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	d.must(fail())
 	waits("that has failed", false)
 	d.must(cut())
-	waits("it is wanted anew", true)
+	waits("it is requested again", true)
 	d.must(fail())
 	d.must(agent("fence_redfish"))
 	waits("another agent is set", true)

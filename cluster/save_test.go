@@ -167,7 +167,7 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	if g.Saved.Fault != "" {
-		t.Error("it is not tried again")
+		t.Error("the operation is not retried")
 	}
 	d.must(discard())
 	if s, _ := find[StartMachine](Act(d.State(), at(d, 1))); s.Saved != 0 {
@@ -334,7 +334,7 @@ func (x *stage) run(node uint64) {
 		}
 	}
 	if p.memory != x.disk {
-		x.fail("it goes on on node %d with memory of before", node)
+		x.fail("the VM resumes on node %d with stale memory", node)
 	}
 	x.disk++
 	p.running, p.memory = true, x.disk
@@ -384,7 +384,7 @@ func (x *stage) propose(c *pb.Command) (res *pb.Result, known bool) {
 	c.Id = x.id
 	how := x.pick(4)
 	if how >= 2 {
-		x.tell("under way: %T", c.Kind)
+		x.tell("in flight: %T", c.Kind)
 		x.flight = append(x.flight, late{c, 4*how - 7}) // 1, or 5
 		return nil, false
 	}

@@ -113,9 +113,9 @@ func TestNodeReportsItsTimings(t *testing.T) {
 		t.Fatalf("actions = %v, want a ProfileReport", acts)
 	}
 	for name, change := range map[string]func(*Local){
-		"an older lease":  func(l *Local) { l.LeaseSpan = 3 * time.Second },
-		"votes of before": func(l *Local) { l.Ticked = fast.Election },
-		"noded not told":  func(l *Local) { l.KeeperLease = 3 * time.Second },
+		"an older lease": func(l *Local) { l.LeaseSpan = 3 * time.Second },
+		"stale votes":    func(l *Local) { l.Ticked = fast.Election },
+		"noded not told": func(l *Local) { l.KeeperLease = 3 * time.Second },
 	} {
 		l := settled
 		change(&l)
@@ -147,7 +147,7 @@ func TestLeaseIsJudgedByTheLongerTimings(t *testing.T) {
 		in.Heard[id+1] = Heard{Raft: now, Renewed: now, Granted: now}
 	}
 	if cmds := c.Step(in).Commands; len(cmds) != 0 {
-		t.Fatalf("all is well, and it decides %v", cmds)
+		t.Fatalf("decisions in a healthy cluster = %v, want none", cmds)
 	}
 	if end := c.LeaseEnd(in, 2); end.Before(now.Add(wan.Lease)) {
 		t.Fatalf("the lease is over after %v", end.Sub(now))

@@ -129,7 +129,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 func TestSwitchCountsOnlyForTheCopyThatWasMade(t *testing.T) {
 	for what, happens := range map[string]func(*db, uint64){
 		"it is given up":        func(d *db, id uint64) { d.must(StorageFailed("sql", id, "the administrator gave it up")) },
-		"it starts anew":        func(d *db, _ uint64) { d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) },
+		"the VM restarts":       func(d *db, _ uint64) { d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) },
 		"another node takes it": func(d *db, _ uint64) { failOver(d) },
 		"quorum is forced":      func(d *db, _ uint64) { d.Force(1, 1) },
 		"it is begun once again": func(d *db, id uint64) {

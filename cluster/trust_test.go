@@ -35,7 +35,7 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	d := newDB(t)
 	d.refused(authority("new", ""), "no CA ID")
 	if TrustStep(d.State()) != nil || Signers(d.State()) != nil {
-		t.Fatal("a cluster of before has something to do")
+		t.Fatal("a cluster from an older version has something to do")
 	}
 	lost := d.must(authority("lost", "old")).Number
 	id := d.must(authority("new", "")).Number // nobody had got a certificate of the first
@@ -128,11 +128,11 @@ func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
 		other *pb.Node
 		want  bool
 	}{
-		"another has it":              {has(2, false), false},
-		"another has it, and leaves":  {has(2, true), true},
-		"another has that of before":  {has(1, false), true},
-		"another has not got it yet":  {has(0, false), true},
-		"another has never said that": {&pb.Node{}, true},
+		"another has it":               {has(2, false), false},
+		"another has it, and leaves":   {has(2, true), true},
+		"another has the previous one": {has(1, false), true},
+		"another has not got it yet":   {has(0, false), true},
+		"another has never said that":  {&pb.Node{}, true},
 	} {
 		s := &pb.State{Cluster: &pb.Cluster{Trust: &pb.Trust{Authorities: []*pb.Authority{{Id: 1}, {Id: 2}}}}, Nodes: map[uint64]*pb.Node{1: has(2, false), 2: c.other}}
 		if TakesTheKey(s, 1) != c.want {
@@ -140,7 +140,7 @@ func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
 		}
 		s.Cluster.Trust = nil
 		if TakesTheKey(s, 1) {
-			t.Errorf("%s: a cluster of before waits", name)
+			t.Errorf("%s: a cluster from an older version waits", name)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
 	if err := AdmitsAdministrator(s, "anna", -1, []byte("1")); err != nil {
-		t.Errorf("in a cluster of before: %v", err)
+		t.Errorf("in a cluster from an older version: %v", err)
 	}
 	list := func(user, cert string, until int64) *pb.Command {
 		return &pb.Command{AtMs: 1000, Kind: &pb.Command_AdministratorAdd{AdministratorAdd: &pb.AdministratorAdd{
@@ -264,7 +264,7 @@ func TestNodesFollowTheAuthority(t *testing.T) {
 		at[id] = &TrustStand{Knows: []uint64{1}, Shows: 1, Signs: 1, Leads: id == 1}
 	}
 	if got := FollowTrust(d.State(), 1, *at[1]); len(got) > 0 {
-		t.Fatalf("a cluster of before does %v", got)
+		t.Fatalf("a cluster from an older version does %v", got)
 	}
 	newest := d.must(authority("new", "old")).Number
 	at[3].Signs = newest // where it was made

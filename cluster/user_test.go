@@ -71,7 +71,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 		t.Error("a certificate counts that was revoked")
 	}
 	if role, err := RoleOfUser(s, "carl", []byte("9")); err != nil || role != pb.UserRole_USER_ROLE_ADMIN {
-		t.Errorf("an administrator of before is %v, %v", role, err)
+		t.Errorf("an administrator from an older version is %v, %v", role, err)
 	}
 	s.Cluster.Trust = FirstTrust(Format, []byte("ca"))
 	s.Cluster.Format = MachineFormat - 1

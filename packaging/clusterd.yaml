@@ -40,7 +40,7 @@
 # cluster. With false, they are used only if you name them.
 #kernel-luns: true
 
-# The address and port where Prometheus reads metrics, and load balancers ask whether this server is well.
+# The address and port where Prometheus reads metrics, and load balancers ask whether this server is healthy.
 # It is off by default; this is an example. Without token-file and client-ca, everybody who reaches the port
 # can read them.
 #metrics:

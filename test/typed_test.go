@@ -79,7 +79,7 @@ func inCommands(format string) (out []int) {
 	return out
 }
 
-// quotes tells whether an expression is quoted for a shell.
+// quotes reports whether an expression is quoted for a shell.
 func quotes(e ast.Expr) bool {
 	call, is := e.(*ast.CallExpr)
 	if !is {

@@ -33,9 +33,9 @@ func Nodes(now, saved *pb.State) map[uint64]uint64 {
 }
 
 // Settings returns the steps that restore the settings of the cluster, its nodes and its networks. They run
-// before VMs are restored, because some VMs need them. If anew is set, the cluster was created for this
+// before VMs are restored, because some VMs need them. If newCluster is set, the cluster was created for this
 // restore, and its existing settings are overwritten too.
-func Settings(now, saved *pb.State, anew bool) (out []Step) {
+func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 	add := func(wanted bool, what string, c *pb.Command) {
 		if wanted {
 			out = append(out, Step{what, c})
@@ -43,10 +43,10 @@ func Settings(now, saved *pb.State, anew bool) (out []Step) {
 	}
 	was, is, nodes := saved.Cluster, now.Cluster, Nodes(now, saved)
 	set := &pb.ClusterSet{}
-	if was.Sensitivity != "" && was.Sensitivity != is.Sensitivity && anew {
+	if was.Sensitivity != "" && was.Sensitivity != is.Sensitivity && newCluster {
 		set.Sensitivity = &was.Sensitivity
 	}
-	if was.CpuModel != "" && was.CpuModel != is.CpuModel && (anew || is.CpuModel == "") {
+	if was.CpuModel != "" && was.CpuModel != is.CpuModel && (newCluster || is.CpuModel == "") {
 		set.CpuModel = &was.CpuModel
 	}
 	add(proto.Size(set) > 0, "timings and CPU model", &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: set}})

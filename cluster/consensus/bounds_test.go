@@ -88,7 +88,7 @@ func TestInflightEntriesFitOneRecord(t *testing.T) {
 		}
 	}
 	if size <= MaxCommand || size > journal.MaxRecord {
-		t.Errorf("%d bytes are under way to one voter, a record has %d at most", size, journal.MaxRecord)
+		t.Errorf("%d bytes are in flight to one voter, a record has %d at most", size, journal.MaxRecord)
 	}
 
 	taken := 0

@@ -101,7 +101,7 @@ func TestLeaderLostWhileVotesChange(t *testing.T) {
 	}
 }
 
-// TestLeaderNeverRemovesItsOwnVote checks that a leader never removes its own vote, whoever proposed the change.
+// TestLeaderNeverRemovesItsOwnVote checks that a leader never removes its own vote, no matter which node proposed the change.
 func TestLeaderNeverRemovesItsOwnVote(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := newGroup(t, 1, 2, 3)

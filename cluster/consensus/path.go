@@ -83,7 +83,7 @@ func (p *path) keepAliveInterval() time.Duration {
 	return p.t.Idle()
 }
 
-// offer queues a frame, and tells whether it may arrive.
+// offer queues a frame, and reports whether it may arrive.
 func (p *path) offer(frame []byte) bool {
 	if !p.connected.Load() {
 		return false

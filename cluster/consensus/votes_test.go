@@ -58,7 +58,7 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 				t.Fatal("a change is in the log, and it does not say so")
 			}
 			if re := open(); !re.Changing() {
-				t.Fatal("nor does it when it starts anew")
+				t.Fatal("the same check fails after a restart")
 			}
 			now := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(2), Index: proto.Uint64(2), Commit: proto.Uint64(2)}
 			if follows {

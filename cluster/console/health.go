@@ -39,7 +39,7 @@ var troubles = map[string]string{
 }
 
 // worst returns the banner for the problems of the given kinds, or for all problems. If there are none, its
-// title is well.
+// title is healthy.
 func (p page) worst(well string, kinds ...string) health {
 	all := slices.DeleteFunc(slices.Clone(p.Status.Problems), func(x *apipb.ProblemInfo) bool {
 		return len(kinds) > 0 && !slices.Contains(kinds, x.Kind) && !p.concernsAll(x)

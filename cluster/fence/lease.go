@@ -51,7 +51,7 @@ func (l *Lease) Granted(sentAt, age, duration time.Duration) (until time.Duratio
 // Inherit continues a lease that was granted to an earlier process of the node, on the same clock.
 func (l *Lease) Inherit(until, span time.Duration) { l.until, l.span, l.granted = until, span, true }
 
-// Valid tells whether the node may still write at the time now.
+// Valid reports whether the node may still write at the time now.
 func (l *Lease) Valid(now time.Duration) bool { return l.granted && now < l.until }
 
 // Remaining is how long the lease is still valid, or 0.

@@ -51,7 +51,7 @@ const (
 // Follower keeps this node's certificates and keys in sync with the database.
 type Follower struct {
 	m *member.Member
-	// leads tells whether this node leads the cluster.
+	// leads reports whether this node leads the cluster.
 	leads func() bool
 	// changed is sent to when there is something new to report.
 	changed chan struct{}

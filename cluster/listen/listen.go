@@ -204,7 +204,7 @@ func TLSHTTP(h http.Handler) *http.Server {
 	return &http.Server{Handler: h, TLSConfig: &tls.Config{NextProtos: []string{peer.ALPNHTTP2, peer.ALPNHTTP1}}, ReadHeaderTimeout: handshakeTimeout}
 }
 
-// Offers tells whether a client offers a protocol.
+// Offers reports whether a client offers a protocol.
 func Offers(hello *tls.ClientHelloInfo, proto string) bool {
 	return slices.Contains(hello.SupportedProtos, proto)
 }

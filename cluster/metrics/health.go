@@ -60,7 +60,7 @@ func unhealthyReason(m *member.Member) (why string) {
 	return ""
 }
 
-// groupHealth tells whether a group runs on this node, so that a load balancer finds the one that has it.
+// groupHealth reports whether a group runs on this node, so that a load balancer finds the one that has it.
 func groupHealth(m *member.Member, text string) (status int, why string) {
 	m.DB.View(func(s *pb.State) {
 		name, err := names.Find(s, namespb.Kind_GROUP, text)

@@ -32,7 +32,7 @@ func TestFailedPathsAreReportedOnlyForLiveNodes(t *testing.T) {
 		return failedPaths(db.State(), s1, map[uint64]map[string]time.Time{2: {"192.168.100.12:7400": now.Add(-a), "192.168.101.12:7400": now.Add(-b)}}, now, p)
 	}
 	if got := look(0, 0); len(got) != 0 {
-		t.Fatalf("all is well, and %v is lost", got)
+		t.Fatalf("lost paths on a healthy node = %v, want none", got)
 	}
 	if got := look(2*p.Dead, 2*p.Dead); len(got) != 0 {
 		t.Fatalf("the node is dead, and %v is lost", got)

@@ -162,7 +162,7 @@ func TestNodeIgnoresStaleTrustSettings(t *testing.T) {
 // TestEveryNodeOfLegacyClusterGetsCAKey checks that a node added to an older cluster, whose
 // database lists no CA, gets the CA key. Otherwise the last node with the key might leave.
 func TestEveryNodeOfLegacyClusterGetsCAKey(t *testing.T) {
-	for name, named := range map[string]bool{"of before": false, "whose database names the authority": true} {
+	for name, named := range map[string]bool{"from an older version": false, "whose database names the authority": true} {
 		m, _ := signingNode(t)
 		if !named {
 			m.db.Read(func(d *cluster.Database) { d.State().Cluster.Trust = nil })

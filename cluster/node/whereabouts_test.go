@@ -31,7 +31,7 @@ func TestEveryAddressOfANameIsTried(t *testing.T) {
 	// Where there is no other network, the cluster uses that of the SAN.
 	s.Networks = map[string]*pb.Network{san.Subnet: san}
 	if got := w.addresses(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Contains(got, "10.0.0.12:7400") {
-		t.Errorf("with one network card s2 is looked for at %v", got)
+		t.Errorf("with one NIC s2 is looked for at %v", got)
 	}
 }
 

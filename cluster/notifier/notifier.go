@@ -45,7 +45,7 @@ type Cluster interface {
 type Notifier struct {
 	Cluster
 	DB *replica.Database
-	// Leads tells whether this node leads.
+	// Leads reports whether this node leads.
 	Leads func() bool
 	Log   *zap.Logger
 	// Retry, if not 0, replaces firstRetry in tests.

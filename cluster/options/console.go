@@ -20,7 +20,7 @@ type Console struct {
 	Key         string `yaml:"key"`
 }
 
-// Off tells whether there is no console on this node.
+// Off reports whether there is no console on this node.
 func (c Console) Off() bool { return strings.EqualFold(c.Listen, "off") }
 
 // Validate returns all errors in the settings.

@@ -140,7 +140,7 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 	return nil
 }
 
-// consoleShows returns a function that tells whether a text has appeared in a log. A guest may print without
+// consoleShows returns a function that reports whether a text has appeared in a log. A guest may print without
 // end, so it reads a limited part each time.
 func consoleShows(log, text string) func() bool {
 	part, from := make([]byte, 1<<20+len(text)), int64(0)

@@ -45,7 +45,7 @@ func Report(before []*pb.SanPath, noded []*keeperpb.LunPath, clusterd []disk.Pat
 	return out
 }
 
-// similar tells whether two latencies differ by less than a factor of two, or by at most half a millisecond.
+// similar reports whether two latencies differ by less than a factor of two, or by at most half a millisecond.
 func similar(a, b int64) bool { return max(a, b) < 2*min(a, b) || max(a, b)-min(a, b) <= 500 }
 
 // Events returns a note for each portal over which a node has lost its first LUN, or has got the last

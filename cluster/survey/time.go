@@ -22,7 +22,7 @@ const (
 	ownClock = "7F7F0101"
 )
 
-// Time tells whether this server's clock follows a time source. chronyd is asked first: without its
+// Time reports whether this server's clock follows a time source. chronyd is asked first: without its
 // setting `rtcsync`, it tells the kernel that the clock is not synchronised, whatever it does itself.
 func Time(ctx context.Context) *apipb.TimeSource {
 	if t := chrony(ctx); t != nil {

@@ -62,7 +62,7 @@ func Load(dir string) (*Identity, error) {
 	return id, nil
 }
 
-// Reload reads the files again, and tells whether anything has changed.
+// Reload reads the files again, and reports whether anything has changed.
 func (id *Identity) Reload() (changed bool, err error) {
 	m, err := id.read("", nil)
 	if err != nil {

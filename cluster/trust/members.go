@@ -45,7 +45,7 @@ func (m Members) Known(node uint64) error {
 	return nil
 }
 
-// Equal tells whether both have the same content.
+// Equal reports whether both have the same content.
 func (m Members) Equal(n Members) bool {
 	return m.Next == n.Next && maps.EqualFunc(m.Keys, n.Keys, bytes.Equal)
 }

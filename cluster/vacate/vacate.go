@@ -63,7 +63,7 @@ const (
 	UseContent
 )
 
-// Free tells whether the LUN may be emptied and used without --force.
+// Free reports whether the LUN may be emptied and used without --force.
 func (o Occupancy) Free() bool { return (o.holds == "" || o.former) && len(o.keys) == 0 }
 
 // Guarded returns an error if the LUN does not support fencing.
@@ -136,7 +136,7 @@ func Look(ctx context.Context, lun disk.LUN, clusterID string) (Occupancy, error
 	return o, err
 }
 
-// ownKey tells whether a key is of this cluster, or left by a validation.
+// ownKey reports whether a key is of this cluster, or left by a validation.
 func ownKey(k disk.Key, clusterID string) bool {
 	tag := uint64(k) >> 32
 	return tag == san.ProbeKeys>>32 || clusterID != "" && (tag == uint64(cluster.KeyTag(clusterID)) || tag == uint64(witness.Key(clusterID, 0, 0))>>32)

@@ -58,7 +58,7 @@ func TestForceTakesTheLUNOfAClusterThatIsGone(t *testing.T) {
 			t.Fatalf("%s: removed %q, %v", name, removed, err)
 		}
 		if lun.Resets() == 0 {
-			t.Errorf("%s: writes that were under way may still land", name)
+			t.Errorf("%s: writes that were in flight may still land", name)
 		}
 		r, err := here.Reservations(t.Context())
 		if err != nil || len(r.Keys) != 0 || r.Type != 0 {

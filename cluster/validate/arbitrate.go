@@ -73,7 +73,7 @@ func (r *run) checkArbitration(ctx context.Context, t tester) {
 		won = append(won, fmt.Sprintf("%s %d", name, wins[name]))
 	}
 	c.Text = fmt.Sprintf("%d times, all nodes reserved the LUN at the same moment: one got it and the others were refused (won by %s). "+
-		"Then the others challenged it: one took over, and whoever it preempted could neither write nor reserve. No key is left",
+		"Then the others challenged it: one took over, and the preempted nodes could neither write nor reserve. No key is left",
 		arbitrations, strings.Join(won, ", "))
 	r.add(c)
 }

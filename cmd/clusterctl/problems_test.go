@@ -50,7 +50,7 @@ func TestProblemsHaveRemedies(t *testing.T) {
 	}
 	well := &apipb.StatusResponse{Quorum: &apipb.QuorumInfo{State: "ok"}, Nodes: []*apipb.NodeInfo{{Name: "s1", State: "up"}}, Volumes: []*apipb.VolumeInfo{{Name: "V1", State: "online", Size: 100, Used: 10}}}
 	if all := answer.Problems(well); len(all) != 0 {
-		t.Errorf("all is well, and it says %v", all)
+		t.Errorf("problems of a healthy cluster = %v, want none", all)
 	}
 	if all := answer.Problems(&apipb.StatusResponse{Stale: true, Quorum: &apipb.QuorumInfo{Have: 1, Needed: 2, Total: 3}}); len(all) != 1 || !strings.Contains(all[0].Text, "1 of 3 votes, and 2 are needed") {
 		t.Errorf("without quorum: %v", all)

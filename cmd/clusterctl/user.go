@@ -46,7 +46,7 @@ func (c *cmdUserAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "add NAME", Short: "Print an access file for a user", Args: cobra.ExactArgs(1),
 		Long: `Prints a file with the cluster's address and a new certificate, which is valid for a year. The
-file contains a private key: whoever has it can do what the role allows. Save it as
+file contains a private key: its holder can do what the role allows. Save it as
 ~/.config/quorate/CLUSTER.yaml, readable only by its owner, and use clusterctl --cluster CLUSTER.
 clusterctl renews the certificate in the file when less than a third of its time is left.
 

@@ -99,7 +99,7 @@ func TestStaleResponsesAreIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = c.Close() // a port serves one client at a time
-	for what, says := range map[string]string{"an answer of before": `{"return": 1}`, "a line without end": strings.Repeat("x", 2*maxResponse)} {
+	for what, says := range map[string]string{"a stale response": `{"return": 1}`, "a line without end": strings.Repeat("x", 2*maxResponse)} {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		answers <- says
 		if err := dial(t, path).Ping(ctx); err == nil {

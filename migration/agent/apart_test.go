@@ -103,7 +103,7 @@ func (l *lab) startApart(hangsAt string) *apart {
 
 func (a *apart) signal(sig syscall.Signal) { _ = a.cmd.Process.Signal(sig) } // it may have ended
 
-// hangs waits until the process stands still.
+// hangs waits until the process is stopped.
 func (a *apart) hangs() {
 	a.t.Helper()
 	until(a.t, "the agent hangs", func() bool {

@@ -67,7 +67,7 @@ type bitmapStall struct {
 	since time.Time // since when little memory is left
 }
 
-// stalled tells whether QEMU's limit of the pause must be lifted now.
+// stalled reports whether QEMU's limit of the pause must be lifted now.
 func (b *bitmapStall) stalled(now time.Time, info qmp.MigrationInfo) bool {
 	b.peak = max(b.peak, info.RAM.Mbps*1e6/8)
 	little := info.Status == qmp.MigrationActive && float64(info.RAM.Remaining) <= max(littleMemory, b.peak*littlePause.Seconds())

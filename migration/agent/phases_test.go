@@ -235,7 +235,7 @@ func TestEveryPhase(t *testing.T) {
 
 // broken starts a migration from s1, injects a fault and checks the outcome. Afterwards the VM runs on s1. It
 // returns whether the VM had to restart.
-func (l *lab) broken(b breakage, p phase) (anew bool) {
+func (l *lab) broken(b breakage, p phase) (restarted bool) {
 	l.t.Helper()
 	if b.sender {
 		r := l.sentApart(p.name)
@@ -249,7 +249,7 @@ func (l *lab) broken(b breakage, p phase) (anew bool) {
 	}
 	l.gone(l.other(on))
 	l.tidy(l.other(on))
-	if anew = !l.left(on); anew {
+	if restarted = !l.left(on); restarted {
 		if !b.ends {
 			l.t.Errorf("the machine has lost its memory: no process of it is left on %s, which owns it", on.name)
 		}
@@ -266,7 +266,7 @@ func (l *lab) broken(b breakage, p phase) (anew bool) {
 			<-n.outcome
 		}
 	}
-	return anew
+	return restarted
 }
 
 // breakHere migrates the VM with the in-process agent on s1, and injects a fault.
@@ -343,7 +343,7 @@ func (l *lab) tidy(n *node) {
 	}
 }
 
-// left tells whether a process of the machine is left on a node.
+// left reports whether a process of the machine is left on a node.
 func (l *lab) left(on *node) bool {
 	l.t.Helper()
 	m := l.found(on)

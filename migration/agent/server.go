@@ -81,7 +81,7 @@ func NewServer(c ServerConfig) (*Server, error) {
 }
 
 // Accept handles one authenticated connection and returns when that is done: at the end of the
-// migration for a control connection, immediately for a stream. Whoever accepts connections calls
+// migration for a control connection, immediately for a stream. The code that accepts connections calls
 // it in a goroutine for each.
 func (s *Server) Accept(conn net.Conn) {
 	if !s.track(conn) {

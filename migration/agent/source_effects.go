@@ -79,7 +79,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 	}
 }
 
-// definitelyNotExecuted tells whether QEMU will certainly not execute a command: it refused, or never got it.
+// definitelyNotExecuted reports whether QEMU will certainly not execute a command: it refused, or never got it.
 func definitelyNotExecuted(err error) bool {
 	return err != nil && !errors.Is(err, qmp.ErrTimeout) && !errors.Is(err, qmp.ErrClosed)
 }

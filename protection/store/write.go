@@ -266,7 +266,7 @@ func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context
 	return protection.Point{}, d.explain(err)
 }
 
-// explain tells whether another job has caused an error.
+// explain reports whether another job has caused an error.
 func (d *draft) explain(err error) error {
 	folders, listErr := d.dir.folders()
 	switch {

@@ -148,7 +148,7 @@ func TestForcedSideTakesTheWitnessFromALivingHost(t *testing.T) {
 		h2 := r.node(2)
 		second := <-r.voters
 		if err := first.Confirm(context.Background()); err == nil {
-			t.Fatal("the voter of before still speaks")
+			t.Fatal("the previous voter still sends messages")
 		}
 		if second.Challenged {
 			t.Fatal("it counts as silent, and was not")

@@ -13,7 +13,7 @@ import (
 // Place is the storage of a witness, as opened by one node. It is suitable if Take excludes a former host,
 // whatever that host does later.
 type Place interface {
-	// ReadHead fills p with label and heartbeat block, whoever holds the place, and without caches.
+	// ReadHead fills p with label and heartbeat block, no matter which node holds the place, and without caches.
 	ReadHead(ctx context.Context, p []byte) error
 	// Take makes this node the holder: from here on WriteHead of a former holder fails. It fails
 	// with disk.ErrConflict if the former holder cannot be excluded (yet).

@@ -117,7 +117,7 @@ func ClusterOf(ctx context.Context, lun disk.LUN) (string, error) {
 	return id, nil
 }
 
-// Clear removes every key from a LUN and clears its beginning, whoever it belonged to.
+// Clear removes every key from a LUN and clears its beginning, regardless of its previous owner.
 func Clear(ctx context.Context, lun disk.LUN, own disk.Key) error {
 	for _, r := range []disk.ReserveOut{{Action: disk.RegisterIgnore, ServiceKey: own}, {Action: disk.Clear, Key: own}} {
 		if err := retryOnAttention(func() error { return lun.Reserve(ctx, r) }); err != nil {

@@ -49,7 +49,7 @@ func TestSameMachine(t *testing.T) {
 		t.Error(err)
 	}
 	for name, there := range map[string]guest.Console{
-		"silent": {}, "started anew": console("b", 1, 4), "behind": console("a", 0, 3), "far ahead": console("a", 0, 9),
+		"silent": {}, "restarted": console("b", 1, 4), "behind": console("a", 0, 3), "far ahead": console("a", 0, 9),
 	} {
 		if sameMachine(here, there) == nil {
 			t.Errorf("a machine that is %s was taken for the same", name)

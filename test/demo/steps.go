@@ -196,7 +196,7 @@ func sameMachine(here, there guest.Console) error {
 	case len(here.Ticks) == 0 || len(there.Ticks) == 0:
 		return fmt.Errorf("the machine said nothing on %s or on %s", first, second)
 	case len(there.Boots) != 0 || here.Ticks[0].Boot != there.Ticks[0].Boot:
-		return fmt.Errorf("the machine was started anew on %s: it was not moved", second)
+		return fmt.Errorf("the VM was restarted on %s instead of being migrated", second)
 	// The migration may happen in the middle of a console line.
 	case there.Ticks[0].Seq <= here.Last() || there.Ticks[0].Seq > here.Last()+2:
 		return fmt.Errorf("the machine's last number on %s is %d, its first on %s is %d", first, here.Last(), second, there.Ticks[0].Seq)

@@ -82,7 +82,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 	s.Kill(first)
 	atHome("its owner has no power", first)
 	s.Start(first)
-	s.Eventually("all is well", func() error {
+	s.Eventually("the cluster is healthy", func() error {
 		st, err := s.StatusOf(first)
 		if err == nil {
 			err = st.Well()

@@ -247,9 +247,9 @@ func rotates(s *stage.Stage, before string) {
 	s.Check(letIn(s, "s1", "192.168.100.12"+clusterdPort, raft, old))
 	s.Must("s2", "trust", "rotate")
 	s.Check(asAdministrator(s, after, "node", "list"))
-	denied(s, "an administrator of before", asAdministrator(s, before, "node", "list"), "certificate")
+	denied(s, "an administrator with the old certificate", asAdministrator(s, before, "node", "list"), "certificate")
 	for port, proto := range map[string]string{clusterdPort: raft, nodedPort: volumes} {
-		denied(s, "a certificate of before at "+port, letIn(s, "s1", "192.168.100.12"+port, proto, old), "certificate")
+		denied(s, "an old certificate at "+port, letIn(s, "s1", "192.168.100.12"+port, proto, old), "certificate")
 	}
 	var shown struct{ Everywhere bool }
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "trust", "show", "-o", "json")), &shown))

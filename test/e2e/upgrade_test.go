@@ -101,7 +101,7 @@ func serves(s *stage.Stage, programs string) {
 	} {
 		old, code := s.Sh("s1", programs+"/clusterctl "+line+" -o json")
 		if code != 0 {
-			s.Fatalf("clusterctl %s of before: exit status %d\n%s", line, code, old)
+			s.Fatalf("old clusterctl %s: exit status %d\n%s", line, code, old)
 		}
 		var had, has any
 		s.Check(json.Unmarshal([]byte(old), &had))
@@ -112,10 +112,10 @@ func serves(s *stage.Stage, programs string) {
 	}
 	for _, line := range []string{"vm stop " + stage.Machine, "vm start " + stage.Machine, "live-migrate " + stage.Machine} {
 		if out, code := s.Sh("s1", programs+"/clusterctl "+line); code != 0 {
-			s.Fatalf("clusterctl %s of before: exit status %d\n%s", line, code, out)
+			s.Fatalf("old clusterctl %s: exit status %d\n%s", line, code, out)
 		}
 	}
-	s.Tell("the clusterctl of before works with the daemons of today")
+	s.Tell("the old clusterctl works with the current daemons")
 }
 
 // missing returns the keys of one JSON value that another lacks.

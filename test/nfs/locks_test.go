@@ -111,7 +111,7 @@ func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	must(t, put(fb, "b"))
 	a.plug(t)
 	began := time.Now()
-	lost(t, "a write that was under way", <-late)
+	lost(t, "a write that was in flight", <-late)
 	t.Log("the client knew after ", time.Since(began))
 	lost(t, "a later write", put(fa, "l"))
 	t.Log("the descriptor that lost its lock, asked to lock again: ", lock(fa, unix.F_WRLCK))
@@ -170,7 +170,7 @@ func lostLockIsNotReclaimed(t *testing.T, s *server, a, b *client) {
 	s.start(t)
 	a.plug(t)
 	must(t, put(fb, "c"))
-	lost(t, "a write that was under way", <-late)
+	lost(t, "a write that was in flight", <-late)
 	lost(t, "a later write", put(fa, "l"))
 	holds(t, fb, "c")
 }

@@ -138,7 +138,7 @@ func lateWrites(t *testing.T) {
 	}
 	t.Logf("in %d of %d runs, writes landed during the fence", during, runs)
 	if during == 0 {
-		t.Error("no write was under way, so nothing was shown")
+		t.Error("no write was in flight, so nothing was shown")
 	}
 }
 

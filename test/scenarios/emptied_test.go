@@ -21,7 +21,7 @@ const (
 )
 
 // emptied migrates twenty VMs off a node, and checks that each runs once on the other node, that nothing is
-// left, and that the link was well used.
+// left, and that the link was used efficiently.
 func emptied(s *stage.Stage) {
 	s.Create()
 	s.Furnish()

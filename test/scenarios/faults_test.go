@@ -31,7 +31,7 @@ func faults() []scenario {
 	var out []scenario
 	for _, f := range []fault{
 		{"power-cut", "its power is cut", (*stage.Stage).Kill, (*stage.Stage).Start, true},
-		{"hang", "everything on it stands still", (*stage.Stage).Hang, (*stage.Stage).Wake, true},
+		{"hang", "all of its processes are frozen", (*stage.Stage).Hang, (*stage.Stage).Wake, true},
 		cut(false, lab.Clients),
 		cut(false, lab.Migration),
 		cut(false, lab.Storage),

@@ -67,7 +67,7 @@ func shopsOn(s *stage.Stage) (out []string) {
 
 // allUp waits until every node is up and every group runs.
 func allUp(s *stage.Stage, at string) {
-	s.Eventually("all is well", func() error {
+	s.Eventually("the cluster is healthy", func() error {
 		st, err := s.StatusOf(at)
 		if err == nil {
 			err = st.Well()
@@ -84,7 +84,7 @@ func groups() []scenario {
 			play: serviceFailsOver,
 		},
 		{
-			name: "service-noded-hangs", story: "noded hangs on the web server's node, which is well otherwise: the server ends there before it starts elsewhere", nodes: 2, fresh: true,
+			name: "service-noded-hangs", story: "noded hangs on the web server's node, which is otherwise healthy: the server stops there before it starts elsewhere", nodes: 2, fresh: true,
 			play: serviceNodedHangs,
 		},
 		{

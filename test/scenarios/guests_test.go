@@ -47,8 +47,8 @@ func watch(s *stage.Stage, what, action string) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch", what, "--watch-action", action, "--watch-after", "10s", "--watch-limit", "20", "--failovers", "20")
 }
 
-// anew waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
-func anew(s *stage.Stage, on string, before, boots int, pid string) {
+// awaitRestart waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
+func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
 	s.Eventually("the machine was ended", func() error {
 		if resets(s) == before {
 			return fmt.Errorf("nothing was done about it: %s", s.Must("s1", "group", "show", stage.Machine))
@@ -81,12 +81,12 @@ func qemuHangs(s *stage.Stage) {
 	s.Tell("it hung for a moment, and then waited for its disk, and was let be")
 
 	s.FreezeOne("s1", qemu)
-	anew(s, "s1", before, boots, pid)
-	s.Tell("it hung, was ended, and started anew where it was")
+	awaitRestart(s, "s1", before, boots, pid)
+	s.Tell("QEMU hung, was killed, and restarted on the same node")
 
 	watch(s, "qemu", "move")
 	s.FreezeOne("s1", qemu)
-	anew(s, "s2", before+1, boots+1, pid)
+	awaitRestart(s, "s2", before+1, boots+1, pid)
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "none")
 }
 
@@ -122,7 +122,7 @@ func movesOn(s *stage.Stage) {
 	untilAgent(s, "s1", "well")
 	s.Healthy()
 	if n := len(s.Console().Boots); n != boots+1 {
-		s.Fatalf("it was to start anew once, and has booted %d times", n-boots)
+		s.Fatalf("the VM booted %d times, want one restart", n-boots)
 	}
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "none")
 }
@@ -135,13 +135,13 @@ func epochOf(s *stage.Stage) uint64 {
 // guests covers health monitoring through the guest agent.
 func guests() []scenario {
 	return []scenario{{
-		name: "qemu-hangs", story: "the machine's QEMU hangs for a moment, and waits for its disk: nobody minds; then it hangs for good: it is ended, and starts anew, there or on the other node", nodes: 2,
+		name: "qemu-hangs", story: "the machine's QEMU hangs for a moment, and waits for its disk: nobody minds; then it hangs for good: it is killed and restarts, there or on the other node", nodes: 2,
 		play: qemuHangs,
 	}, {
-		name: "guest-moves", story: "the machine's guest agent stands still: the machine moves live; that does not help, and it is started on another node", nodes: 2,
+		name: "guest-moves", story: "the machine's guest agent stalls: the machine moves live; that does not help, and it is started on another node", nodes: 2,
 		play: movesOn,
 	}, {
-		name: "guest-silent", story: "a machine whose guest agent is watched moves, and is saved for longer than its agent may be silent: nobody minds; then the agent stands still: the machine is reset, and runs again", nodes: 2,
+		name: "guest-silent", story: "a machine whose guest agent is watched moves, and is saved for longer than its agent may be silent: nobody minds; then the agent stalls: the machine is reset, and runs again", nodes: 2,
 		play: func(s *stage.Stage) {
 			const after = 10 * time.Second
 			s.Home("s1")

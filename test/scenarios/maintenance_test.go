@@ -199,7 +199,7 @@ func drainSaves(s *stage.Stage) {
 	s.Tell("%s", s.Must("s2", "node", "resume", "s1"))
 	s.Counts()
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("it started %d times anew", n-boots)
+		s.Fatalf("the VM restarted %d times", n-boots)
 	}
 	s.Must("s1", "node", "resume", "s2", "--failback")
 }

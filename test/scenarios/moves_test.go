@@ -23,7 +23,7 @@ func during(s *stage.Stage, at string, do func()) {
 		s.Tell("the move ended with exit status %d: %s%s", code, last(out), last(errs))
 	})
 	<-began
-	s.Eventually("the move is under way", func() error {
+	s.Eventually("the migration is in progress", func() error {
 		if n := s.Processes("s2"); n == 0 {
 			return fmt.Errorf("no process waits on s2")
 		}
@@ -57,7 +57,7 @@ func alone() []scenario {
 			asked: "s2", do: func(s *stage.Stage) { s.Freeze("s1", "clusterd"); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.Thaw("s1", "clusterd") }, event: "migration-ended",
 		},
 		{
-			name: "move-source-clusterd-dies", story: "clusterd of the source is killed while the machine moves, and comes back; it begins the move anew",
+			name: "move-source-clusterd-dies", story: "clusterd of the source is killed while the machine moves, and comes back; it restarts the migration",
 			asked: "s2", do: func(s *stage.Stage) { s.Signal("s1", "clusterd", syscall.SIGKILL); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.StartDaemon("s1", "clusterd"); nothingOn(s, "s1") }, event: "migration-switched",
 		},
 		{
@@ -92,7 +92,7 @@ func alone() []scenario {
 			})
 			s.Tell("%s", eventsOf(s, f.event)[told])
 			if n := len(s.Console().Boots); n != boots {
-				s.Fatalf("the machine started %d times anew", n-boots)
+				s.Fatalf("the VM restarted %d times", n-boots)
 			}
 			s.Must("s1", "migration", "set", "--bandwidth", "0")
 		}})
@@ -127,7 +127,7 @@ func eventsOf(s *stage.Stage, kind string) (out []string) {
 func moves() []scenario {
 	return append(alone(), []scenario{
 		{
-			name: "move-cancelled", story: "a move is cancelled under way: the machine runs on as if nothing had been, and moves when it is asked again", nodes: 2,
+			name: "move-cancelled", story: "a migration in progress is cancelled: the machine runs on as if nothing had been, and moves when it is asked again", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				s.Must("s1", "migration", "set", "--bandwidth", "8MiB")

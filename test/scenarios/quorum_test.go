@@ -48,7 +48,7 @@ func fiveToOne(s *stage.Stage) {
 		s.Start(n)
 	}
 	s.Voting("s1", nodes...)
-	s.Eventually("all is well", func() error {
+	s.Eventually("the cluster is healthy", func() error {
 		st, err := s.StatusOf("s1")
 		if err == nil {
 			err = st.Well()

@@ -26,7 +26,7 @@ var pathsTheme = theme{"paths", []chance{
 // that one works (silentFor in disk/iscsi).
 const changeAfter = 700 * time.Millisecond
 
-// hasPaths tells whether LUNs have two paths in this run.
+// hasPaths reports whether LUNs have two paths in this run.
 func (w *world) hasPaths() bool { return w.opt.Theme == pathsTheme.name }
 
 // cable is one of the two paths of a node to the SAN.

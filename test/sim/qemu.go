@@ -126,7 +126,7 @@ func (m *machine) broken() {
 	}
 }
 
-// connected tells whether two nodes reach each other over some network.
+// connected reports whether two nodes reach each other over some network.
 func (w *world) connected(a, b uint64) bool {
 	for _, t := range w.nets {
 		if !t.cut[[2]uint64{a, b}] && !t.cut[[2]uint64{b, a}] {

@@ -77,7 +77,7 @@ func (c *reserveCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command)
 	}
 }
 
-// reached tells whether each node that is up reaches all volumes.
+// reached reports whether each node that is up reaches all volumes.
 func (c *reserveCheck) reached(s *pb.State) bool {
 	for _, cand := range cluster.Candidates(s) {
 		if cand.Up && len(cand.Volumes) < len(s.Volumes) {

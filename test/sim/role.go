@@ -53,7 +53,7 @@ func (n *node) cutLUNs() (restore func()) {
 	return func() { n.cutOff = false }
 }
 
-// isRole tells whether a process is a role's.
+// isRole reports whether a process is a role's.
 func (m *machine) isRole() bool { return m.volume == "" }
 
 // hold simulates the holder process, to which noded reports the lease. When the lease expires, the holder

@@ -28,7 +28,7 @@ type stateKey struct {
 	id    uint64
 }
 
-// writes tells whether a node can write to a volume at the moment.
+// writes reports whether a node can write to a volume at the moment.
 func (n *node) writes(volume string) bool {
 	d := n.noded
 	return d != nil && d.p.awake() && !n.broken && d.volumes[volume] != nil && !d.volumes[volume].shut

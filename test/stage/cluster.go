@@ -279,7 +279,7 @@ func (s *Stage) Release(from string, st Status) {
 // Healthy waits until all nodes agree that the cluster is healthy, and the VM runs exactly once.
 func (s *Stage) Healthy() {
 	s.t.Helper()
-	s.Eventually("all is well", func() error {
+	s.Eventually("the cluster is healthy", func() error {
 		var first []byte
 		running := 0
 		for _, n := range s.Lab.Nodes() {
@@ -314,5 +314,5 @@ func (s *Stage) Healthy() {
 	if faults := s.Console().Faults; len(faults) > 0 {
 		s.t.Fatalf("the machine complains: %v", faults)
 	}
-	s.Tell("all is well")
+	s.Tell("the cluster is healthy")
 }

@@ -29,7 +29,7 @@ func TestOnSystemd(t *testing.T) {
 		return
 	}
 	if os.Getenv(outsideEnv) == "" {
-		skip.OnRequest(t, "set %s=1 (make test-systemd) to try units in a machine of QEMU's; it downloads Debian's cloud kernel and systemd", outsideEnv)
+		skip.OnRequest(t, "set %s=1 (make test-systemd) to try units in a QEMU VM; it downloads Debian's cloud kernel and systemd", outsideEnv)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), bootLimit)
 	defer cancel()

@@ -42,7 +42,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 	})
 	leaders := 0
 	for _, n := range c.Nodes {
-		c.Until(n.Name+" is well", func() bool { status, _ := n.Get("/health"); return status == http.StatusOK })
+		c.Until(n.Name+" is healthy", func() bool { status, _ := n.Get("/health"); return status == http.StatusOK })
 		if status, text := n.Get("/health?group=none"); status != http.StatusNotFound {
 			t.Errorf("a group that does not exist: %d %s", status, text)
 		}

@@ -55,7 +55,7 @@ func (s Switch) On(ctx context.Context) error {
 	return err
 }
 
-// IsOn tells whether the server is on.
+// IsOn reports whether the server is on.
 func (s Switch) IsOn(ctx context.Context) (bool, error) {
 	status, err := s.do(ctx, "status")
 	return status != isOff, err

@@ -55,7 +55,7 @@ const (
 	Zero   Entry = 1
 )
 
-// HasData tells whether the entry is an offset.
+// HasData reports whether the entry is an offset.
 func (e Entry) HasData() bool { return e > Zero }
 
 // Header describes an image.
@@ -135,7 +135,7 @@ func Open(file io.ReaderAt) (*Image, error) {
 	return m, err
 }
 
-// isCluster tells whether a cluster other than the header can be at this offset.
+// isCluster reports whether a cluster other than the header can be at this offset.
 func isCluster(at int64) bool { return at > 0 && at%Cluster == 0 && at <= 2*MaxSize }
 
 // readAt fills b. A file that is too short is damaged.

@@ -73,7 +73,7 @@ func (b *bench) close() {
 			fmt.Fprintln(os.Stderr, err)
 		}
 	}
-	_ = os.RemoveAll(b.dir) // it lies in the folder for what is temporary
+	_ = os.RemoveAll(b.dir) // it is in the temporary directory
 }
 
 // last is the number that the guest has come to on a host.
@@ -93,7 +93,7 @@ func (b *bench) alive(ctx context.Context, before string) error {
 		if b.counts(ctx, 15, 5*time.Second) {
 			return nil
 		}
-		fmt.Printf("the guest did not survive the last move (%s); it is started anew\n", before)
+		fmt.Printf("the guest did not survive the last migration (%s); restarting it\n", before)
 		if err := b.machine.Kill(ctx); err != nil {
 			return err
 		}

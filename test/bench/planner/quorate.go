@@ -116,7 +116,7 @@ func apply(db *cluster.Database, changes int) (time.Duration, error) {
 	for name := range db.State().Groups {
 		names = append(names, name)
 	}
-	a := &applier{db: db, id: uint64(time.Now().UnixNano())} // never one of before
+	a := &applier{db: db, id: uint64(time.Now().UnixNano())} // never reuses an earlier ID
 	began := used()
 	for i := range changes {
 		g := db.State().Groups[names[i/2%len(names)]]

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HoldPoint makes the target stall for the disks of a restore point, as a slow file server does: whoever
+// HoldPoint makes the target stall for the disks of a restore point, as a slow file server does: a process that
 // opens one of them waits until release is called, for at most 45 s (fcntl(2), "Leases"). So a restore is
 // held in its middle. It fails if a disk is open.
 func (r *Rig) HoldPoint(id string) (release func(), err error) {
