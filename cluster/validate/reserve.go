@@ -126,7 +126,7 @@ func (d duel) play(ctx context.Context) error {
 		return err
 	}
 	if len(res.Keys) != 1 || res.Keys[0] != d.keyA || res.Type != allRegistrants {
-		return fmt.Errorf("after the preempt the LUN has keys %x and type %d, instead of %x and 7", res.Keys, res.Type, d.keyA)
+		return fmt.Errorf("after the preempt the LUN has keys %x and type %d, instead of %x and %d", res.Keys, res.Type, d.keyA, allRegistrants)
 	}
 	return nil
 }

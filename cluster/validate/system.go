@@ -38,7 +38,7 @@ func (r *run) describe(ctx context.Context, members []Member) {
 		c := &apipb.Check{Category: System, Name: "Node answers", Subject: m.Name, Result: Passed}
 		if err := faults[i]; err != nil {
 			c.Result, c.Text = Failed, fmt.Sprintf("%s does not answer: %s; the other checks ignore this node", m.Name, oneLine(err))
-			c.Advice = "Check that clusterd runs there (systemctl status quorate-clusterd) and that its API port can be reached from here."
+			c.Advice = "Check that clusterd runs there (systemctl status clusterd) and that its API port can be reached from here."
 		} else {
 			d := nodes[i].desc
 			c.Text = fmt.Sprintf("%s, clusterd %s, %s, %d CPUs, %d MiB", d.Name, d.Version, d.Os, d.Cpus, d.MemoryMib)
