@@ -47,10 +47,15 @@ type file struct {
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
+	var trashKeep *int64 // nil: the default
+	if c != nil {
+		trashKeep = c.TrashKeepMs
+	}
 	out := &pb.State{
 		Cluster: &pb.Cluster{
 			Id: c.GetId(), Name: c.GetName(), Address: c.GetAddress(), CsvEnabled: c.GetCsvEnabled(), Sensitivity: c.GetSensitivity(), Format: c.GetFormat(),
 			Migration: c.GetMigration(), CpuModel: c.GetCpuModel(), Placement: c.GetPlacement(), Balance: c.GetBalance(), Trust: onlyNames(c.GetTrust()),
+			TrashKeepMs: trashKeep,
 		},
 		Quorum:  &pb.Quorum{Mode: q.GetMode(), WitnessDisk: q.GetWitnessDisk(), WitnessShare: q.GetWitnessShare()},
 		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify, BackupTargets: s.BackupTargets, BackupSchedules: s.BackupSchedules,

@@ -218,3 +218,15 @@ func TestDailyBackupsBelongToTheClusterAndNotToItsName(t *testing.T) {
 	count("cl-2026-*", 0)
 	count("cl-new-*", Kept)
 }
+
+func TestTrashRetentionIsRestored(t *testing.T) {
+	s := settings()
+	s.Cluster.TrashKeepMs = new(int64(0)) // the trash is off
+	saved := Of(s, time.Now(), false).State
+	for _, step := range Settings(settings(), saved, false) {
+		if set := step.Command.GetTrashSet(); set != nil && set.KeepMs == 0 {
+			return
+		}
+	}
+	t.Errorf("no step of the restore turns the trash off; the backup has the cluster %v", saved.Cluster)
+}
