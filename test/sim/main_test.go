@@ -7,7 +7,7 @@ import (
 
 // TestMain trades memory for time: a simulation has a small heap and allocates much, so it would mostly collect garbage.
 func TestMain(m *testing.M) {
-	debug.SetGCPercent(2000)
+	debug.SetGCPercent(400)
 	debug.SetMemoryLimit(2 << 30)
 	m.Run()
 }

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/skip"
 )
 
 // TestSiteOfManyNodesIsLost checks that a large cluster recovers in the usual time after one of three sites
@@ -12,6 +14,9 @@ import (
 func TestSiteOfManyNodesIsLost(t *testing.T) {
 	for _, c := range []struct{ nodes, groups, lost int }{{18, 300, 6}, {64, 4000, 21}} {
 		t.Run(fmt.Sprintf("%d nodes, %d groups", c.nodes, c.groups), func(t *testing.T) {
+			if c.nodes > 18 {
+				skip.Slow(t)
+			}
 			r := Run(Options{Seed: 1, Nodes: c.nodes, Groups: c.groups, Sites: 3, Length: 4 * time.Minute, LostSite: "b"})
 			if r.Violation != nil {
 				t.Fatalf("Run found a violation: %v", r.Violation)
