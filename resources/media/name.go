@@ -14,7 +14,7 @@ import (
 const maxName = 255
 
 // ErrBadName means that a name is not allowed for a media file.
-var ErrBadName = errors.New("not a valid name for a medium")
+var ErrBadName = errors.New("not a valid name for a media file")
 
 // NameOf derives a media file name from a Linux or Windows path. It trims spaces, line ends and byte-order
 // marks, and composes the letters that macOS stores decomposed (NFC).

@@ -23,7 +23,7 @@ import (
 
 var (
 	// ErrExists means that a medium of that name exists.
-	ErrExists = errors.New("a medium with this name already exists")
+	ErrExists = errors.New("a media file with this name already exists")
 	// ErrInUse means that a VM or another program has the image open.
 	ErrInUse = errors.New("it is in use: a VM has it in its drive, or another program has it open")
 	// ErrNoRoom means that the medium does not fit.

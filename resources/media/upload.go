@@ -78,7 +78,7 @@ func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 func noSettings(dir *os.File, name string) error {
 	lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
 	if err == nil && name == filepath.Base(lies)+".yaml" {
-		err = fmt.Errorf("%q is %w: in this directory, a file with this name would count as the settings of a machine", name, ErrBadName)
+		err = fmt.Errorf("%q is %w: in this directory, a file with this name would be treated as the settings of a VM", name, ErrBadName)
 	}
 	return err
 }
@@ -128,9 +128,9 @@ func checkFreeSpace(dir *os.File, size int64) error {
 	}
 	takes := ""
 	if size > 0 {
-		takes = fmt.Sprintf(", and the medium needs %d MiB", (size+1<<20-1)>>20)
+		takes = fmt.Sprintf(", and the file needs %d MiB", (size+1<<20-1)>>20)
 	}
-	return fmt.Errorf("%w in %s: %d MiB are free, %d MiB of these are reserved for machines%s", ErrNoRoom, dir.Name(), free>>20, kept>>20, takes)
+	return fmt.Errorf("%w in %s: %d MiB are free, %d MiB of these are reserved for VMs%s", ErrNoRoom, dir.Name(), free>>20, kept>>20, takes)
 }
 
 // create creates the file and locks it, so that Clean does not treat it as a leftover. If Clean

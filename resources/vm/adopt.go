@@ -37,7 +37,7 @@ func Adopt(m appliance.Machine) (Settings, []string) {
 	used := map[string]bool{}
 	for i, c := range m.Cards {
 		if i >= maxNetworks {
-			left = append(left, fmt.Sprintf("the network card on %q: a machine has at most %d", c.Network, maxNetworks))
+			left = append(left, fmt.Sprintf("the NIC on %q: a VM has at most %d", c.Network, maxNetworks))
 			continue
 		}
 		mac := readMAC(c.MAC)

@@ -89,7 +89,7 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 		return old, nil, err
 	}
 	if beside := (Place{Settings: old, Folder: c.From}).DisksElsewhere(); len(beside) > 0 {
-		return old, nil, fmt.Errorf("%s has a disk outside its folder, %s, which two machines cannot share: move it into the folder first", old.Name, beside[0])
+		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first", old.Name, beside[0])
 	}
 	if text, err = ReadSettings(c.From); err != nil {
 		return old, nil, err
@@ -102,7 +102,7 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	setField(doc.Content[0], "template", "")
 	switch {
 	case c.Seed != nil && !old.Seeded() && old.ISO != "" && old.Drivers != "":
-		return old, nil, errors.New("both CD drives have a medium, and there is no third one for cloud-init")
+		return old, nil, errors.New("both CD drives are in use, and there is no third one for cloud-init")
 	case c.Seed != nil && !old.Seeded() && old.ISO != "":
 		setField(doc.Content[0], "drivers", seedFile)
 	case c.Seed != nil && !old.Seeded():
@@ -166,7 +166,7 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 		}
 	}
 	if err := os.Chmod(home.to, 0o750); err != nil {
-		return fmt.Errorf("vm: folder of %s: %w", s.Name, err)
+		return fmt.Errorf("vm: directory of %s: %w", s.Name, err)
 	}
 	return syncTree(home.to)
 }
@@ -199,7 +199,7 @@ func (p Place) notCloned() (map[string]bool, error) {
 func (h *Home) walk(skip map[string]bool, visit func(path, rel string, d fs.DirEntry) error) error {
 	return filepath.WalkDir(h.from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
+			return fmt.Errorf("vm: read the directory of %s: %w", h.settings.Name, err)
 		}
 		rel, err := filepath.Rel(h.from, path)
 		switch {

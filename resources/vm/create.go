@@ -20,7 +20,7 @@ import (
 var ErrExists = errors.New("the name is already in use")
 
 // ErrSpec means that a VM cannot be created as specified.
-var ErrSpec = errors.New("the machine cannot be created like this")
+var ErrSpec = errors.New("the VM cannot be created like this")
 
 // Spec describes a VM to create.
 type Spec struct {
@@ -132,7 +132,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 		s.Disks[0].Size = diskBlock // the image's size is not known yet
 	}
 	if spec.Seed != nil && spec.ISO != "" && spec.Hardware.Drivers != "" {
-		return Settings{}, fmt.Errorf("%w: both CD drives have a medium, and there is no third one for cloud-init", ErrSpec)
+		return Settings{}, fmt.Errorf("%w: both CD drives are in use, and there is no third one for cloud-init", ErrSpec)
 	}
 	d, err := s.drafted(spec.Copied)
 	if err != nil {
@@ -141,7 +141,7 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 	d.seed = spec.Seed
 	if spec.ISO != "" {
 		if _, err := os.Stat(spec.ISO); err != nil {
-			return Settings{}, fmt.Errorf("the installation medium: %w", err)
+			return Settings{}, fmt.Errorf("the installation ISO image: %w", err)
 		}
 	}
 	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
@@ -249,7 +249,7 @@ func (d draft) fill(ctx context.Context, dir string) error {
 		return fmt.Errorf("vm: settings of %s: %w", d.Name, err)
 	}
 	if err := os.Chmod(dir, 0o750); err != nil {
-		return fmt.Errorf("vm: folder of %s: %w", d.Name, err)
+		return fmt.Errorf("vm: directory of %s: %w", d.Name, err)
 	}
 	return errors.Join(syncPath(path), syncPath(dir))
 }

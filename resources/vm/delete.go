@@ -76,7 +76,7 @@ func Delete(folder string) error {
 	if info, err := os.Lstat(folder); err != nil {
 		return fmt.Errorf("vm: %w", err)
 	} else if !info.IsDir() {
-		return fmt.Errorf("vm: %s is a link, not a folder: remove the link and the folder yourself", folder)
+		return fmt.Errorf("vm: %s is a link, not a directory: remove the link and the directory yourself", folder)
 	}
 	volumeRoot := filepath.Dir(folder)
 	_ = sweepDeleted(volumeRoot) // the agent's next sweep reports it
@@ -88,7 +88,7 @@ func Delete(folder string) error {
 		return err
 	}
 	if err := os.RemoveAll(aside); err != nil {
-		return fmt.Errorf("vm: the machine is deleted, but not all of its files: remove %s: %w", aside, err)
+		return fmt.Errorf("vm: the VM is deleted, but not all of its files: remove %s: %w", aside, err)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (h *Host) Find(known map[string]*Machine) (found []*Machine, busy []string,
 		return nil, nil, nil
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("vm: look for machines: %w", err)
+		return nil, nil, fmt.Errorf("vm: list VMs: %w", err)
 	}
 	var errs []error
 	for _, d := range dirs {
@@ -85,7 +85,7 @@ func (h *Host) open(name string) (*Machine, error) {
 		err = p.seal(proc.PID) // the process that started it may have ended before
 	}
 	if err != nil {
-		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; end the process by hand: %w", proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
+		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; kill the process by hand: %w", proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
 	}
 	m := &Machine{host: h, paths: p, record: r, proc: proc, user: p.user()}
 	m.enterScope() // an earlier version may have started it

@@ -68,7 +68,7 @@ func (h *Host) Grow(ctx context.Context, folder string, d Disk) error {
 	default:
 		var base layer
 		if base, err = baseOf(allowedFiles{}, qemuimg.SamePath(f)); err == nil && base.path != "" {
-			err = fmt.Errorf("it is based on another image, %s: enlarge it while the machine runs", base.path)
+			err = fmt.Errorf("it is based on another image, %s: enlarge it while the VM runs", base.path)
 		}
 		if err == nil {
 			err = qemuimg.Command{

@@ -14,7 +14,7 @@ const starved = 0.8
 
 // errEnding means that a VM's process was killed but has not exited, because one of its threads is blocked in
 // the kernel. Data that this thread has sent to a disk may still be written.
-var errEnding = fmt.Errorf("%w: it was killed, but has not ended yet", ErrBusy)
+var errEnding = fmt.Errorf("%w: it was killed, but has not exited yet", ErrBusy)
 
 // Hangs reports whether QEMU fails to respond before ctx is done although nothing blocks it. If one of its
 // threads is waiting for a disk or starved of CPU, QEMU is considered slow, not hung.

@@ -168,10 +168,10 @@ func (s Settings) validateHardware() (faults []error) {
 	if s.variables() >= 0 != (s.Firmware == UEFI) {
 		fault("firmware: uefi needs a disk with the bus flash for its variables, and no other firmware has one")
 	} else if s.variables() == 0 {
-		fault("disks[0] is where the machine boots from: move the disk with the bus flash to the end")
+		fault("disks[0] is the boot disk: move the disk with the bus flash to the end")
 	}
 	if s.Sockets < 0 || s.Sockets > 0 && s.CPUs%s.Sockets != 0 {
-		fault("sockets %d must divide the %d processors into equal parts", s.Sockets, s.CPUs)
+		fault("sockets %d must divide the %d vCPUs into equal parts", s.Sockets, s.CPUs)
 	}
 	if len(s.Description) > maxDescription || !utf8.ValidString(s.Description) {
 		fault("description has %d bytes; at most %d of UTF-8 are allowed", len(s.Description), maxDescription)

@@ -43,15 +43,15 @@ func NewHome(s Settings, from, to string, move uint64, running bool) (*Home, err
 		inside := !filepath.IsAbs(path)
 		switch {
 		case filepath.IsAbs(path) && within(from, path):
-			return nil, fmt.Errorf("vm: the settings of %s contain the absolute path of its %s, %s, which would change: make it relative to the folder", s.Name, what, path)
+			return nil, fmt.Errorf("vm: the settings of %s contain the absolute path of its %s, %s, which would change: make it relative to the directory", s.Name, what, path)
 		case inside && !filepath.IsLocal(path):
-			return nil, fmt.Errorf("vm: the %s of %s, %s, is outside its folder", what, s.Name, path)
-		case inside && running && (what == "medium" || what == "second medium"):
-			return nil, fmt.Errorf("vm: the %s of %s, %s, is in its folder and in its drive: move the machine while it is off", what, s.Name, path)
+			return nil, fmt.Errorf("vm: the %s of %s, %s, is outside its directory", what, s.Name, path)
+		case inside && running && (what == "medium" || what == "second ISO image"):
+			return nil, fmt.Errorf("vm: the %s of %s, %s, is in its directory and in its drive: move the VM while it is off", what, s.Name, path)
 		}
 	}
 	if running && s.TPM {
-		return nil, fmt.Errorf("vm: %s has a TPM, which writes to the machine's folder while it runs: move the machine while it is off", s.Name)
+		return nil, fmt.Errorf("vm: %s has a TPM, which writes to the VM's directory while it runs: move the VM while it is off", s.Name)
 	}
 	return &Home{settings: s, from: from, to: to, move: move}, nil
 }
@@ -62,7 +62,7 @@ func (s Settings) files() map[string]string {
 	for i, d := range s.Disks {
 		out[fmt.Sprintf("disk %d", i)] = d.Path
 	}
-	for what, path := range map[string]string{"kernel": s.Kernel, "initrd": s.Initrd, "medium": s.ISO, "second medium": s.Drivers} {
+	for what, path := range map[string]string{"kernel": s.Kernel, "initrd": s.Initrd, "medium": s.ISO, "second ISO image": s.Drivers} {
 		if path != "" {
 			out[what] = path
 		}
@@ -120,7 +120,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 	}
 	tmp := making(h.to, h.move)
 	if err := os.Mkdir(tmp, 0o750); err != nil {
-		return fmt.Errorf("vm: create the folder of %s: %w", h.settings.Name, err)
+		return fmt.Errorf("vm: create the directory of %s: %w", h.settings.Name, err)
 	}
 	if err := errors.Join(mark(tmp, h.move), publish(tmp, h.to)); err != nil {
 		return err
@@ -130,7 +130,7 @@ func (h *Home) Make(ctx context.Context, blank bool) error {
 	}
 	return filepath.WalkDir(h.from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
+			return fmt.Errorf("vm: read the directory of %s: %w", h.settings.Name, err)
 		}
 		rel, err := filepath.Rel(h.from, path)
 		if err != nil || rel == "." || rel == moveMark || durable.IsTemporary(d) {
@@ -153,7 +153,7 @@ func (h *Home) DataSize() (need int64, err error) {
 		return err
 	})
 	if err != nil {
-		return 0, fmt.Errorf("vm: read the folder of %s: %w", h.settings.Name, err)
+		return 0, fmt.Errorf("vm: read the directory of %s: %w", h.settings.Name, err)
 	}
 	return need, nil
 }
@@ -196,7 +196,7 @@ func (h *Home) copyEntry(ctx context.Context, path, rel string, d fs.DirEntry, b
 		}
 		return wrapped(err)
 	case !d.Type().IsRegular():
-		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the machine's folder", path)
+		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the VM's directory", path)
 	case isDisk && blank:
 		err = blankDisk(ctx, to, disk.Size, h.settings.chain(disk))
 	default:
@@ -210,7 +210,7 @@ func (h *Home) copyEntry(ctx context.Context, path, rel string, d fs.DirEntry, b
 
 func wrapped(err error) error {
 	if err != nil {
-		return fmt.Errorf("vm: copy the machine's folder: %w", err)
+		return fmt.Errorf("vm: copy the VM's directory: %w", err)
 	}
 	return nil
 }
@@ -320,13 +320,13 @@ func markByTime(folder string, move uint64) error {
 // another directory that takes the name meanwhile is not touched.
 func RemoveHome(folder string, move uint64) error {
 	if err := os.RemoveAll(making(folder, move)); err != nil {
-		return fmt.Errorf("vm: remove the remains of a move: %w", err)
+		return fmt.Errorf("vm: clean up after a storage move: %w", err)
 	}
 	root, err := os.OpenRoot(folder)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("vm: remove the remains of a move: %w", err)
+		return fmt.Errorf("vm: clean up after a storage move: %w", err)
 	}
 	defer root.Close()
 	text, err := root.ReadFile(moveMark)
@@ -341,7 +341,7 @@ func RemoveHome(folder string, move uint64) error {
 		}
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("vm: remove the remains of a move: %w", err)
+		return fmt.Errorf("vm: clean up after a storage move: %w", err)
 	}
 	if n, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64); err != nil || n != move {
 		return nil //nolint:nilerr // it does not have this number
@@ -364,7 +364,7 @@ func removeMarkedDir(root *os.Root, folder, marked string) error {
 		err = os.Remove(folder)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("vm: remove the remains of a move: %w", err)
+		return fmt.Errorf("vm: clean up after a storage move: %w", err)
 	}
 	return syncPath(filepath.Dir(folder))
 }

@@ -22,12 +22,12 @@ const (
 
 // Reasons why a change to a running VM takes effect only at its next start.
 const (
-	whyNoPorts  = "it was started without places for further devices"
-	whySATA     = "sata disks cannot be added or removed meanwhile"
-	whyFixed    = "it was started with the device in a fixed place"
-	whySilent   = "its QEMU does not answer"
+	whyNoPorts  = "it was started without free slots for more devices"
+	whySATA     = "sata disks cannot be added or removed while it runs"
+	whyFixed    = "it was started with the device in a slot that does not support hot-plug"
+	whySilent   = "its QEMU does not respond"
 	whyUsed     = "its guest has not released the device yet"
-	whyLayers   = "a disk that is based on another image cannot be added meanwhile"
+	whyLayers   = "a disk that is based on another image cannot be added while it runs"
 	whySATASize = "its guest does not see the new size of a sata disk yet"
 )
 

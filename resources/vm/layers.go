@@ -91,7 +91,7 @@ func allowedBase(files allowedFiles, folder string, base layer) (format string, 
 		return "", err
 	}
 	if !info.Mode().IsRegular() || !within(own, is) && info.Mode().Perm()&0o004 == 0 {
-		return "", errors.New("which is outside the machine's folder and not readable by everybody (chmod o+r)")
+		return "", errors.New("which is outside the VM's directory and not readable by everybody (chmod o+r)")
 	}
 	if base.format == "" { // as QEMU detects it
 		magic := make([]byte, 4)

@@ -162,7 +162,7 @@ func (m *Machine) Monitor(ctx context.Context) (*qmp.Monitor, error) {
 	}
 	mon, err := qmp.Dial(ctx, m.paths.qmp(), qmp.Options{Timeout: m.host.o.QMPTimeout})
 	if err != nil {
-		return nil, fmt.Errorf("vm: %s does not answer: %w", m.Name(), err)
+		return nil, fmt.Errorf("vm: %s does not respond: %w", m.Name(), err)
 	}
 	m.mu.monitor = mon
 	return mon, nil

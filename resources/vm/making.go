@@ -24,7 +24,7 @@ const (
 // final name, or is removed.
 func beginCreate(volumeRoot, name string) (tmp string, end func() error, err error) {
 	if tmp, err = os.MkdirTemp(volumeRoot, "."+name+makingMark); err != nil {
-		return "", nil, fmt.Errorf("vm: the folder for %s: %w", name, err)
+		return "", nil, fmt.Errorf("vm: the directory for %s: %w", name, err)
 	}
 	lock, err := os.CreateTemp(tmp, makingLock)
 	if err == nil {
@@ -35,7 +35,7 @@ func beginCreate(volumeRoot, name string) (tmp string, end func() error, err err
 		}
 	}
 	if err != nil {
-		return "", nil, errors.Join(fmt.Errorf("vm: the folder for %s: %w", name, err), os.RemoveAll(tmp))
+		return "", nil, errors.Join(fmt.Errorf("vm: the directory for %s: %w", name, err), os.RemoveAll(tmp))
 	}
 	return tmp, lock.Close, nil
 }

@@ -25,7 +25,7 @@ var (
 	// ErrNoDrive means that a VM was started without a CD drive.
 	ErrNoDrive = errors.New("it has no CD drive yet: stop and start it to add one")
 	// ErrMediumInUse means that the guest does not release the ISO image.
-	ErrMediumInUse = errors.New("the guest has locked its medium: eject it in the guest, or use --force")
+	ErrMediumInUse = errors.New("the guest has locked its CD drive: eject it in the guest, or use --force")
 )
 
 // mediumNode matches the name of an ISO image's block node. There are two nodes while one image replaces the

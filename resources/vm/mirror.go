@@ -32,7 +32,7 @@ const (
 
 // ErrSplit means that a VM has some disks open in a directory that is no longer its own. The VM must be
 // killed before it writes, and restarted in its current directory.
-var ErrSplit = errors.New("vm: the machine uses disks that are no longer its own")
+var ErrSplit = errors.New("vm: the VM uses disks that are no longer its own")
 
 // diskNode is the name of a disk's block node, from the VM's start or from a later storage
 // move; or of one of its base images or overlays.
@@ -72,7 +72,7 @@ func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 			}
 			image := using[at].Image
 			if n := len(image.Snapshots); n > 0 {
-				return fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the machine runs: stop the machine and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
+				return fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the VM runs: stop the VM and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
 			}
 			if image.VirtualSize > 0 {
 				s.Disks[i].Size = image.VirtualSize

@@ -74,7 +74,7 @@ func OverlaysIn(folder string) (map[string][]string, error) {
 func checkOverlays(overlays map[string][]string) error {
 	for disk, files := range overlays {
 		if len(files) > maxLayers || slices.ContainsFunc(files, func(f string) bool { return !overlayShape.MatchString(f) }) {
-			return fmt.Errorf("the overlays of %s are not files of checkpoints", disk)
+			return fmt.Errorf("the overlays of %s are not checkpoint files", disk)
 		}
 	}
 	return nil
@@ -85,7 +85,7 @@ func (s Settings) withOverlays(ctx context.Context, folder string) (_ Settings, 
 	s.Overlays, err = hostfile.Patiently(ctx, func() (map[string][]string, error) { return OverlaysIn(folder) }, func(map[string][]string) {})
 	for path := range s.Overlays {
 		if !slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Path == path }) {
-			return s, fmt.Errorf("vm: the checkpoints of %s are of the disk %s, which its settings do not name any more: put it back, or delete the checkpoints first", s.Name, path)
+			return s, fmt.Errorf("vm: the checkpoints of %s include the disk %s, which is no longer in its settings: put it back, or delete the checkpoints first", s.Name, path)
 		}
 	}
 	return s, err

@@ -37,7 +37,7 @@ func (p paths) medium(node string) string { return p.file("medium-" + node) }
 
 // ErrBusy means that another process is starting or cleaning up the VM, or that the VM's process is about to
 // exit.
-var ErrBusy = errors.New("the machine is being started or cleaned up")
+var ErrBusy = errors.New("the VM is being started or cleaned up")
 
 // tryHold takes the VM's lock, which is held while any process starts it or cleans up; ErrBusy
 // if another process has it.

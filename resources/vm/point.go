@@ -41,7 +41,7 @@ func (s Settings) bootFiles() [][2]string {
 func (h *Host) PointFiles(folder string) (Settings, map[string][]byte, error) {
 	text, err := ReadSettings(folder)
 	if err != nil {
-		return Settings{}, nil, fmt.Errorf("vm: %s has no settings of a machine: %w", folder, err)
+		return Settings{}, nil, fmt.Errorf("vm: %s has no VM settings: %w", folder, err)
 	}
 	s, err := parseIn(folder, text)
 	if err != nil {
@@ -160,7 +160,7 @@ type FromPoint struct {
 func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string, err error) {
 	old, err := parseIn(p.Folder, p.Files[pointSettings])
 	if err != nil {
-		return s, nil, nil, fmt.Errorf("%w: the settings in the point: %w", ErrSpec, err)
+		return s, nil, nil, fmt.Errorf("%w: the settings in the restore point: %w", ErrSpec, err)
 	}
 	taken := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true, swtpm.Folder: true}
 	name := func(want, or string) string {
@@ -279,12 +279,12 @@ func (p FromPoint) claim() (unlock func(), err error) {
 	}
 	old, err := Load(p.Folder)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w; remove the folder yourself, or restore under another name", ErrSpec, err)
+		return nil, fmt.Errorf("%w: %w; remove the directory yourself, or restore under another name", ErrSpec, err)
 	}
 	if foreign, err := (Place{Settings: old, Folder: p.Folder}).Foreign(); err != nil {
 		return nil, err
 	} else if len(foreign) > 0 {
-		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the machine and would be deleted: move that away first", ErrSpec, p.Folder, strings.Join(foreign, ", "))
+		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the VM and would be deleted: move that away first", ErrSpec, p.Folder, strings.Join(foreign, ", "))
 	}
 	old.Disks = slices.DeleteFunc(old.Disks, func(d Disk) bool { // a disk that is lost may be why it is restored
 		_, err := os.Stat(resolve(p.Folder, d.Path))
@@ -355,7 +355,7 @@ func (p FromPoint) WithSettings(change func(Settings) (Settings, error)) (FromPo
 		s, err = change(s)
 	}
 	if err != nil {
-		return p, fmt.Errorf("%w: the settings in the point: %w", ErrSpec, err)
+		return p, fmt.Errorf("%w: the settings in the restore point: %w", ErrSpec, err)
 	}
 	p.Files = maps.Clone(p.Files)
 	p.Files[pointSettings], err = s.Encode()

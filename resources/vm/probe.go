@@ -123,7 +123,7 @@ func (h *Host) tryUser(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, h.o.Binary, "--version")
 	cmd.SysProcAttr = as
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("vm: %s cannot run as user %d without a network, which machines need: clusterd needs root, network namespaces and, in a container, such user numbers (/proc/self/uid_map): %w %s",
+		return fmt.Errorf("vm: %s cannot run as user %d without a network, which VMs need: clusterd needs root, network namespaces and, in a container, these user IDs (/proc/self/uid_map): %w %s",
 			h.o.Binary, account.Probe, err, bytes.TrimSpace(out))
 	}
 	return nil

@@ -113,7 +113,7 @@ func uses(p *process.Process, s Settings, folder string) bool {
 func KillAll(ctx context.Context, runDir string) ([]string, error) {
 	entries, err := os.ReadDir(runDir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("vm: look for machines in %s: %w", runDir, err)
+		return nil, fmt.Errorf("vm: list the VMs in %s: %w", runDir, err)
 	}
 	var names []string
 	var procs []*process.Process

@@ -27,7 +27,7 @@ func (h *Host) Processor(ctx context.Context) (Processor, error) {
 	}
 	p, err := cpumodel.Query(ctx, h.o.Binary, acc.KVM)
 	if err != nil {
-		return Processor{}, fmt.Errorf("vm: read QEMU's processor models: %w", err)
+		return Processor{}, fmt.Errorf("vm: read QEMU's CPU models: %w", err)
 	}
 	return Processor(p), nil
 }

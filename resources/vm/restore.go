@@ -39,7 +39,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 		return nil, err
 	}
 	if a.accel() != head.Accel {
-		return nil, fmt.Errorf("%w: it was saved with %s, but this node runs machines with %s: start it on a node like the one that saved it", ErrState, head.Accel, a.accel())
+		return nil, fmt.Errorf("%w: it was saved with %s, but this node runs VMs with %s: start it on a node like the one that saved it", ErrState, head.Accel, a.accel())
 	}
 	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // they may have been merged since
 		return nil, err
@@ -61,7 +61,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 		}
 		return nil, errors.Join(err, m.Kill(context.WithoutCancel(ctx)))
 	}
-	h.o.Log.Info("machine restored", zap.String("vm", m.Name()), zap.Int("pid", m.PID()))
+	h.o.Log.Info("VM restored", zap.String("vm", m.Name()), zap.Int("pid", m.PID()))
 	return m, nil
 }
 

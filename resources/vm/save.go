@@ -57,7 +57,7 @@ func (m *Machine) saveTo(path string, save func(io.Writer) (StateInfo, error)) (
 	if err != nil {
 		return StateInfo{}, errors.Join(fmt.Errorf("vm: save %s: %w", m.Name(), err), os.Remove(path))
 	}
-	m.host.o.Log.Info("machine saved", zap.String("vm", m.Name()), zap.Int64("bytes", info.Size), zap.Duration("took", time.Since(began)))
+	m.host.o.Log.Info("VM saved", zap.String("vm", m.Name()), zap.Int64("bytes", info.Size), zap.Duration("took", time.Since(began)))
 	return info, nil
 }
 

@@ -150,7 +150,7 @@ func SettingsPath(folder string) string {
 func Load(folder string) (Settings, error) {
 	text, err := ReadSettings(folder)
 	if err != nil {
-		return Settings{}, fmt.Errorf("vm: %s has no settings of a machine: %w", folder, err)
+		return Settings{}, fmt.Errorf("vm: %s has no VM settings: %w", folder, err)
 	}
 	s, err := parseIn(folder, text)
 	if err != nil {
@@ -189,7 +189,7 @@ func edit(folder string, change func(fields *yaml.Node)) error {
 	file := SettingsPath(folder)
 	info, err := os.Stat(file)
 	if err != nil {
-		return fmt.Errorf("vm: %s has no settings of a machine: %w", folder, err)
+		return fmt.Errorf("vm: %s has no VM settings: %w", folder, err)
 	}
 	text, err := ReadSettings(folder)
 	if err != nil {

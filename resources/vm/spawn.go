@@ -110,7 +110,7 @@ type prepared struct {
 // when ctx is done, and rejects further attempts until the first has finished.
 func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared, error) {
 	if _, hangs := h.opening.LoadOrStore(v.paths, true); hangs {
-		return prepared{}, errors.New("its files could not be opened since the last start: check whether its volume answers")
+		return prepared{}, errors.New("its files could not be opened since the last start: check whether its volume responds")
 	}
 	return hostfile.Patiently(ctx, func() (p prepared, err error) {
 		defer h.opening.Delete(v.paths)
@@ -190,7 +190,7 @@ func (m *Machine) firstCont(ctx context.Context) error {
 }
 
 // errEnded means that QEMU ended while it was being started.
-var errEnded = errors.New("QEMU ended immediately")
+var errEnded = errors.New("QEMU exited immediately")
 
 // startError adds QEMU's output to the reason.
 func startError(name string, err error, log *os.File, files *passedFiles) error {

@@ -19,9 +19,9 @@ import (
 
 var (
 	// ErrRunning means that the VM already has a process on this node.
-	ErrRunning = errors.New("vm: the machine is already running on this node")
+	ErrRunning = errors.New("vm: the VM is already running on this node")
 	// ErrLocked means that another process, on any node, has a disk of the VM open for writing.
-	ErrLocked = errors.New("vm: a disk of the machine is in use on another node")
+	ErrLocked = errors.New("vm: a disk of the VM is in use on another node")
 )
 
 // record is the data that a host stores before it starts a VM, to find the VM again and to clean up.
@@ -43,7 +43,7 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 		return nil, err
 	}
 	if lacksMedium(s, folder) {
-		h.o.Log.Warn("the medium is not on this node: starting the machine without it", zap.String("vm", s.Name), zap.String("medium", s.ISO))
+		h.o.Log.Warn("the ISO image is not on this node: starting the VM without it", zap.String("vm", s.Name), zap.String("medium", s.ISO))
 		s.ISO = ""
 	}
 	m, started, err := h.launch(ctx, s, folder, false)
@@ -59,7 +59,7 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 	if err := m.firstCont(ctx); err != nil {
 		return nil, fmt.Errorf("vm: %s was started, but does not run: %w", s.Name, errors.Join(err, m.Kill(context.WithoutCancel(ctx))))
 	}
-	h.o.Log.Info("machine started", zap.String("vm", s.Name), zap.Int("pid", m.PID()))
+	h.o.Log.Info("VM started", zap.String("vm", s.Name), zap.Int("pid", m.PID()))
 	return m, nil
 }
 
@@ -116,7 +116,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 		return nil, false, err
 	}
 	if s.CPUModel == ClusterCPU {
-		return nil, false, fmt.Errorf("vm: %s uses the cluster's processor model, but that is unknown here", s.Name)
+		return nil, false, fmt.Errorf("vm: %s uses the cluster's CPU model, which is unknown on this node", s.Name)
 	}
 	accel, err := h.Probe(ctx)
 	if err != nil {
@@ -138,7 +138,7 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 		return nil, false, err
 	}
 	if err := h.placeLogs(p, s, folder); err != nil { // this does not prevent the start
-		h.o.Log.Warn("the machine's logs are in the run directory", zap.String("vm", s.Name), zap.Error(err))
+		h.o.Log.Warn("the VM's logs are in the run directory", zap.String("vm", s.Name), zap.Error(err))
 	}
 	names, taps, err := h.plug(s, p)
 	if err != nil {
@@ -167,7 +167,7 @@ func (h *Host) cleanUp(p paths) error {
 		err = errors.Join(err, endTPM(p.user()))
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		h.o.Log.Warn("cannot clean up after a machine", zap.String("dir", string(p)), zap.Error(err))
+		h.o.Log.Warn("cannot clean up after a VM", zap.String("dir", string(p)), zap.Error(err))
 	}
 	if err := logfile.SetAside(p.consoleLog()); err != nil {
 		h.o.Log.Warn("cannot shorten a console log", zap.String("dir", string(p)), zap.Error(err))

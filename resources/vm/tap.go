@@ -58,7 +58,7 @@ func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err e
 // portOf returns this node's bridge and the VLANs for a NIC.
 func (h *Host) portOf(s Settings, n Network) (port netbridge.Port, err error) {
 	if h.o.Bridges == nil {
-		return port, fmt.Errorf("vm: %s needs the network %q, but this node has no networks for machines", s.Name, n.Name)
+		return port, fmt.Errorf("vm: %s needs the network %q, but this node has no networks for VMs", s.Name, n.Name)
 	}
 	bridge, err := h.o.Bridges(n.Name)
 	if err != nil {

@@ -23,7 +23,7 @@ func SetTemplate(folder string, is bool) error {
 // Startable returns an ErrTemplate for a VM that is a template.
 func (s Settings) Startable() error {
 	if s.Template {
-		return fmt.Errorf("%s %w, and does not start: make a machine of it with `clusterctl vm clone`", s.Name, ErrTemplate)
+		return fmt.Errorf("%s %w, and cannot be started: create a VM from it with `clusterctl vm clone`", s.Name, ErrTemplate)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ var (
 )
 
 // ErrBadName means that a name is not allowed for a VM.
-var ErrBadName = errors.New("cannot be the name of a machine")
+var ErrBadName = errors.New("cannot be the name of a VM")
 
 // CheckName returns an ErrBadName if a name is not allowed for a VM.
 func CheckName(name string) error {
@@ -59,7 +59,7 @@ func (s Settings) Validate() error {
 		fault("cpus %d must be between 1 and %d", s.CPUs, maxCPUs)
 	}
 	if !modelShape.MatchString(s.CPUModel) {
-		fault("cpu_model %q is not a processor model, such as %s", s.CPUModel, DefaultCPUModel)
+		fault("cpu_model %q is not a CPU model, such as %s", s.CPUModel, DefaultCPUModel)
 	}
 	if t := s.StopTimeout; t != 0 && (t < minStopTime || t > maxStopTime) {
 		fault("stop_timeout %v must be between %v and %v", t, minStopTime, maxStopTime)

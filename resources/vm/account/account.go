@@ -23,7 +23,7 @@ const (
 	userCount = 65_535
 )
 
-var errNoUser = errors.New("vm: all user numbers for machines are in use")
+var errNoUser = errors.New("vm: all user IDs for VMs are in use")
 
 // Pick chooses the user of a VM: always the same one, unless that is in use.
 func Pick(machine string, taken map[uint32]bool) (uint32, error) {

@@ -27,7 +27,7 @@ const (
 )
 
 // ErrUnknown means that a text is not a VM description in a supported format.
-var ErrUnknown = errors.New("it is no OVF, VMX or libvirt description of a virtual machine")
+var ErrUnknown = errors.New("it is not an OVF, VMX or libvirt description of a virtual machine")
 
 // Guest systems, as the settings of a VM call them.
 const (
@@ -120,7 +120,7 @@ func (m Machine) checked() (Machine, error) {
 		}
 	}
 	if m.MemoryMiB < 0 || m.MemoryMiB > maxMiB || m.CPUs < 0 || m.Sockets < 0 || len(m.Disks)+len(m.Cards) > maxItems {
-		return Machine{}, fmt.Errorf("the description has impossible numbers: %d MiB of memory, %d processors, %d disks, %d network cards", m.MemoryMiB, m.CPUs, len(m.Disks), len(m.Cards))
+		return Machine{}, fmt.Errorf("the description has impossible numbers: %d MiB of memory, %d vCPUs, %d disks, %d NICs", m.MemoryMiB, m.CPUs, len(m.Disks), len(m.Cards))
 	}
 	if m.Sockets > 0 && (m.CPUs == 0 || m.CPUs%m.Sockets != 0) {
 		m.Sockets = 0
@@ -138,7 +138,7 @@ func (m *Machine) leave(format string, a ...any) {
 // leaveTPM says what is lost with the contents of a TPM, which belong to the former host.
 func (m *Machine) leaveTPM() {
 	m.TPM = true
-	m.leave("the contents of its TPM: the machine gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key")
+	m.leave("the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key")
 }
 
 // Base is the last part of a path as Linux or Windows writes it.

@@ -108,10 +108,10 @@ func parseDomain(text []byte) (Machine, error) {
 		return Machine{}, err
 	}
 	if arch := d.OS.Type.Arch; arch != "" && arch != "x86_64" && arch != "i686" {
-		return Machine{}, fmt.Errorf("the machine has a processor of the type %q, and machines of this cluster have x86_64", arch)
+		return Machine{}, fmt.Errorf("the VM has a CPU of the type %q, but VMs of this cluster have x86_64", arch)
 	}
 	if kind := strings.TrimSpace(d.OS.Type.Kind); kind != "" && kind != "hvm" {
-		return Machine{}, fmt.Errorf("the machine is a container or paravirtualised (%q), and only complete virtual machines (hvm) can be imported", kind)
+		return Machine{}, fmt.Errorf("the VM is a container or paravirtualised (%q), and only complete virtual machines (hvm) can be imported", kind)
 	}
 	m := Machine{
 		Source: "libvirt", Name: strings.TrimSpace(d.Name), UUID: strings.ToLower(strings.TrimSpace(d.UUID)),
@@ -129,7 +129,7 @@ func parseDomain(text []byte) (Machine, error) {
 		}
 	}
 	if d.OS.Kernel != "" {
-		m.leave("the kernel %q, which the host started: the machine boots from its disk", d.OS.Kernel)
+		m.leave("the kernel %q, which the host started: the VM boots from its disk", d.OS.Kernel)
 	}
 	if len(d.TPM) > 0 {
 		m.leaveTPM()
@@ -140,7 +140,7 @@ func parseDomain(text []byte) (Machine, error) {
 		m.leave("a device of the host that was passed through (%s)", h.Type)
 	}
 	for _, f := range d.Folders {
-		m.leave("the folder of the host that the guest sees as %q", f.Target.Dir)
+		m.leave("the host directory that the guest sees as %q", f.Target.Dir)
 	}
 	return m, nil
 }
@@ -179,7 +179,7 @@ func (d *domain) addDisks(m *Machine) {
 func (d *domain) addCards(m *Machine) {
 	for _, c := range d.Cards {
 		if c.Type == "hostdev" {
-			m.leave("the network card %s, a device of the host that was passed through", c.MAC.Address)
+			m.leave("the NIC %s, a device of the host that was passed through", c.MAC.Address)
 			continue
 		}
 		card := Card{
@@ -191,7 +191,7 @@ func (d *domain) addCards(m *Machine) {
 		case 1:
 			card.VLAN = c.Tags[0].ID
 		default:
-			m.leave("the VLANs of the network card %s, which has several", c.MAC.Address)
+			m.leave("the VLANs of the NIC %s, which has several", c.MAC.Address)
 		}
 		m.Cards = append(m.Cards, card)
 	}

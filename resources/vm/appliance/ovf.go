@@ -113,10 +113,10 @@ func parseOVF(text []byte) (Machine, error) {
 	}
 	systems := append(e.Systems, e.Collected...)
 	if len(systems) > 1 || e.Nested != nil {
-		return Machine{}, errors.New("the appliance has several machines: export each of them by itself")
+		return Machine{}, errors.New("the appliance has several VMs: export each of them separately")
 	}
 	if len(systems) == 0 {
-		return Machine{}, errors.New("the OVF descriptor has no machine (VirtualSystem)")
+		return Machine{}, errors.New("the OVF descriptor has no VM (VirtualSystem)")
 	}
 	s := &systems[0]
 	m := Machine{
@@ -199,7 +199,7 @@ func (e *envelope) addDisks(m *Machine, disks, items []item) error {
 					continue
 				}
 				if one.Parent != "" {
-					return errors.New("the appliance has a disk that is based on another one: export the machine without snapshots")
+					return errors.New("the appliance has a disk that is based on another one: export the VM without snapshots")
 				}
 				file, direct, d.Size = one.File, one.File != "", bytesOf(one.Capacity, one.Units)
 			}
@@ -211,7 +211,7 @@ func (e *envelope) addDisks(m *Machine, disks, items []item) error {
 			}
 		}
 		if d.File == "" && (direct || d.Size <= 0) {
-			return errors.New("the OVF descriptor has a disk " + strconv.Quote(cmp.Or(i.Name, i.ID)) + " without its image: export the machine again")
+			return errors.New("the OVF descriptor has a disk " + strconv.Quote(cmp.Or(i.Name, i.ID)) + " without its image: export the VM again")
 		}
 		if strings.EqualFold(d.Packed, "identity") {
 			d.Packed = ""

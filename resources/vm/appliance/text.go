@@ -45,7 +45,7 @@ func parseXML(text []byte) (Machine, error) {
 	case "domain":
 		return parseDomain(text)
 	case "VirtualBox":
-		return Machine{}, fmt.Errorf("%w, but the settings of VirtualBox: export the machine as an appliance (OVA) and import that", ErrUnknown)
+		return Machine{}, fmt.Errorf("%w, but the settings of VirtualBox: export the VM as an appliance (OVA) and import that", ErrUnknown)
 	}
 	return Machine{}, ErrUnknown
 }

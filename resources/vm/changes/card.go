@@ -91,9 +91,9 @@ func cardNamed(s *vm.Settings, text string) (*vm.Network, error) {
 	case len(at) == 1:
 		return at[0], nil
 	case len(at) > 1:
-		return nil, fmt.Errorf("several of its cards are connected to %s: name one by its address, as in %s", text, strings.Join(all, ", "))
+		return nil, fmt.Errorf("several of its NICs are connected to %s: name one by its address, as in %s", text, strings.Join(all, ", "))
 	case len(all) == 0:
-		return nil, fmt.Errorf("it has no network cards")
+		return nil, fmt.Errorf("it has no NICs")
 	}
-	return nil, fmt.Errorf("it has no network card %q: its cards are %s", text, strings.Join(all, ", "))
+	return nil, fmt.Errorf("it has no NIC %q: its NICs are %s", text, strings.Join(all, ", "))
 }

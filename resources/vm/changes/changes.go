@@ -19,7 +19,7 @@ import (
 )
 
 // ErrRefused means that a VM cannot be changed as requested. Nothing was changed.
-var ErrRefused = errors.New("the machine cannot be changed like this")
+var ErrRefused = errors.New("the VM cannot be changed like this")
 
 // A Change is a modification of a VM.
 type Change interface {

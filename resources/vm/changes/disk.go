@@ -54,9 +54,9 @@ func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 		return slot, nil
 	}
 	if running != nil && s.FreeSlot(bus) != 0 {
-		return 0, fmt.Errorf("devices that it still has until its next start take all places for %s: stop and start it first", bus)
+		return 0, fmt.Errorf("all slots for %s are taken by devices that it keeps until its next start: stop and start it first", bus)
 	}
-	return 0, fmt.Errorf("all its places for %s are taken: remove a device", bus)
+	return 0, fmt.Errorf("all its slots for %s are taken: remove a device", bus)
 }
 
 // SetDisk gives a disk another bus, from the next start of the VM.
@@ -123,7 +123,7 @@ func (c RemoveDisk) apply(s, running *vm.Settings) error {
 		return err
 	}
 	if c.Delete && !filepath.IsLocal(d.Path) {
-		return fmt.Errorf("%s is not in its folder: remove it without its file, and delete that by hand", d.Path)
+		return fmt.Errorf("%s is not in the VM's directory: remove the disk without its file, and delete the file by hand", d.Path)
 	}
 	if running != nil && len(running.Disks) > 0 && running.Disks[0].Path == d.Path {
 		return fmt.Errorf("it runs from %s: stop it first", d.Path)

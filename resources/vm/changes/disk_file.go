@@ -39,7 +39,7 @@ func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	c.Path = filepath.Clean(c.Path)
 	base := filepath.Base(c.Path)
 	if !filepath.IsLocal(c.Path) || strings.HasPrefix(base, ".") || base == filepath.Base(vm.SettingsPath(folder)) || filepath.Ext(base) == ".state" {
-		return c, fmt.Errorf("%w: %q is not a disk in its folder: move the file to %s, and give its name", ErrRefused, named, folder)
+		return c, fmt.Errorf("%w: %q is not a disk in its directory: move the file to %s, and give its name", ErrRefused, named, folder)
 	}
 	root, err := os.OpenRoot(folder)
 	if err != nil {
@@ -72,7 +72,7 @@ func formatOf(f *os.File, name, format string) (string, error) {
 		return "qcow2", nil
 	}
 	if _, err := vm.ReadSize(f, "qcow2"); err == nil {
-		return "", errors.New("it begins as a qcow2 image, but has another name: give its format, qcow2 or raw")
+		return "", errors.New("it has a qcow2 header, but a different file extension: give its format, qcow2 or raw")
 	}
 	return "raw", nil
 }
@@ -112,13 +112,13 @@ func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error 
 	defer root.Close()
 	if _, err := root.Lstat(d.Path); err == nil && trash != nil { // which follows no link out of the directory
 		if kept, err := trash.Discard(s, d, filepath.Join(folder, d.Path)); err != nil {
-			return fmt.Errorf("the machine does not have %s any more, but the file stays in its directory: %w", d.Path, err)
+			return fmt.Errorf("the VM does not have %s any more, but the file stays in its directory: %w", d.Path, err)
 		} else if kept {
 			return nil
 		}
 	}
 	if err := root.Remove(d.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("the machine does not have %s any more, but the file was not deleted: %w", d.Path, err)
+		return fmt.Errorf("the VM does not have %s any more, but the file was not deleted: %w", d.Path, err)
 	}
 	return nil // it need not be durable: after a crash, there is a file that nothing uses
 }
@@ -133,7 +133,7 @@ func refuseWithCheckpoints(folder string, c Change) error {
 	}
 	overlays, err := vm.OverlaysIn(folder)
 	if err == nil && len(overlays) > 0 {
-		err = fmt.Errorf("%w: it has checkpoints, which are of the disks that it has now: delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
+		err = fmt.Errorf("%w: it has checkpoints, which depend on its current disks: delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
 	}
 	return err
 }

@@ -29,7 +29,7 @@ func Patiently[T any](ctx context.Context, do func() (T, error), late func(T)) (
 	case <-ctx.Done():
 		go func() { late((<-done).what) }()
 		var none T
-		return none, fmt.Errorf("vm: cannot open the machine's files: %w", context.Cause(ctx))
+		return none, fmt.Errorf("vm: cannot open the VM's files: %w", context.Cause(ctx))
 	}
 }
 

@@ -51,7 +51,7 @@ func Mount(dir string) error {
 		return nil
 	}
 	if err := unix.Mount("quorate-logs", dir, "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, logOptions); err != nil {
-		return fmt.Errorf("vm: mount memory for the machines' logs on %s: %w", dir, err)
+		return fmt.Errorf("vm: mount memory for the VM logs on %s: %w", dir, err)
 	}
 	return nil
 }

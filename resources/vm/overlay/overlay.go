@@ -78,15 +78,15 @@ func (d Disks) open(path string, flags int) (*os.File, error) {
 func Of(folder string, s vm.Settings) (Disks, error) {
 	place := vm.Place{Settings: s, Folder: folder}
 	if len(s.Disks) == 0 {
-		return Disks{}, errors.New("the machine has no disks")
+		return Disks{}, errors.New("the VM has no disks")
 	}
 	if bases := place.Bases(); len(bases) > 0 {
-		return Disks{}, fmt.Errorf("a disk is based on another image, %s: make it independent with `qemu-img rebase -b \"\"` while the machine is off", bases[0])
+		return Disks{}, fmt.Errorf("a disk is based on another image, %s: make it independent with `qemu-img rebase -b \"\"` while the VM is off", bases[0])
 	}
 	d := Disks{folder, slices.Clone(s.Disks)}
 	for i, disk := range d.All {
 		if !filepath.IsLocal(disk.Path) {
-			return Disks{}, fmt.Errorf("the disk %s is not named relative to the machine's folder: move it there, and change its path in %s", disk.Path, vm.SettingsPath(folder))
+			return Disks{}, fmt.Errorf("the path of the disk %s is not relative to the VM's directory: move it there, and change its path in %s", disk.Path, vm.SettingsPath(folder))
 		}
 		f, err := d.open(disk.Path, os.O_RDONLY)
 		if err == nil {
@@ -94,7 +94,7 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 			_ = f.Close() // nothing was written
 		}
 		if err != nil {
-			return Disks{}, fmt.Errorf("the disk %s must be a file in the machine's folder: %w", disk.Path, err)
+			return Disks{}, fmt.Errorf("the disk %s must be a file in the VM's directory: %w", disk.Path, err)
 		}
 	}
 	return d, nil
@@ -112,7 +112,7 @@ func MakeFolder(folder string) error {
 	}
 	own := func(e fs.DirEntry) bool { return ownFile.MatchString(e.Name()) || indexFile.MatchString(e.Name()) }
 	if err == nil && len(entries) > 0 && !slices.ContainsFunc(entries, own) {
-		err = fmt.Errorf("%s contains other files: give that folder another name", path)
+		err = fmt.Errorf("%s contains other files: rename that directory", path)
 	}
 	return err
 }

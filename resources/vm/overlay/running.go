@@ -33,7 +33,7 @@ func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64,
 	for i, disk := range d.All {
 		chain := chains[disk.Path]
 		if len(chain) == 0 {
-			return fmt.Errorf("the machine runs without its disk %s", disk.Path)
+			return fmt.Errorf("the VM runs without its disk %s", disk.Path)
 		}
 		c := qmp.Commit{Job: fmt.Sprint(vm.MergeJob, i), Device: chain[len(chain)-1], Top: vm.NodeOf(chain[0], d.path(i, upper)), Base: vm.NodeOf(chain[0], d.path(i, lower))}
 		if !slices.Contains(chain, c.Top) {
@@ -79,7 +79,7 @@ func await(ctx context.Context, q *qmp.Monitor, want qmp.JobStatus, every time.D
 		all := true
 		for _, j := range jobs {
 			if j.Error != "" || j.Status == qmp.JobConcluded && want != qmp.JobConcluded {
-				return nil, fmt.Errorf("QEMU ended the merge: %s", j.Error)
+				return nil, fmt.Errorf("QEMU aborted the merge: %s", j.Error)
 			}
 			done, total, all = done+j.Progress, total+j.Total, all && j.Status == want
 		}

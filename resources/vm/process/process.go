@@ -133,7 +133,7 @@ func (p *Process) Wait(ctx context.Context) error {
 		})
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return fmt.Errorf("vm: process %d has not ended: %w", p.PID, context.Cause(ctx))
+		return fmt.Errorf("vm: process %d has not exited: %w", p.PID, context.Cause(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("vm: process %d: %w", p.PID, err)

@@ -35,7 +35,7 @@ func (s *Source) join(size int64, beside func(name string) (*os.File, error)) er
 func openPart(p image.Part, beside func(name string) (*os.File, error)) (*os.File, error) {
 	named, err := beside(p.Name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: its data is in %q, which is not in the same folder: copy all files of the disk there", image.ErrUnfit, p.Name)
+		return nil, fmt.Errorf("%w: its data is in %q, which is not in the same directory: copy all files of the disk there", image.ErrUnfit, p.Name)
 	} else if err != nil {
 		return nil, err
 	}

@@ -43,7 +43,7 @@ func Current(folder string) (int, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%s contains %q instead of the number of the folder with the TPM's state", filepath.Join(folder, Folder, current), text)
+		return 0, fmt.Errorf("%s contains %q instead of the number of the TPM state directory", filepath.Join(folder, Folder, current), text)
 	}
 	return n, nil
 }

@@ -92,7 +92,7 @@ func dialNew(ctx context.Context, path string, ended <-chan struct{}) (*qmp.Moni
 		}
 		select {
 		case <-ended:
-			return nil, errors.New("QEMU ended immediately")
+			return nil, errors.New("QEMU exited immediately")
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
 		case <-time.After(dialInterval):
