@@ -58,7 +58,7 @@ func (t *machineTypes) list(ctx context.Context, qemu string) ([]string, error) 
 	}
 	out, err := exec.CommandContext(ctx, qemu, "-machine", "help").Output()
 	if err != nil {
-		return nil, fmt.Errorf("ask QEMU for its machine types: %w", err)
+		return nil, fmt.Errorf("query QEMU's machine types: %w", err)
 	}
 	for sc := bufio.NewScanner(bytes.NewReader(out)); sc.Scan(); {
 		if f := strings.Fields(sc.Text()); len(f) > 1 && f[0] != "Supported" {

@@ -149,7 +149,7 @@ func (r *restoring) volumes(ctx context.Context) {
 	}
 	if r.lacksDisks() { // adding disks requires every node to be up
 		if err := r.m.AddFormerDisks(ctx, r.saved.Disks); err != nil {
-			r.report("volumes", "look for disks", err)
+			r.report("volumes", "discover disks", err)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.saved.Volumes)) {

@@ -189,7 +189,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 // removeCopy removes the copy of a disk, unless its entry was deleted while it was being copied.
 func (t trashRestore) removeCopy(path string) error {
 	if !t.m.Bin(t.entry.Volume).Has(t.entry.ID) {
-		return fmt.Errorf("the entry has left the trash meanwhile, so its copy %s is kept: add it with `clusterctl vm disk add`", path)
+		return fmt.Errorf("the entry was removed from the trash in the meantime, so its copy %s is kept: add it with `clusterctl vm disk add`", path)
 	}
 	return os.Remove(path)
 }

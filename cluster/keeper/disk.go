@@ -339,10 +339,10 @@ func (k *Keeper) endDisk(ctx context.Context, d *groupDisk) {
 func (k *Keeper) clearDisk(name string) error {
 	dir := filepath.Join(k.o.disksDir(), name)
 	if err := shutDownFilesystem(dir); err != nil {
-		return fmt.Errorf("remove what an earlier noded left of disk %s: %w", name, err)
+		return fmt.Errorf("clean up disk %s after an earlier noded: %w", name, err)
 	}
 	if err := syscall.Unmount(dir, syscall.MNT_DETACH|syscall.MNT_FORCE); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOENT) {
-		return fmt.Errorf("remove what an earlier noded left of disk %s: %w", name, err)
+		return fmt.Errorf("clean up disk %s after an earlier noded: %w", name, err)
 	}
 	return nil
 }

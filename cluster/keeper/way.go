@@ -47,7 +47,7 @@ func (a *attached) session() []byte {
 func (a *attached) supplant(ctx context.Context, session []byte) error {
 	var other keeperpb.Session
 	if err := proto.Unmarshal(session, &other); err != nil {
-		return fmt.Errorf("volume %q: cannot read how to end another node's path to it: %w", a.name, err)
+		return fmt.Errorf("volume %q: cannot read how to cut off another node's path to it: %w", a.name, err)
 	}
 	if !overISCSI(other.Url) {
 		return a.removeKey(ctx, disk.Key(other.Key))

@@ -133,7 +133,7 @@ func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uin
 	for _, id := range nodes {
 		luns, err := m.lunsOf(ctx, id, device)
 		if err != nil {
-			return nil, nil, nil, fmt.Errorf("ask %s for its LUNs: %w", names[id], err)
+			return nil, nil, nil, fmt.Errorf("list the LUNs of %s: %w", names[id], err)
 		}
 		for _, l := range luns {
 			key := l.Id

@@ -47,7 +47,7 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 	}
 	caps, err := lun.Capabilities(ctx)
 	if err != nil {
-		return fmt.Errorf("ask %s for its capabilities: %w", url, err)
+		return fmt.Errorf("query the capabilities of %s: %w", url, err)
 	}
 	if !caps.Reservations {
 		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), and cannot be a witness: choose a LUN of a SAN that supports them", url)

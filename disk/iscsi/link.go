@@ -116,7 +116,7 @@ func (s *session) collect(conn *C.struct_q_conn) {
 			case r.dropped:
 				o.err = &disk.AttentionError{ASC: 0x29, ASCQ: 0x03}
 			case c.outcome != C.Q_ANSWERED:
-				o.err = fmt.Errorf("no answer: %w", disk.ErrPathLost)
+				o.err = fmt.Errorf("no response: %w", disk.ErrPathLost)
 			default:
 				over = append(over, s.applyResponse(id, r, o)...)
 			}

@@ -71,7 +71,7 @@ const groupLimit = time.Second
 func reinstate(ctx context.Context, o Options) error {
 	s, err := newSession(ctx, o)
 	if err != nil {
-		return fmt.Errorf("end the session of %s: %w", o.InitiatorName, err)
+		return fmt.Errorf("close the session of %s: %w", o.InitiatorName, err)
 	}
 	o.Log.Info("terminated another node's session", zap.String("initiator", o.InitiatorName), zap.String("target", o.Target), zap.String("portal", o.Portal))
 	return s.Close()

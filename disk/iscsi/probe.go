@@ -24,7 +24,7 @@ const (
 )
 
 // errSilent replaces all timeout errors, so that the reported reason is stable.
-var errSilent = fmt.Errorf("it does not answer: %w", disk.ErrPathLost)
+var errSilent = fmt.Errorf("it does not respond: %w", disk.ErrPathLost)
 
 // watch probes one path until the LUN is closed.
 func (r *router) watch(h *health) {

@@ -96,5 +96,5 @@ func (d Device) Free(w Writers) error {
 	if err := d.Unclaimed(); err != nil || w[anyDevice] == "" {
 		return err
 	}
-	return fmt.Errorf("%s hangs, and may have /dev/%s open for writing: try again when it runs or has ended", w[anyDevice], d.Name)
+	return fmt.Errorf("%s hangs, and may have /dev/%s open for writing: try again when it has resumed or exited", w[anyDevice], d.Name)
 }

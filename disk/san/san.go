@@ -255,7 +255,7 @@ func (s *San) Find(ctx context.Context, name string) (string, error) {
 	case len(urls) > 1:
 		return "", fmt.Errorf("find LUN %q: %s all have this serial number; use the identity or the URL", name, strings.Join(urls, ", "))
 	case faults != nil:
-		return "", fmt.Errorf("find LUN %q: %w among %s; some targets did not answer: %w", name, ErrNotFound, orNone(known), faults)
+		return "", fmt.Errorf("find LUN %q: %w among %s; some targets did not respond: %w", name, ErrNotFound, orNone(known), faults)
 	}
 	return "", fmt.Errorf("find LUN %q: %w; this node sees %s; add a target with `clusterctl san login`", name, ErrNotFound, orNone(known))
 }

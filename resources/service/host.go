@@ -23,7 +23,7 @@ import (
 const cgroupName = "quorate"
 
 // ErrNoCgroups means that services cannot run on this node.
-var ErrNoCgroups = errors.New("this node has no writable cgroups of version 2, which are needed to end everything that a service starts")
+var ErrNoCgroups = errors.New("this node has no writable cgroups of version 2, which are needed to kill all processes that a service starts")
 
 // Host is the node on which services run.
 type Host struct {
@@ -209,7 +209,7 @@ func (c cgroup) end(ctx context.Context) error {
 // gone waits until killed processes have ended.
 func (c cgroup) gone(ctx context.Context) error {
 	if err := c.empty(ctx); err != nil {
-		return fmt.Errorf("killed processes do not end, because the kernel waits for a disk or a server: %w", err)
+		return fmt.Errorf("killed processes do not exit, because the kernel waits for a disk or a server: %w", err)
 	}
 	return nil
 }

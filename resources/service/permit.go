@@ -180,7 +180,7 @@ func (h Host) guard(ctx context.Context, unit string) error {
 		}
 	}
 	if err == nil && p["LoadState"] == "loaded" && p["Slice"] != sliceName {
-		return fmt.Errorf("it would run in %s, where it does not end with the node's lease: see `systemctl cat %s`", p["Slice"], unit)
+		return fmt.Errorf("it would run in %s, where it is not killed when the node loses its lease: see `systemctl cat %s`", p["Slice"], unit)
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func (u Unit) Start(ctx context.Context) error {
 	case err != nil:
 		return u.withJournal(ctx, err, p)
 	case unseen == nil && ended(p["ActiveState"]):
-		return u.withJournal(ctx, errors.New("it ended immediately after its start"), p)
+		return u.withJournal(ctx, errors.New("it exited immediately after its start"), p)
 	}
 	return unseen
 }
@@ -142,9 +142,9 @@ func (u Unit) Validate(ctx context.Context) error {
 	_, err = os.Stat(u.Host.permitOf(u.Name))
 	switch ours := err == nil; {
 	case p["Type"] == "oneshot" && p["RemainAfterExit"] != "yes":
-		return fmt.Errorf("%s ends immediately after its start (Type=oneshot) and so is not a service, unless it has RemainAfterExit=yes", u.Name)
+		return fmt.Errorf("%s exits immediately after its start (Type=oneshot) and so is not a service, unless it has RemainAfterExit=yes", u.Name)
 	case away >= 0:
-		return fmt.Errorf("%s lets another daemon run the service, with %s: when the node loses its lease, nobody could end it in time", u.Name, programs(p["ExecStart"])[away])
+		return fmt.Errorf("%s lets another daemon run the service, with %s: when the node loses its lease, the service could not be killed in time", u.Name, programs(p["ExecStart"])[away])
 	case len(does) > 0 && !ours:
 		return fmt.Errorf("%s %s, but only the cluster may start it: run `systemctl disable --now %s`", u.Name, strings.Join(does, " and "), u.Name)
 	}

@@ -205,7 +205,7 @@ func (s Server) ping(ctx context.Context) error {
 		_, err = c.Read(make([]byte, 1)) // any answer is good
 	}
 	if err != nil {
-		return fmt.Errorf("the NFS server does not answer: %w", err)
+		return fmt.Errorf("the NFS server does not respond: %w", err)
 	}
 	return nil
 }
