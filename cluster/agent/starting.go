@@ -46,7 +46,7 @@ func (s *starts) cancelBefore(nodeEpoch uint64) {
 	all := slices.Clone(s.all)
 	s.mu.Unlock()
 	for _, one := range all {
-		if one.nodeEpoch < nodeEpoch && !mutant.On("epoch ignored") && !mutant.On("stalled start resumed") {
+		if one.nodeEpoch < nodeEpoch && !mutant.On("epoch ignored") && !mutant.On("hung start goes on") {
 			one.cancel()
 		}
 	}

@@ -449,7 +449,7 @@ func TestCreateErrorsHaveRemedies(t *testing.T) {
 		code   connect.Code
 		says   []string
 	}{
-		{"a slash in its name", func(q *apipb.VmCreateRequest) { q.Name = "a/b" }, connect.CodeInvalidArgument, []string{`"a/b" cannot be the name of a machine`}},
+		{"a slash in its name", func(q *apipb.VmCreateRequest) { q.Name = "a/b" }, connect.CodeInvalidArgument, []string{`"a/b" cannot be the name of a VM`}},
 		{"little memory", func(q *apipb.VmCreateRequest) { q.MemoryMib = 1 }, connect.CodeInvalidArgument, []string{"memory_mib 1"}},
 		{"an image that is larger", func(q *apipb.VmCreateRequest) { q.Image = image }, connect.CodeInvalidArgument, []string{image, "at least 3MiB"}},
 		{"no such volume", func(q *apipb.VmCreateRequest) { q.Volume = "Том 3" }, connect.CodeNotFound, []string{"Том 3", "csv list"}},

@@ -278,7 +278,7 @@ func TestCheckpointsBlockDiskChanges(t *testing.T) {
 	}
 	foreign := filepath.Join(r.folder, vm.CheckpointFolder)
 	must(t, errors.Join(os.Mkdir(foreign, 0o700), os.WriteFile(filepath.Join(foreign, "notes.txt"), nil, 0o600)))
-	refused("give that folder another name")
+	refused("rename that directory")
 	must(t, os.RemoveAll(foreign))
 	second := filepath.Join(r.folder, "данные, 1.qcow2")
 	command(t, "qemu-img", "rebase", "-u", "-b", "disk0.raw", "-F", "raw", second)

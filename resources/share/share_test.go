@@ -91,7 +91,7 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 		t.Errorf("a server that answers: %v, %v", runs, err)
 	}
 	answer <- false
-	if runs, err := s.Check(ctx, false); !runs || err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if runs, err := s.Check(ctx, false); !runs || err == nil || !strings.Contains(err.Error(), "does not respond") {
 		t.Errorf("a server that does not answer: %v, %v", runs, err)
 	}
 	must(t, s.Stop(ctx))

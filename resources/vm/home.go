@@ -46,7 +46,7 @@ func NewHome(s Settings, from, to string, move uint64, running bool) (*Home, err
 			return nil, fmt.Errorf("vm: the settings of %s contain the absolute path of its %s, %s, which would change: make it relative to the directory", s.Name, what, path)
 		case inside && !filepath.IsLocal(path):
 			return nil, fmt.Errorf("vm: the %s of %s, %s, is outside its directory", what, s.Name, path)
-		case inside && running && (what == "medium" || what == "second ISO image"):
+		case inside && running && (what == "ISO image" || what == "second ISO image"):
 			return nil, fmt.Errorf("vm: the %s of %s, %s, is in its directory and in its drive: move the VM while it is off", what, s.Name, path)
 		}
 	}
@@ -62,7 +62,7 @@ func (s Settings) files() map[string]string {
 	for i, d := range s.Disks {
 		out[fmt.Sprintf("disk %d", i)] = d.Path
 	}
-	for what, path := range map[string]string{"kernel": s.Kernel, "initrd": s.Initrd, "medium": s.ISO, "second ISO image": s.Drivers} {
+	for what, path := range map[string]string{"kernel": s.Kernel, "initrd": s.Initrd, "ISO image": s.ISO, "second ISO image": s.Drivers} {
 		if path != "" {
 			out[what] = path
 		}

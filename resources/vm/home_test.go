@@ -152,7 +152,7 @@ func TestHomeRefused(t *testing.T) {
 	s, from, to := housed(t)
 	for want, change := range map[string]func(*Settings){
 		"absolute path of its disk 0": func(s *Settings) { s.Disks[0].Path = filepath.Join(from, s.Disks[0].Path) },
-		"is outside its folder":       func(s *Settings) { s.Kernel = "../vmlinuz" },
+		"is outside its directory":    func(s *Settings) { s.Kernel = "../vmlinuz" },
 		"in its drive":                func(s *Settings) { s.ISO = "install.iso" },
 	} {
 		changed := s

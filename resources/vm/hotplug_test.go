@@ -219,7 +219,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	}
 	ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if out, err = changes.Run(ctx, h, l.folder, m, changes.AddDisk{Size: 1 << 20}, anything); err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "does not answer") {
+	if out, err = changes.Run(ctx, h, l.folder, m, changes.AddDisk{Size: 1 << 20}, anything); err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "does not respond") {
 		t.Errorf("a QEMU that hangs: %+v, %v", out, err)
 	}
 	if err := m.Kill(t.Context()); err != nil {
@@ -246,7 +246,7 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 	}
 	l := lab{settings: s, folder: filepath.Join(root, "sql01")}
 	m := start(t, h, l)
-	if out := changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}); len(out.Waits) != 1 || !strings.Contains(out.Why, "without places") {
+	if out := changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}); len(out.Waits) != 1 || !strings.Contains(out.Why, "without free slots") {
 		t.Errorf("its first disk: %+v", out)
 	}
 	if err := m.Kill(t.Context()); err != nil {

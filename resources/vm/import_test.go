@@ -134,7 +134,7 @@ func TestPartsAreBesideTheirDescription(t *testing.T) {
 		t.Fatal(err)
 	}
 	for part, want := range map[string]string{
-		"gone.vmdk": `"gone.vmdk", which is not in the same folder`, "short.vmdk": "should have 5242880 bytes",
+		"gone.vmdk": `"gone.vmdk", which is not in the same directory`, "short.vmdk": "should have 5242880 bytes",
 		secret: "escapes", "../secret": "escapes", "link.vmdk": "escapes",
 	} {
 		if err := os.WriteFile(at("other.vmdk"), []byte(strings.Replace(string(description), "d-flat.vmdk", part, 1)), 0o600); err != nil {

@@ -45,7 +45,7 @@ func TestDiskThatIsBasedOnOthers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, c := range map[string]struct{ base, want string }{
-		"a secret":  {filepath.Join(open, "secret"), "is outside the machine's folder"},
+		"a secret":  {filepath.Join(open, "secret"), "is outside the VM's directory"},
 		"no file":   {"nbd://127.0.0.1/x", "is not a file"},
 		"its loop":  {"disk0.raw", "more than 64"},
 		"a damaged": {"", "not a qcow2 image"},

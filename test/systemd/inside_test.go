@@ -152,7 +152,7 @@ func unfit(t *testing.T) {
 		"web.service":   "on s1: web.service runs and starts at boot, but only the cluster may start it: run `systemctl disable --now web.service`",
 		"ready.service": "ready.service is masked: run `systemctl unmask ready.service`",
 		"none.service":  "there is no unit none.service: install the package that contains it",
-		"once.service":  "ends immediately after its start",
+		"once.service":  "exits immediately after its start",
 		"db.service":    "db.service does not run a service itself: it only makes systemd start and stop other units, and stays active when the service fails; use unit=db@15-main.service",
 		"noded.service": "a part of the cluster software",
 		"pg@.service":   "name one of its instances",

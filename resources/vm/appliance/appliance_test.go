@@ -133,7 +133,7 @@ const domainXML = `<domain type='kvm' id='3'>
   </devices>
 </domain>`
 
-const tpmLost = "the contents of its TPM: the machine gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key"
+const tpmLost = "the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key"
 
 // TestDescriptionsOfOtherPrograms are read in full.
 func TestDescriptionsOfOtherPrograms(t *testing.T) {
@@ -221,13 +221,13 @@ func TestDescriptionsInOtherEncodings(t *testing.T) {
 // TestWhatIsNoMachineIsRefused with the reason.
 func TestWhatIsNoMachineIsRefused(t *testing.T) {
 	for text, part := range map[string]string{
-		"":                         "it is no OVF",
-		"memory: 2GiB":             "it is no OVF",
-		"<html></html>":            "it is no OVF",
-		"<VirtualBox/>":            "export the machine as an appliance",
-		"<Envelope/>":              "has no machine",
+		"":                         "it is not an OVF",
+		"memory: 2GiB":             "it is not an OVF",
+		"<html></html>":            "it is not an OVF",
+		"<VirtualBox/>":            "export the VM as an appliance",
+		"<Envelope/>":              "has no VM",
 		"<Envelope><VirtualSystem": "damaged",
-		"<Envelope><VirtualSystemCollection><VirtualSystem/><VirtualSystem/></VirtualSystemCollection></Envelope>":                                      "several machines",
+		"<Envelope><VirtualSystemCollection><VirtualSystem/><VirtualSystem/></VirtualSystemCollection></Envelope>":                                      "several VMs",
 		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file1" ovf:parentRef="vmdisk2"`, 1):                                             "without snapshots",
 		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file9"`, 1):                                                                     "without its image",
 		strings.Replace(vmwareOVF, `>8192<`, `>99999999999999999999<`, 1):                                                                               "impossible numbers",
@@ -245,7 +245,7 @@ func TestWhatIsNoMachineIsRefused(t *testing.T) {
 		if part == "" && err != nil || part != "" && (err == nil || !strings.Contains(err.Error(), part)) {
 			t.Errorf("%.60q: %v, want %q", text, err, part)
 		}
-		if part == "it is no OVF" && !errors.Is(err, ErrUnknown) {
+		if part == "it is not an OVF" && !errors.Is(err, ErrUnknown) {
 			t.Errorf("%.60q: %v is not ErrUnknown", text, err)
 		}
 	}
