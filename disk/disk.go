@@ -48,7 +48,7 @@ type Reserver interface {
 	Reserve(ctx context.Context, r ReserveOut) error
 	// ResetUnit sends LOGICAL UNIT RESET, and returns nil only if the target responds with Function Complete.
 	ResetUnit(ctx context.Context) error
-	// Capabilities asks the target what it supports.
+	// Capabilities queries the features that the target supports.
 	Capabilities(ctx context.Context) (Capabilities, error)
 }
 

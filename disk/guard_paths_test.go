@@ -98,7 +98,8 @@ func TestOldPathCannotWriteWhenTheUnitIsReset(t *testing.T) {
 	}
 }
 
-// TestResetOnAnotherPathIsRepeated: the path changes between the verification and the reset.
+// TestResetOnAnotherPathIsRepeated checks that a reset is repeated if the path changes between the
+// verification and the reset.
 func TestResetOnAnotherPathIsRepeated(t *testing.T) {
 	ctx := context.Background()
 	_, g, p, _ := onTwoPaths(t, false)

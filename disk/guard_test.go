@@ -92,7 +92,7 @@ func TestGuardWithLeftoverKey(t *testing.T) {
 	}
 }
 
-// TestGuardFencedWhileAway: the key was removed while there was no session.
+// TestGuardFencedWhileAway checks that the guard notices that its key was removed while there was no session.
 func TestGuardFencedWhileAway(t *testing.T) {
 	ctx := context.Background()
 	for _, keep := range []bool{true, false} {
@@ -150,8 +150,8 @@ func TestGuardFencedBetween(t *testing.T) {
 	}
 }
 
-// TestGuardTargetForgot: after a restart without APTPL a node registers again
-// only while it is permitted.
+// TestGuardTargetForgot checks that after a target restart without APTPL, a node registers its key again only
+// while it is permitted to.
 func TestGuardTargetForgot(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)
@@ -175,8 +175,8 @@ func TestGuardTargetForgot(t *testing.T) {
 	must(t, a.WriteAt(ctx, block('a'), 0))
 }
 
-// TestGuardStaleSession: a write that passed the gate before the session was
-// lost is not performed on the next one.
+// TestGuardStaleSession checks that a write that passed the gate before the session was lost is not executed
+// on the next session.
 func TestGuardStaleSession(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)

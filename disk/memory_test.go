@@ -70,8 +70,8 @@ func TestMemoryAllRegistrants(t *testing.T) {
 	must(t, a.WriteAt(ctx, block('a'), 0))
 }
 
-// TestMemoryWriteExclusive: under type 1 the holder alone writes, and a preempt
-// of its key passes the reservation on.
+// TestMemoryWriteExclusive checks that under reservation type 1 only the holder can write, and that
+// preempting its key transfers the reservation.
 func TestMemoryWriteExclusive(t *testing.T) {
 	ctx := context.Background()
 	m := NewMemory(64*testBlock, testBlock)

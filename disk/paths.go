@@ -38,7 +38,7 @@ type Path struct {
 	Access string
 	// Latency is the shortest recent round trip, or zero if the path does not respond.
 	Latency time.Duration
-	// Reason tells why the path cannot be used.
+	// Reason explains why the path cannot be used.
 	Reason string
 }
 

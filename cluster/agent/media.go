@@ -180,7 +180,7 @@ func checkISO(f *os.File, named string) error {
 	return image.CheckMedium(content, info.Size(), named)
 }
 
-// Unfit converts image.ErrUnfit into an RPC error for the caller who named the unsuitable file.
+// Unfit converts image.ErrUnfit into an RPC error for the caller that named the unsuitable file.
 func Unfit(err error) error {
 	if errors.Is(err, image.ErrUnfit) {
 		return connect.NewError(connect.CodeFailedPrecondition, err)

@@ -104,7 +104,7 @@ func withInterval(it Runner, res *pb.Resource, op resources.Op) Runner {
 	return agent
 }
 
-// unsupportedRunner stands for a resource that cannot run on this node.
+// unsupportedRunner is the runner of a resource that cannot run on this node.
 type unsupportedRunner struct{ why error }
 
 func (i unsupportedRunner) Start(context.Context) error { return i.why }

@@ -216,7 +216,7 @@ func (a *Agent) restore(ctx context.Context, folder string, act cluster.StartMac
 // errStartCancelled aborts the loading of a saved state. The state is kept.
 var errStartCancelled = errors.New("its start was cancelled")
 
-// whileStartWanted returns a context that ends when a VM is no longer to be started.
+// whileStartWanted returns a context that is cancelled when the VM should no longer start.
 func (a *Agent) whileStartWanted(ctx context.Context, name string) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	a.spawn(func() {

@@ -10,8 +10,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// StartProblems lists what a node lacks to start a VM: from a saved state described by by, or from its disks
-// if by is nil. Free memory is not checked, because the VM may still be running.
+// StartProblems lists what a node lacks to start a VM: from the saved state that the parameter by describes,
+// or from the VM's disks if by is nil. Free memory is not checked, because the VM may still be running.
 func (a *Agent) StartProblems(ctx context.Context, p vm.Place, by *pb.SavedBy, node uint64) (problems []string, err error) {
 	needs := migration.Needs{Name: p.Name, CPUModel: p.CPUModel, MachineType: p.MachineType, Networks: NetworksOf(p.Settings)}
 	if needs.CPUModel == vm.ClusterCPU {

@@ -395,7 +395,8 @@ func (v *storageMoves) settle(ctx context.Context, name string) (*pb.StorageMove
 	return mv, nil
 }
 
-// clean removes what a storage move has left in the VM's process and on the volume that the VM does not use.
+// clean removes the leftovers of a storage move from the VM's process and from the volume that the VM does
+// not use.
 func (v *storageMoves) clean(ctx context.Context, act cluster.CleanStorage) error {
 	mv, err := v.settle(ctx, act.Group)
 	if err != nil || mv.GetId() != act.Move {
@@ -434,7 +435,7 @@ func (v *storageMoves) remove(ctx context.Context, folder string, move uint64) e
 	}
 }
 
-// removeLeftover removes what an ended move has left, and reports that.
+// removeLeftover removes the leftovers of a finished storage move, and reports the removal.
 func (v *storageMoves) removeLeftover(ctx context.Context, act cluster.RemoveLeftover) error {
 	if err := v.a.World.Machines.RemoveHome(v.home(act.Volume, act.Folder), act.Move); err != nil {
 		return errors.Join(err, v.a.sleep(ctx, removeTimeout))

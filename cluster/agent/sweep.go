@@ -10,7 +10,7 @@ import (
 // sweepInterval is the least time between two searches of a volume for incomplete VMs.
 const sweepInterval = 5 * time.Second
 
-// volumeSweep is what the last search of a volume has found.
+// volumeSweep is the result of the last scan of a volume.
 type volumeSweep struct {
 	at       time.Time
 	modified time.Time // of the volume's root

@@ -206,7 +206,7 @@ func freeDiskName(place vm.Place, old string) string {
 	}
 }
 
-// machine moves a VM's directory back, and makes the VM highly available if it was before.
+// machine moves a VM's directory out of the trash, and makes the VM highly available if it was before.
 func (t trashRestore) machine(ctx context.Context) error {
 	name := cmp.Or(names.Clean(t.req.NewName), t.entry.Machine)
 	present, exists := t.owner()

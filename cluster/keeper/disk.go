@@ -335,7 +335,7 @@ func (k *Keeper) endDisk(ctx context.Context, d *groupDisk) {
 	d.log.Info("disk detached")
 }
 
-// clearDisk removes what a previous noded has left of a disk. The caller holds the disk's lock.
+// clearDisk cleans up a disk after a previous noded. The caller holds the disk's lock.
 func (k *Keeper) clearDisk(name string) error {
 	dir := filepath.Join(k.o.disksDir(), name)
 	if err := shutDownFilesystem(dir); err != nil {

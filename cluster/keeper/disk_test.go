@@ -148,7 +148,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 		t.Errorf("registered are %+v", k)
 	}
 
-	// b comes back. Only the cluster tells it that another node has the disk.
+	// Node b comes back, and learns only from the cluster that another node has the disk.
 	r.leader.set(r.leader.silent, 2, false)
 	b.configure(r, 2)
 	wait.For(t, "b is active", func() bool { return b.fetchStatus().State == string(active) })

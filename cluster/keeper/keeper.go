@@ -186,7 +186,7 @@ func (k *Keeper) Start(ctx context.Context) error {
 	return nil
 }
 
-// recoverState takes over from the previous noded, or cleans up what that process has left.
+// recoverState takes over from the previous noded, or cleans up after that process.
 func (k *Keeper) recoverState(ctx context.Context, conf *config) error {
 	if err := k.connectHolder(ctx); err != nil {
 		k.log.Error("no holder process: VMs cannot survive a restart of noded", zap.Error(err))

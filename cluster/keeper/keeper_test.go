@@ -196,7 +196,7 @@ func TestUncleanRelease(t *testing.T) {
 	a.onLUN(func(op disk.Op) error {
 		switch {
 		case op.Kind == disk.OpWrite && !op.Done:
-			<-op.Context.Done() // never answered
+			<-op.Context.Done() // this write never completes
 			return op.Context.Err()
 		case op.Kind == disk.OpReset:
 			return disk.ErrPathLost

@@ -84,7 +84,7 @@ func (k *Keeper) configure(c config) error {
 
 func (s service) Attach(ctx context.Context, r *connect.Request[keeperpb.AttachRequest]) (*connect.Response[keeperpb.AttachResponse], error) {
 	path, err := s.k.attach(ctx, r.Msg)
-	switch { // so that the caller can tell
+	switch { // so that the caller can detect this case
 	case errors.Is(err, disk.ErrNoUnit):
 		return nil, rpcerr.WithReason(connect.CodeUnavailable, rpcerr.NoLUN, fmt.Errorf("%s: %w", csv.ReasonNoLUN, err))
 	case errors.Is(err, disk.ErrPathLost):

@@ -18,8 +18,8 @@ import (
 // closeMargin is the extra time that closing a volume may take after its VMs' shutdown timeout.
 const closeMargin = time.Minute
 
-// UntilClosed waits until a volume is closed on every node, or removed if still accepts that. On a timeout
-// the error says what is still pending. saves means that VMs are saved first.
+// UntilClosed waits until a volume is closed on every node, or until it is removed if the callback still
+// accepts that. On a timeout the error lists what is still pending. saves means that VMs are saved first.
 func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Volume) error, saves bool) error {
 	limit := m.LongestStop(ctx, name) + closeMargin
 	if saves {

@@ -37,7 +37,7 @@ type session struct {
 	connGeneration int      // counts connections
 	out            []queuedFrame
 	running        map[uint64]bool // requests in progress
-	cancelled      map[uint64]bool // requests in progress that are to be cancelled
+	cancelled      map[uint64]bool // requests in progress that must be cancelled
 	forgotten      uint64
 	onDevice       int // number of I/Os in progress on the node's behalf
 	supplanting    supplantCoalescer

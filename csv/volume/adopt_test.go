@@ -82,7 +82,7 @@ func adopted(t *testing.T, dev disk.Device, m model, to AdoptOptions) {
 	checkClean(t, v)
 }
 
-// TestInspectWritesNothing looks at a volume whose journal was not replayed.
+// TestInspectWritesNothing checks that inspecting a volume whose journal was not replayed writes nothing.
 func TestInspectWritesNothing(t *testing.T) {
 	mem, v := checkRig(t)
 	if _, err := v.Create(RootIno, "late", New{Mode: 0o100644}, 1); err != nil {

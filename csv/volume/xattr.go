@@ -132,7 +132,7 @@ func (v *Volume) RemoveXattr(ino uint64, name string, now int64) (Inode, error) 
 	return i, nil
 }
 
-// dropXattrs removes all extended attributes of an inode, which is to be removed itself.
+// dropXattrs removes all extended attributes of an inode that is about to be removed.
 func (v *Volume) dropXattrs(ino uint64) {
 	var names []string
 	v.xattrs(ino, func(name string, _ []byte) bool {

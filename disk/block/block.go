@@ -25,7 +25,7 @@ import (
 	"quorate/disk/scsi"
 )
 
-// Options tell how to use a device.
+// Options configure the use of a device.
 type Options struct {
 	// Timeout is how long a command may be outstanding before the path is considered lost; 0 means 5 s.
 	Timeout time.Duration
@@ -232,8 +232,8 @@ func (d *device) flushing(o *opened, n int) {
 	o.flushed = time.Now()
 }
 
-// enter counts a command on the present path, or looks for one. session is the session to which the
-// command is bound, or 0.
+// enter registers a command on the current path, and searches for a path if there is none. session is the
+// session to which the command is bound, or 0.
 func (d *device) enter(session uint64) (*opened, error) {
 	if o, err := d.current(session); o != nil || err != nil {
 		return o, err
@@ -278,7 +278,7 @@ func (d *device) current(session uint64) (*opened, error) {
 	return o, nil
 }
 
-// useLocked makes o the path from now on.
+// useLocked makes o the current path.
 func (d *device) useLocked(o *opened) {
 	d.session++
 	o.session, o.fresh = d.session, true
@@ -314,7 +314,7 @@ func (d *device) leave(o *opened) {
 	}
 }
 
-// Close ends the use of the device; commands in the kernel end by themselves.
+// Close closes the device. Commands in the kernel finish by themselves.
 func (d *device) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -88,7 +88,7 @@ func basics(t *testing.T, a, b disk.LUN, ga, gb *disk.Guard) {
 	if err := gb.WriteAt(ctx, want[:4096], 4096); !errors.Is(err, disk.ErrFenced) {
 		t.Errorf("write of the fenced: %v", err)
 	}
-	for range 3 { // the reset's unit attention, and then for good
+	for range 3 { // first the reset's unit attention, and then a permanent error
 		err = b.WriteAt(ctx, want[:512], 0)
 	}
 	if !errors.Is(err, disk.ErrConflict) {
@@ -107,7 +107,7 @@ func heldBack(t *testing.T, ga, gb *disk.Guard) {
 	for _, removed := range []bool{false, true} {
 		scsivm.Cut(pathB, true)
 		began := time.Now()
-		for { // it is cut soon
+		for { // the path is cut soon
 			if err := gb.WriteAt(ctx, old, 0); err != nil {
 				if !errors.Is(err, disk.ErrPathLost) {
 					t.Fatalf("write on the cut path = %v, want ErrPathLost", err)
@@ -155,7 +155,8 @@ func again(t *testing.T, g *disk.Guard) {
 	t.Logf("writes again after %v", time.Since(began))
 }
 
-// comesBack: the kernel drops a device whose path is away for long, and makes a new one.
+// comesBack checks the case where the kernel removes a device whose path is down for long, and creates a new
+// device.
 func comesBack(t *testing.T, gb *disk.Guard) {
 	must(t, os.WriteFile("/sys/block/"+filepath.Base(scsivm.Path(t, pathB))+"/device/delete", []byte("1"), 0))
 	if err := gb.WriteAt(t.Context(), make([]byte, 512), 1<<20); !errors.Is(err, disk.ErrPathLost) {
@@ -170,7 +171,7 @@ func comesBack(t *testing.T, gb *disk.Guard) {
 	again(t, gb)
 }
 
-// multipath: of two paths one is lost, and the node goes on over the other, with its key.
+// multipath checks that a node that loses one of two paths continues on the other path, and keeps its key.
 func multipath(t *testing.T, ga *disk.Guard) {
 	ctx := t.Context()
 	table := fmt.Sprintf("0 131072 multipath 1 queue_if_no_path 0 1 1 service-time 0 2 2 %s 1 1 %s 1 1", scsivm.Path(t, pathB), scsivm.Path(t, pathC))
@@ -194,7 +195,7 @@ func multipath(t *testing.T, ga *disk.Guard) {
 	}
 	for _, path := range []int{pathB, pathC} {
 		scsivm.Cut(path, true)
-		for err == nil { // it is cut soon; a write under way would have to end first
+		for err == nil { // the path is cut soon, and a write in progress would have to finish first
 			err = gm.ReadAt(ctx, make([]byte, 4096), 8192)
 		}
 		if !errors.Is(err, disk.ErrPathLost) {

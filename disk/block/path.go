@@ -131,7 +131,7 @@ type opened struct {
 	asked   chan struct{}
 }
 
-// Limits of looking for a path.
+// Limits of the search for a path.
 const (
 	pathLimit = 2 * time.Second // timeout for testing one path
 	pathPause = 500 * time.Millisecond

@@ -56,8 +56,8 @@ func newQueue() *queue {
 	return q
 }
 
-// begin waits until the command may enter the kernel. It returns false if the caller has given up
-// the command, which must then not be sent.
+// begin waits until the command may enter the kernel. It returns false if the caller has abandoned the
+// command, which must then not be sent.
 func (q *queue) begin(t *ticket) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()

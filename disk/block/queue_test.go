@@ -21,7 +21,7 @@ type hanging struct {
 	gone  map[string]bool // paths on which there is no such unit
 	names []string        // of the paths, by their descriptors
 	count int             // descriptors
-	sent  []string        // what reached the unit, with the path
+	sent  []string        // the commands that reached the unit, each with its path
 }
 
 func newHanging() *hanging {
@@ -37,7 +37,7 @@ func (h *hanging) set(path string, cut bool) {
 	h.cond.Broadcast()
 }
 
-// lack has a path say that it does not lead to such a unit.
+// lack makes a path report that the unit does not exist.
 func (h *hanging) lack(path string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -217,7 +217,7 @@ func TestUnitIsGone(t *testing.T) {
 		h.set("sda", false)
 		synctest.Wait()
 		time.Sleep(pathPause)
-		for range 2 { // the second is answered from memory
+		for range 2 { // the second call is served from the cache
 			if err := command(); !errors.Is(err, disk.ErrNoUnit) || !errors.Is(err, disk.ErrPathLost) || disk.Uncertain(err) {
 				t.Fatalf("no path has the unit: %v", err)
 			}

@@ -99,7 +99,7 @@ func sgIO(fd int, cdb []byte, dir scsi.Direction, data []byte, timeout time.Dura
 // hostTimeOut is DID_TIME_OUT (scsi/scsi_status.h).
 const hostTimeOut = 0x03
 
-// errTimedOut means that the kernel got no answer in time, and has aborted the command
+// errTimedOut means that the kernel got no response in time, and has aborted the command
 // (scmd_eh_abort_handler in Linux's drivers/scsi/scsi_error.c).
 var errTimedOut = fmt.Errorf("SG_IO: the kernel aborted the command after a timeout: %w", disk.ErrPathLost)
 

@@ -89,7 +89,7 @@ func TestDeviceRefuses(t *testing.T) {
 	}
 }
 
-// TestFillTakesTheSpace: a filled file has all its blocks.
+// TestFillTakesTheSpace checks that all blocks of a filled file are allocated.
 func TestFillTakesTheSpace(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "f")
 	d, err := Open(path, 3<<20+BlockSize)

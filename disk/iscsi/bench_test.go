@@ -69,7 +69,7 @@ func BenchmarkWrite4KDepth32(b *testing.B) {
 }
 func BenchmarkWrite1MDepth4(b *testing.B) { benchParallel(b, 4, 1<<20, benchLUN(b).WriteAt) }
 
-// BenchmarkWriteFlush4K is what the witness does: one write, made durable.
+// BenchmarkWriteFlush4K measures the witness's I/O pattern: one write, followed by a flush.
 func BenchmarkWriteFlush4K(b *testing.B) {
 	l := benchLUN(b)
 	benchParallel(b, 1, 4096, func(ctx context.Context, p []byte, off int64) error {

@@ -99,8 +99,8 @@ func (b *Book) Add(target string, portals ...string) error {
 	return err
 }
 
-// Set replaces the portals of a target, and forgets which of them were reached: a portal that was
-// removed from the SAN then no longer counts as lost.
+// Set replaces the portals of a target, and forgets which of them were reached, so that a portal that was
+// removed from the SAN is no longer considered lost.
 func (b *Book) Set(target string, portals ...string) error {
 	_, err := b.change(target, func(e entry) {
 		clear(e.Portals)

@@ -38,7 +38,8 @@ const (
 // health holds the probe results of one path. It has no clock: times are passed as arguments.
 type health struct {
 	portal string
-	// fault tells why the path does not lead to the LUN; nil if it does, or if nothing is known yet.
+	// fault is the reason why the path does not lead to the LUN. It is nil if the path works, or has not been
+	// probed yet.
 	fault  error
 	access scsi.Access
 	// since is when the path began working in its current access state; zero while it does not work.

@@ -27,7 +27,7 @@ func until(at time.Duration, before, after wire) wire {
 	}
 }
 
-// stalls answers for 20 ms after each pause.
+// stalls responds for 20 ms after each pause.
 func stalls(pause time.Duration) wire {
 	return func(sent time.Duration) (time.Duration, scsi.Access) {
 		period := pause + 20*time.Millisecond

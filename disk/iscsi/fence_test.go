@@ -140,7 +140,7 @@ func startVictim(t *testing.T, url string) (*exec.Cmd, *bufio.Scanner) {
 func TestLateWrites(t *testing.T) {
 	runs := 20
 	if tgttest.LIO() {
-		runs = 5 // each takes seconds
+		runs = 5 // each run takes seconds
 	}
 	if v := os.Getenv(runsEnv); v != "" {
 		var err error
@@ -159,7 +159,7 @@ func TestLateWrites(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			runs := runs
 			if mode == "restarted" && os.Getenv(runsEnv) == "" {
-				runs = restartPoints // each takes seconds
+				runs = restartPoints // each run takes seconds
 			}
 			if mode == "stopped" && tgttest.LIO() {
 				runs = 1 // LIO completes a reset only after it has timed out a silent initiator
@@ -291,7 +291,7 @@ func TestBystander(t *testing.T) {
 		})
 		wg.Go(func() {
 			var err error
-			for err == nil || errors.Is(err, disk.ErrPathLost) && ctx.Err() == nil { // its session is ended first
+			for err == nil || errors.Is(err, disk.ErrPathLost) && ctx.Err() == nil { // the victim's session is terminated first
 				err = b.WriteAt(ctx, make([]byte, lateSize), int64((16+i)*lateSize))
 			}
 			if !errors.Is(err, disk.ErrFenced) {

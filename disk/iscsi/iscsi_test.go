@@ -43,7 +43,8 @@ func TestDiscoverAndList(t *testing.T) {
 	t.Logf("%+v", infos)
 }
 
-// TestLUNNumbersFrom256: each number leads to its own unit, and is listed so.
+// TestLUNNumbersFrom256 checks that LUN numbers from 256 on each address their own unit, and are listed
+// correctly.
 func TestLUNNumbersFrom256(t *testing.T) {
 	ctx := testContext(t)
 	sizes := map[int]int64{1: 64 << 20, 255: 65 << 20, 256: 66 << 20, 257: 67 << 20, 16383: 68 << 20}

@@ -49,10 +49,10 @@ type CHAP struct {
 	PeerUser, PeerPassword string
 }
 
-// Options tell how to reach a LUN.
+// Options describe how to reach a LUN.
 type Options struct {
-	// URL is iscsi://host[:port]/target/lun; it stands for Portal, Target
-	// and LUN. It carries no password.
+	// URL is iscsi://host[:port]/target/lun, an alternative to Portal, Target and LUN. It carries no
+	// password.
 	URL string
 	// Portal is host[:port]. The port is 3260 unless given.
 	Portal string
@@ -81,7 +81,7 @@ type Options struct {
 	route route // set for the data session of a disk.Multipath
 }
 
-// route tells a session at which portal to log in.
+// route selects the portal at which a session logs in.
 type route interface {
 	// next returns the portal for the next login.
 	next() string
@@ -91,7 +91,7 @@ type route interface {
 	working() []string
 }
 
-// EnsureDefaults resolves the URL and fills in what was left out.
+// EnsureDefaults resolves the URL and sets defaults for unset options.
 func (o *Options) EnsureDefaults() error {
 	if o.URL != "" {
 		portal, target, lun, err := ParseURL(o.URL)
@@ -171,7 +171,7 @@ func withPort(portal string) string {
 	return net.JoinHostPort(strings.Trim(portal, "[]"), DefaultPort)
 }
 
-// ParseURL takes iscsi://host[:port]/target/lun apart.
+// ParseURL parses iscsi://host[:port]/target/lun.
 func ParseURL(s string) (portal, target string, lun int, err error) {
 	bad := func(why string) (string, string, int, error) {
 		return "", "", 0, fmt.Errorf("%q is not the URL of a LUN, iscsi://host:port/target/lun: %s", s, why)

@@ -118,7 +118,7 @@ func openPaths(ctx context.Context, o Options) (disk.LUN, error) {
 func alternativesAt(ctx context.Context, o Options, portal string) []string {
 	ctx, cancel := context.WithTimeout(ctx, discoverLimit)
 	defer cancel()
-	targets, _ := Discover(ctx, portal, o) // a target need not allow it
+	targets, _ := Discover(ctx, portal, o) // a target may refuse discovery
 	var named []string
 	for _, t := range targets {
 		if SameName(t.IQN, o.Target) {

@@ -35,7 +35,7 @@ func twoCables(t *testing.T, groups bool, change ...func(*tgt.Options)) (tgttest
 	a, b := tgttest.NewCable(t, o.Portal, 0), tgttest.NewCable(t, second, group)
 	o.Portal, o.Portals = a.Portal, NewBook(t.TempDir())
 	must(t, o.Portals.Add(testIQN, a.Portal, b.Portal))
-	for _, c := range []*tgttest.Cable{a, b} { // a discovery would lead around the cables
+	for _, c := range []*tgttest.Cable{a, b} { // a discovery would bypass the cables
 		o.Portals.discovered(testIQN, c.Portal, time.Now().Add(time.Hour))
 	}
 	return target, o, map[string]*tgttest.Cable{a.Portal: a, b.Portal: b}
@@ -144,7 +144,8 @@ func TestPortalOfTheURLIsDead(t *testing.T) {
 	}
 }
 
-// TestPathToAnotherLUNIsNotUsed: a second SAN has a target of the same name.
+// TestPathToAnotherLUNIsNotUsed checks that a path is not used if it leads to a second SAN with a target of
+// the same name.
 func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	_, o := startTarget(t)
 	_, twin := startTarget(t, func(o *tgt.Options) {

@@ -193,7 +193,7 @@ func (s *session) leave(why string) {
 // discard makes the kernel drop unsent data when the connection is closed. Otherwise the kernel would send it
 // when the path returns. The caller holds mu.
 func (s *session) discard() {
-	_ = s.link.raw.Control(func(fd uintptr) { // safety does not depend on it
+	_ = s.link.raw.Control(func(fd uintptr) { // safety does not depend on this option
 		_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 	})
 }

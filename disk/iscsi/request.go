@@ -22,7 +22,7 @@ type request struct {
 	reset bool
 	slow  bool // the command may take longer than others, and delay them
 	began time.Time
-	// batched says that its caller will call SendQueued.
+	// batched means that the caller will call SendQueued.
 	batched bool
 	// aborts is the ID of the request that this ABORT TASK request aborts, or 0.
 	aborts uint64

@@ -70,7 +70,7 @@ func TestTransfersOfABatchEnd(t *testing.T) {
 	first, second := write(1), write(2)
 	b.Send()
 	must(t, errors.Join(<-first, <-second))
-	must(t, <-write(3)) // whose batch nobody sends
+	must(t, <-write(3)) // the batch of this request is never sent
 	got := make([]byte, 4*4096)
 	must(t, l.ReadAt(ctx, got, 0))
 	for i, v := range got {

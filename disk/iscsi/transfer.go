@@ -27,7 +27,7 @@ func (p path) request(timeout time.Duration) *request {
 	return &request{unit: p.unit, began: now, deadline: now.Add(timeout)}
 }
 
-// Do carries out one command.
+// Do executes one command.
 func (p path) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
 	r := p.command(c)
 	o, err := p.do(ctx, r)

@@ -38,7 +38,7 @@ func TestMemoryOfAnAbandonedCommandIsTheCallers(t *testing.T) {
 		must(t, target.Resume())
 		awaitPending(t, ctx, s, 0)
 	}
-	// The target asks for most of so large a write only when it runs again.
+	// The target requests most of such a large write only when it resumes.
 	first, second := bytes.Repeat([]byte{1}, 1<<20), bytes.Repeat([]byte{2}, 1<<20)
 	b := bytes.Clone(first)
 	abandon(l.WriteAt, b, second)

@@ -110,7 +110,7 @@ func (s *session) watch(now time.Time) bool {
 	kept := s.waits[:0]
 	for _, r := range s.waits {
 		switch {
-		case r.state.Load() == abandoned: // nobody waits for it
+		case r.state.Load() == abandoned: // no caller waits for this request
 		case now.After(r.deadline):
 			r.finish(outcome{err: fmt.Errorf("no session with the target: %w", disk.ErrPathLost)})
 		default:

@@ -44,11 +44,11 @@ const (
 var (
 	// ErrFull means that the active area is full: compact first.
 	ErrFull = errors.New("the journal is full")
-	// ErrBroken says that an earlier write failed and its outcome is unknown.
+	// ErrBroken means that an earlier write failed and its outcome is unknown.
 	ErrBroken = errors.New("the journal is unusable after an earlier failed write")
-	// ErrForeign says that the region holds something else.
+	// ErrForeign means that the region does not hold this owner's journal.
 	ErrForeign = errors.New("it contains no journal of this owner")
-	// ErrCorrupt says that durable records are damaged.
+	// ErrCorrupt means that durable records are damaged.
 	ErrCorrupt = errors.New("the journal is damaged")
 )
 
@@ -58,8 +58,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Options struct {
 	// Offset and Size bound the region, in bytes, multiples of 4096.
 	Offset, Size int64
-	// Owner names what the journal belongs to, at most 64 bytes. Opening
-	// another owner's journal fails with ErrForeign.
+	// Owner identifies the journal's owner, in at most 64 bytes. Opening another owner's journal fails with
+	// ErrForeign.
 	Owner string
 }
 
@@ -83,7 +83,7 @@ func (o Options) validate(dev disk.Info) error {
 	return errors.Join(errs...)
 }
 
-// Contents is what a journal held when it was opened.
+// Contents is the data that a journal held when it was opened.
 type Contents struct {
 	Snapshot []byte
 	Records  [][]byte

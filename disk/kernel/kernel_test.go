@@ -186,7 +186,7 @@ func TestProcessThatHangsHidesNoWriter(t *testing.T) {
 	if err := sda.Free(got); got["sdb"] != "qemu (process 00)" || !strings.Contains(fmt.Sprint(err), "process 0 hangs") {
 		t.Errorf("found %v, and for sda: %v", got, err)
 	}
-	if err := errors.Join(os.WriteFile(hangs, nil, 0o600), os.Remove(hangs)); err != nil { // which ends the read
+	if err := errors.Join(os.WriteFile(hangs, nil, 0o600), os.Remove(hangs)); err != nil { // this ends the read
 		t.Fatal(err)
 	}
 	if err := sda.Free(m.writers(time.Minute)); err != nil {

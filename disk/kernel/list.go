@@ -21,7 +21,7 @@ var stable = []string{"wwn-", "nvme-uuid.", "nvme-eui.", "dm-uuid-mpath-", "scsi
 type LUN struct {
 	// Info has a name below /dev/disk/by-id as its URL.
 	disk.Info
-	// Device is what that name leads to.
+	// Device is the device node to which the name resolves.
 	Device Device
 }
 

@@ -29,7 +29,7 @@ const anyDevice = ""
 // one thread however often it is searched for.
 var inspections singleflight.Group
 
-// Writers looks at the open files of all processes. If one hangs, no device is Free.
+// Writers scans the open files of all processes. If a process hangs, no device is Free.
 func (t Tree) Writers() Writers { return t.writers(writersLimit) }
 
 func (t Tree) writers(limit time.Duration) Writers {

@@ -22,14 +22,14 @@ const (
 	opIdentify = 0x06
 )
 
-// effect is what a command can do to the namespace.
+// effect classifies how a command can change the namespace.
 type effect int
 
 const (
 	harmless     effect = iota // no effect, however late the command arrives
-	writing                    // it changes data
-	registration               // it changes this host's key
-	reserving                  // it changes the reservation, or the keys of others
+	writing                    // the command changes data
+	registration               // the command changes this host's key
+	reserving                  // the command changes the reservation, or other hosts' keys
 )
 
 // command is one command to the namespace.
@@ -127,7 +127,7 @@ type connection interface {
 	close()
 }
 
-// attachment is what the kernel knows about a namespace.
+// attachment is the kernel's information about a namespace.
 type attachment struct {
 	info disk.Info
 	host string // the host identifier

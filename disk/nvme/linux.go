@@ -40,7 +40,7 @@ type device struct {
 	nsid uint32
 }
 
-// connect opens a device, and asks sysfs about the very device that was opened.
+// connect opens a device, and reads the sysfs attributes of exactly the device that was opened.
 func connect(path string) (connection, attachment, error) {
 	fd, err := unix.Open(path, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -115,7 +115,7 @@ func (d device) pass(c command, timeout time.Duration) (status, error) {
 		})
 	}
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", err, disk.ErrNotReady) // it was closed
+		return 0, fmt.Errorf("%w: %w", err, disk.ErrNotReady) // the device was closed
 	}
 	return status(result), failure(errno)
 }
@@ -137,6 +137,6 @@ func failure(errno unix.Errno) error {
 // uptime is how long ago this kernel started.
 func uptime() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // zero is the safe side
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // zero is the safe value
 	return time.Duration(t.Nano())
 }

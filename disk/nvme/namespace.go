@@ -12,7 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// Options tell how to use a namespace.
+// Options configure the use of a namespace.
 type Options struct {
 	// Timeout is how long a command may be outstanding before the path is considered lost; 0 means 5 s.
 	Timeout time.Duration
@@ -35,7 +35,7 @@ const (
 	ledgerDir = "/run/quorate-nvme"
 )
 
-// server is what a namespace needs of the server.
+// server is the host information that a namespace needs.
 type server struct {
 	connect   func(path string) (connection, attachment, error)
 	ledgerDir string
@@ -74,8 +74,8 @@ var (
 	_ disk.Forcer    = (*namespace)(nil)
 )
 
-// Open opens the namespace at path. It refuses one that is connected in a way that allows no fence. One
-// without reservations opens, and says so in its Capabilities.
+// Open opens the namespace at path. It refuses a namespace whose connection does not allow fencing. A
+// namespace without reservations can be opened, and reports their absence in its Capabilities.
 func Open(ctx context.Context, path string, o Options) (disk.LUN, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -143,7 +143,7 @@ func (n *namespace) Session() uint64 {
 // Lingers reports whether abandoned commands may still change the namespace.
 func (n *namespace) Lingers() bool { return n.ledger.lingers() }
 
-// Close ends the use of the namespace; commands in the kernel end by themselves.
+// Close closes the namespace. Commands in the kernel finish by themselves.
 func (n *namespace) Close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -152,7 +152,7 @@ func (n *namespace) Close() error {
 	return nil
 }
 
-// Rescan asks for the size again.
+// Rescan rereads the size.
 func (n *namespace) Rescan(ctx context.Context) (disk.Info, error) {
 	c := identify(ofNamespace)
 	if err := n.run(ctx, c); err != nil {

@@ -15,7 +15,7 @@ import (
 	"quorate/disk"
 )
 
-// afterlife is that of the script's controller.
+// afterlife is the quiesce period of the fake controller.
 const afterlife = 45 * time.Second
 
 // script is a fake kernel that records commands, and responds as the test specifies.
@@ -50,7 +50,7 @@ func (s *script) pass(c command, _ time.Duration) (status, error) {
 	return 0, nil
 }
 
-// took returns what was sent since the last call, and changes the script.
+// took returns the commands sent since the last call, and replaces the script.
 func (s *script) took(change func()) []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -145,7 +145,8 @@ func TestWritesOfEarlierProcessesAreWaitedFor(t *testing.T) {
 	}
 }
 
-// TestLostKeyIsNoticedBeforeAWrite: the target has restarted in a pause, and a read came first.
+// TestLostKeyIsNoticedBeforeAWrite checks that a lost key is detected before the next write, if the target
+// restarted while idle and a read came first.
 func TestLostKeyIsNoticedBeforeAWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, n := scripted(t, time.Hour)
@@ -166,7 +167,8 @@ func TestLostKeyIsNoticedBeforeAWrite(t *testing.T) {
 	})
 }
 
-// TestKeysOfOthersGoByPreemptAndAbort: action 2 and type 5, also before a Clear.
+// TestKeysOfOthersGoByPreemptAndAbort checks that other hosts' keys are removed with action 2 (preempt and
+// abort) and type 5, also before a Clear.
 func TestKeysOfOthersGoByPreemptAndAbort(t *testing.T) {
 	s, n := scripted(t, time.Hour)
 	s.report = reportOf(1, writeExclusive, 2, 0xb, 0xa, 0xc)

@@ -150,7 +150,7 @@ func parseReport(b []byte) (disk.Reservations, error) {
 	return r, nil
 }
 
-// Reserve carries out the commands that do what PERSISTENT RESERVE OUT does in SCSI. A preempt always aborts.
+// Reserve executes the NVMe equivalents of SCSI's PERSISTENT RESERVE OUT. A preempt always aborts.
 func (n *namespace) Reserve(ctx context.Context, r disk.ReserveOut) error {
 	if err := n.reservable(); err != nil {
 		return err
@@ -171,7 +171,7 @@ func (n *namespace) Reserve(ctx context.Context, r disk.ReserveOut) error {
 	case disk.Release:
 		return n.run(ctx, release(releaseOnly, r.Key, rtype))
 	case disk.Preempt, disk.PreemptAbort:
-		if r.ServiceKey == 0 { // it would remove all other hosts
+		if r.ServiceKey == 0 { // the command would remove all other hosts
 			return fmt.Errorf("preempt on %s: the key to remove is missing", n.path)
 		}
 		return n.run(ctx, acquire(preemptAndAbort, r.Key, r.ServiceKey, rtype))
@@ -194,7 +194,7 @@ func (n *namespace) register(ctx context.Context, r disk.ReserveOut) (err error)
 	switch ignore := r.Action == disk.RegisterIgnore; {
 	case ignore && r.ServiceKey == 0:
 		if err = do(unregister|ignoreKey, 0); errors.Is(err, disk.ErrConflict) {
-			err = nil // it was not registered
+			err = nil // the key was not registered
 		}
 	case ignore:
 		// Register is refused to a host that has another key.

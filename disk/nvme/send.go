@@ -30,7 +30,7 @@ const (
 // errUnverified means that a command was not sent, because the keys must be read first.
 var errUnverified = fmt.Errorf("the target may have restarted: %w", disk.ErrNotReady)
 
-// run carries out a command.
+// run executes a command.
 func (n *namespace) run(ctx context.Context, c command) (err error) {
 	for try := range tries {
 		err = n.runOnce(ctx, c)
@@ -165,7 +165,7 @@ func (n *namespace) noteResponse() {
 	n.answered = time.Now()
 }
 
-// lose ends a session, if it is still the present one.
+// lose ends a session, if it is still the current one.
 func (n *namespace) lose(session uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

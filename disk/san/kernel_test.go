@@ -39,8 +39,8 @@ func madeUp(t *testing.T, namespaces int) kernel.Tree {
 	return kernel.Tree(root)
 }
 
-// TestLUNsOfTheKernel: 1 is free, 2 is the cluster's, 3 is mounted, 4 is reserved, 5 is also a target's, and 6
-// has become another LUN.
+// TestLUNsOfTheKernel checks the reported use of the kernel's LUNs: 1 is free, 2 is the cluster's, 3 is
+// mounted, 4 is reserved, 5 is also reachable through a target, and 6 has been replaced by another LUN.
 func TestLUNsOfTheKernel(t *testing.T) {
 	used := func(id string) string { return map[string]string{"uuid.2": "the witness"}[id] }
 	s, err := Open(Options{StateDir: t.TempDir(), Kernel: madeUp(t, 6), Used: used, Log: zap.NewNop()})

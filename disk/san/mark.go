@@ -21,7 +21,7 @@ const (
 	markSamples = 64
 )
 
-// errOtherData means that a read returned something else than another node had written.
+// errOtherData means that a read returned different data than another node had written.
 var errOtherData = errors.New("the last block does not contain what the former owner wrote")
 
 // markOf fills a block with data that only this key has. Every byte after the key is random, so that a

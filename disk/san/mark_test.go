@@ -22,14 +22,15 @@ func onMemory(t *testing.T, end []byte) *probe {
 	return &probe{lun: m}
 }
 
-// TestMarkSparesData: the last block is written only where nothing but the mark of a test is at the end.
+// TestMarkSparesData checks that the last block is written only if the end of the LUN holds nothing but a
+// test mark.
 func TestMarkSparesData(t *testing.T) {
 	const key = ProbeKeys | 7
 	half := markOf(key, 512)
 	copy(half[256:], make([]byte, 256))
-	backup := make([]byte, 33*512) // as a GPT has one, whose last block is its header
+	backup := make([]byte, 33*512) // a GPT has data there: its backup header is the last block
 	copy(backup, "entries")
-	raw := make([]byte, 2<<20) // data in the middle alone, as of a program that uses no file system
+	raw := make([]byte, 2<<20) // data only in the middle, as from a program that uses no file system
 	for i := range len(raw) / 4 {
 		raw[i] = 0xdb
 	}

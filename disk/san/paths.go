@@ -79,7 +79,7 @@ func (s *San) notePortals() (err error) {
 	return err
 }
 
-// renewPortals makes the book have the portals that a login has found, and those of other logins.
+// renewPortals updates the book with the portals that a login has found, and those of other logins.
 func (s *San) renewPortals(asked string, targets []Target) (err error) {
 	for _, t := range targets {
 		if t.Favourite {

@@ -78,7 +78,7 @@ type ProbeResult struct {
 	// Reservations, Persist, PreemptAbort, TaskAborted, CacheReported, WriteCache and FUA are for
 	// "capabilities".
 	Reservations, Persist, PreemptAbort, TaskAborted, CacheReported, WriteCache, FUA bool
-	// Spared says that "mark" or "unmark" found data, and wrote nothing.
+	// Spared means that "mark" or "unmark" found data, and wrote nothing.
 	Spared bool
 	// Latency is of single reads of one block, or for "load" of single writes with their flush, sorted.
 	Latency []time.Duration

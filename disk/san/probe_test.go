@@ -12,7 +12,7 @@ import (
 	"quorate/test/lab/tgt/tgttest"
 )
 
-// TestProbe plays the test of reservations between two nodes.
+// TestProbe runs the reservation test between two nodes.
 func TestProbe(t *testing.T) {
 	ctx := t.Context()
 	_, portal := startTarget(t)

@@ -18,10 +18,10 @@ import (
 	"quorate/disk/open"
 )
 
-// ErrNotFound says that this node sees no such target or LUN.
+// ErrNotFound means that this node sees no such target or LUN.
 var ErrNotFound = errors.New("not found on the SAN")
 
-// Options tell what a San needs. StateDir and Log must be given.
+// Options configure a San. StateDir and Log are required.
 type Options struct {
 	// StateDir keeps the favourites (san.yaml) and the initiator name where
 	// EtcDir has none.
@@ -34,9 +34,10 @@ type Options struct {
 	InitiatorName string
 	// Holds describes the contents of a LUN, or returns "". Nil means disk.ReadSignature.
 	Holds func(context.Context, disk.Device) (string, error)
-	// Kernel is where LUNs of the kernel are looked for: kernel.Server, or empty for nowhere.
+	// Kernel is the tree in which the kernel's LUNs are searched: kernel.Server, or empty to disable the
+	// search.
 	Kernel kernel.Tree
-	// Used returns what the cluster uses the LUN with that identity for, or "". It may be nil.
+	// Used returns the purpose for which the cluster uses the LUN with that identity, or "". It may be nil.
 	Used func(id string) string
 	Log  *zap.Logger
 }
@@ -134,8 +135,8 @@ func (s *San) Close() {
 // InitiatorName is this node's name on the SAN.
 func (s *San) InitiatorName() string { return s.name }
 
-// Discover asks a portal for its targets and lists each one's LUNs. A target
-// whose LUNs cannot be listed says why in its Error.
+// Discover queries a portal for its targets and lists their LUNs. If a target's LUNs cannot be listed, its
+// Error field has the reason.
 func (s *San) Discover(ctx context.Context, portal string, chap iscsi.CHAP) ([]Target, error) {
 	found, err := iscsi.Discover(ctx, portal, iscsi.Options{InitiatorName: s.name, Purpose: "scan", CHAP: chap, Log: s.opt.Log})
 	if err != nil {
@@ -204,7 +205,7 @@ func (s *San) List(ctx context.Context) ([]Target, error) {
 	return s.list(ctx, true), nil
 }
 
-// Device looks at a LUN that this node's kernel has.
+// Device inspects a LUN that is attached to this node's kernel.
 func (s *San) Device(ctx context.Context, path string) (LUN, error) {
 	if !strings.HasPrefix(path, "/dev/") {
 		return LUN{}, fmt.Errorf("%q is not a device of the kernel: its name must begin with /dev/", path)
@@ -292,8 +293,8 @@ func (s *San) secretFor(target string, given iscsi.CHAP) secret {
 	return secret{}
 }
 
-// choosePortal is where to log in: the portal that was asked, if the target is
-// there, else the first that the target names.
+// choosePortal returns the portal for the login: the requested portal if the target is reachable there, or
+// else the first that the target lists.
 func choosePortal(asked string, portals []string) string {
 	o := iscsi.Options{Portal: asked}
 	_ = o.EnsureDefaults() // targets were found there

@@ -170,7 +170,8 @@ func TestHolds(t *testing.T) {
 	}
 }
 
-// TestInitiatorName prefers the administrator's, and refuses a bad one.
+// TestInitiatorName checks that the administrator's initiator name is preferred, and that an invalid name is
+// refused.
 func TestInitiatorName(t *testing.T) {
 	etc, state := t.TempDir(), t.TempDir()
 	o := Options{StateDir: state, EtcDir: etc}

@@ -9,9 +9,9 @@ import (
 	"quorate/disk"
 )
 
-// step is what a ProbeRequest can ask for.
+// step is an operation that a ProbeRequest can request.
 type step struct {
-	// changes: reservations or data are touched, so the LUN must be free.
+	// changes is set if the step modifies reservations or data, so the LUN must be unused.
 	changes bool
 	do      func(context.Context, *probe, ProbeRequest) (ProbeResult, error)
 }
@@ -32,7 +32,7 @@ var steps = map[string]step{
 	"check":        {false, probeCheck},
 	"unmark":       {true, probeUnmark},
 	"load":         {true, probeLoad},
-	"close":        {false, nil}, // Probe does it
+	"close":        {false, nil}, // handled by Probe itself
 }
 
 func stepNames() []string { return slices.Sorted(maps.Keys(steps)) }
@@ -88,8 +88,7 @@ func probeClear(ctx context.Context, p *probe, r ProbeRequest) (ProbeResult, err
 	return ProbeResult{}, err
 }
 
-// probeWrite writes the last block back as it was read. Nobody else writes
-// there: the LUN is free.
+// probeWrite writes the last block back unchanged. The LUN is unused, so there is no concurrent writer.
 func probeWrite(ctx context.Context, p *probe, _ ProbeRequest) (ProbeResult, error) {
 	info := p.lun.Info()
 	buf := make([]byte, info.BlockSize)

@@ -14,7 +14,7 @@ type Access string
 
 // The access states.
 const (
-	Symmetric     Access = "" // the target has no ALUA: all its ports are alike
+	Symmetric     Access = "" // the target has no ALUA: all its ports are equivalent
 	Optimized     Access = "optimized"
 	NonOptimized  Access = "non-optimized"
 	Standby       Access = "standby"
@@ -22,7 +22,7 @@ const (
 	Transitioning Access = "transitioning"
 )
 
-// Port is what a unit reports about itself and the target port at which it is asked.
+// Port describes a unit and the target port through which it was queried.
 type Port struct {
 	// ID and Serial are as in disk.Info.
 	ID, Serial string
@@ -30,8 +30,8 @@ type Port struct {
 	Group int
 }
 
-// Ping asks for the unit's identity, as in disk.Info. It is an INQUIRY, which is answered in every
-// access state and under every reservation, and leaves unit attentions where they are (SAM-5 5.14).
+// Ping queries the unit's identity, as in disk.Info. It sends an INQUIRY, which succeeds in every access
+// state and under every reservation, and does not clear unit attentions (SAM-5 5.14).
 func Ping(ctx context.Context, t Transport) (id string, err error) {
 	b, err := designators(ctx, t)
 	return identity(b), err
@@ -42,7 +42,7 @@ func designators(ctx context.Context, t Transport) ([]byte, error) {
 	switch {
 	case err != nil && fatal(err):
 		return nil, err
-	case len(p) > 0 && p[0] != 0: // peripheral qualifier and device type of a disk that is there
+	case len(p) > 0 && p[0] != 0: // peripheral qualifier and device type of a connected disk
 		return nil, fmt.Errorf("INQUIRY: %w", disk.ErrNoUnit)
 	}
 	return page(p, 0x83), nil
@@ -117,7 +117,7 @@ func AccessAt(ctx context.Context, t Transport, port Port) (Access, error) {
 	return Symmetric, nil
 }
 
-// groupAccess finds a group's state in the answer to REPORT TARGET PORT GROUPS.
+// groupAccess finds a group's state in the response to REPORT TARGET PORT GROUPS.
 func groupAccess(b []byte, group int) (a Access, found bool) {
 	const head = 8 // of a descriptor, in bytes; each of its ports has 4 more
 	for b = b[min(4, len(b)):]; len(b) >= head; b = b[min(len(b), head+4*int(b[7])):] {

@@ -11,14 +11,14 @@ import (
 	"quorate/disk"
 )
 
-// Limits are what a unit says about the size of a transfer (VPD page 0xB0).
+// Limits are a unit's transfer size limits (VPD page 0xB0).
 type Limits struct {
-	// MaxTransfer is in bytes; zero where the unit does not say.
+	// MaxTransfer is in bytes; zero if the unit reports no limit.
 	MaxTransfer int64
 }
 
-// Ready waits until the unit answers TEST UNIT READY, and consumes the unit
-// attentions that a new session begins with.
+// Ready waits until TEST UNIT READY succeeds, and consumes the unit attentions that a new session begins
+// with.
 func Ready(ctx context.Context, t Transport) error {
 	var err error
 	for range 16 {

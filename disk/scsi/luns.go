@@ -33,11 +33,11 @@ func (a Address) Number() (int, bool) {
 
 const (
 	firstUnits = 512       // number of units that the first REPORT LUNS buffer holds
-	maxUnits   = 16384 + 1 // all that have a number, and a well-known one
+	maxUnits   = 16384 + 1 // all numbered LUNs, and a well-known LUN
 )
 
-// Addresses lists the logical units of a target (REPORT LUNS, SPC-4 6.33); t may be any unit
-// of it. Those without a number are left out.
+// Addresses lists the logical units of a target (REPORT LUNS, SPC-4 6.33). t may be any unit of the target.
+// Units without a number are omitted.
 func Addresses(ctx context.Context, t Transport) ([]Address, error) {
 	for room := firstUnits; ; room = maxUnits {
 		buf := make([]byte, 8+8*room)

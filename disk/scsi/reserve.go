@@ -73,7 +73,7 @@ func Names(ctx context.Context, t Transport, key disk.Key) ([]string, error) {
 	return names, nil
 }
 
-// persistIn returns the answer's header and as much of its body as is there.
+// persistIn returns the response's header and the available part of its body.
 func persistIn(ctx context.Context, t Transport, action byte, name string, size uint16) ([]byte, error) {
 	name = "PERSISTENT RESERVE IN, " + name
 	cdb := make([]byte, 10)
@@ -103,9 +103,8 @@ var actionNames = map[disk.Action]string{
 	disk.Preempt: "PREEMPT", disk.PreemptAbort: "PREEMPT AND ABORT", disk.RegisterIgnore: "REGISTER AND IGNORE EXISTING KEY",
 }
 
-// Reserve is PERSISTENT RESERVE OUT. What the target refuses as unknown
-// (20/00), or as an invalid field (24/00, 26/00) of PREEMPT AND ABORT or of a
-// command with APTPL, wraps disk.ErrUnsupported.
+// Reserve sends PERSISTENT RESERVE OUT. The error wraps disk.ErrUnsupported if the target rejects the command
+// as unknown (20/00), or rejects a field (24/00, 26/00) of PREEMPT AND ABORT or of a command with APTPL.
 func Reserve(ctx context.Context, t Transport, r disk.ReserveOut) error {
 	name, ok := actionNames[r.Action]
 	if !ok {
@@ -146,7 +145,7 @@ func Capabilities(ctx context.Context, t Transport) (disk.Capabilities, error) {
 	}
 	if _, err := persistIn(ctx, t, 0, "READ KEYS", 8+8*maxKeys); err != nil {
 		var sense *disk.SenseError
-		if errors.As(err, &sense) && sense.Key == 5 { // ILLEGAL REQUEST: it does not know the command
+		if errors.As(err, &sense) && sense.Key == 5 { // ILLEGAL REQUEST: the target does not support the command
 			return c, nil
 		}
 		return c, err // other errors say nothing about the target's capabilities
@@ -202,8 +201,8 @@ func caching(ctx context.Context, t Transport) (reported, cache, fua bool, err e
 	return reported, !reported || b[2]&0x04 != 0, head[2]&0x10 != 0, nil
 }
 
-// taskAborted reads TAS from the control mode page (SPC-4 7.5.8). A unit that does not say is
-// taken to have it off.
+// taskAborted reads TAS from the control mode page (SPC-4 7.5.8). If the unit does not report TAS, it is
+// assumed to be off.
 func taskAborted(ctx context.Context, t Transport) (bool, error) {
 	_, b, err := modePage(ctx, t, 0x0a, "control")
 	return len(b) > 5 && b[5]&0x40 != 0, err

@@ -32,7 +32,7 @@ const (
 type Command struct {
 	// CDB is 6 to 16 bytes.
 	CDB []byte
-	// Direction tells what Data is for.
+	// Direction is the direction in which Data is transferred.
 	Direction Direction
 	// Data is filled or sent. It belongs to the transport until Do returns.
 	Data []byte
@@ -43,7 +43,7 @@ type Command struct {
 	Batch *disk.Batch
 }
 
-// Result is a command's outcome as the target gave it.
+// Result is a command's outcome as the target reported it.
 type Result struct {
 	// Status is the SCSI status byte (SAM-5 5.3.1).
 	Status byte
@@ -66,14 +66,13 @@ const (
 
 // Transport carries commands to one logical unit.
 type Transport interface {
-	// Do carries out one command. Its error is about the path (wrapping
-	// disk.ErrPathLost, disk.ErrClosed or the context's), or a
-	// *disk.AttentionError for a new session; the target's own verdict is in
-	// the Result.
+	// Do executes one command. An error concerns the path (wrapping disk.ErrPathLost, disk.ErrClosed or the
+	// context's error), or is a *disk.AttentionError for a new session. The target's own status is in the
+	// Result.
 	Do(ctx context.Context, c Command) (Result, error)
 	// ResetUnit sends LOGICAL UNIT RESET; nil means that the target acknowledged it.
 	ResetUnit(ctx context.Context) error
-	// Close ends the path.
+	// Close closes the path.
 	Close() error
 }
 
@@ -131,7 +130,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// surfaced tells which unit attentions the caller must see.
+// surfaced reports whether the caller must see a unit attention.
 func surfaced(r Result) bool { return r.ASC == 0x29 || r.ASC == 0x2a }
 
 // transientNotReady reports whether the unit is temporarily busy: becoming ready (01), changing its path
@@ -147,7 +146,7 @@ func (r Result) notReady(ascqs ...byte) bool {
 	return r.Status == statusCheck && r.Key == 2 && r.ASC == 0x04 && slices.Contains(ascqs, r.ASCQ)
 }
 
-// err is the error of a status that is not good.
+// err returns the error for a status other than GOOD.
 func (r Result) err() error {
 	switch r.Status {
 	case statusConflict:

@@ -115,7 +115,8 @@ func TestReservationsAreReadAtOneGeneration(t *testing.T) {
 	}
 }
 
-// TestTaskAborted reads TAS as LIO and SCST say it, and from a unit that has no such page.
+// TestTaskAborted checks that TAS is parsed from the responses of LIO and SCST, and from a unit without a
+// control mode page.
 func TestTaskAborted(t *testing.T) {
 	ctx := context.Background()
 	page := []byte{15, 0, 0, 0, 0x0a, 10, 2, 0, 0, 0x40, 0, 0, 0, 0, 0, 0}
@@ -131,7 +132,8 @@ func TestTaskAborted(t *testing.T) {
 	}
 }
 
-// TestCaching reads WCE and DPOFUA, and tells a unit without a cache from one that does not say.
+// TestCaching checks that WCE and DPOFUA are parsed, and that a unit without a cache is distinguished from a
+// unit that does not report its cache.
 func TestCaching(t *testing.T) {
 	for _, c := range []struct {
 		name                 string
@@ -163,7 +165,7 @@ func (s *cdbs) Do(_ context.Context, c Command) (Result, error) {
 	return Result{}, nil
 }
 
-// TestForcedWrite sets FUA in that write alone.
+// TestForcedWrite checks that FUA is set only in a forced write.
 func TestForcedWrite(t *testing.T) {
 	s := &cdbs{}
 	u := &Unit{t: s, info: disk.Info{BlockSize: 512}, chunk: 512}
@@ -176,8 +178,9 @@ func TestForcedWrite(t *testing.T) {
 	}
 }
 
-// TestUnitInUseHasReservations: MODE SENSE conflicts with another node's reservation, and an
-// error that is not about the command says nothing of what the unit can do.
+// TestUnitInUseHasReservations checks that a unit is still reported to support reservations if MODE SENSE
+// conflicts with another node's reservation, and that an unrelated error does not affect the reported
+// capabilities.
 func TestUnitInUseHasReservations(t *testing.T) {
 	keys := make([]byte, 8)
 	s := &script{results: []Result{{Status: statusConflict}, {Status: statusConflict}, {Moved: 8}, {Moved: 8}, {Status: statusConflict}}, data: [][]byte{nil, nil, keys, keys, nil}}

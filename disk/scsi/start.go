@@ -6,7 +6,7 @@ import (
 	"quorate/disk"
 )
 
-// Starter is a Transport that can carry out a command without a goroutine that waits for it.
+// Starter is a Transport that can execute a command without a waiting goroutine.
 type Starter interface {
 	// Start is like Do, and calls done once with the results. done must not block.
 	Start(ctx context.Context, c Command, done func(Result, error))
@@ -33,7 +33,7 @@ func (u *Unit) Start(ctx context.Context, t disk.Transfer, done func(error)) boo
 	return true
 }
 
-// answered is a Transport whose first command has been carried out already.
+// answered is a Transport whose first command has already been executed.
 type answered struct {
 	Transport
 	result Result

@@ -12,8 +12,7 @@ import (
 	"quorate/disk"
 )
 
-// maxTransfer bounds one READ or WRITE in bytes, where the unit allows more or
-// does not say.
+// maxTransfer limits one READ or WRITE, in bytes, if the unit allows more or reports no limit.
 const maxTransfer = 1 << 20
 
 // Unit is a disk.LUN over a Transport. The data path uses READ and WRITE (16)
@@ -104,8 +103,8 @@ func (u *Unit) WriteAt(ctx context.Context, p []byte, off int64) error {
 	return u.transfer(ctx, disk.Transfer{Write: true, Data: p, Offset: off}, 0)
 }
 
-// forceUnitAccess is FUA in byte 1 of WRITE (16): the data is in a non-volatile cache or on the
-// medium before the target answers (SBC-3, WRITE (10) command, which WRITE (16) refers to).
+// forceUnitAccess is FUA in byte 1 of WRITE (16): the data is in a non-volatile cache or on the storage
+// medium before the target responds (SBC-3, WRITE (10) command, which WRITE (16) refers to).
 const forceUnitAccess = 0x08
 
 // WriteForced implements disk.Forcer.
@@ -127,7 +126,7 @@ func (u *Unit) transfer(ctx context.Context, t disk.Transfer, flags byte) error 
 	return nil
 }
 
-// run carries out c, which is the command of t.
+// run executes c, the command of the transfer t.
 func (u *Unit) run(ctx context.Context, by Transport, t disk.Transfer, c Command) error {
 	verb, name := "read", "READ (16)"
 	if t.Write {
@@ -155,8 +154,8 @@ func (u *Unit) command(t disk.Transfer, flags byte) Command {
 	return c
 }
 
-// flushPatience is what Linux gives a flush too (SD_TIMEOUT times SD_FLUSH_TIMEOUT_MULTIPLIER in
-// drivers/scsi/sd.h): a large cache in front of slow disks takes long.
+// flushPatience is the timeout of a flush, the same as in Linux (SD_TIMEOUT times SD_FLUSH_TIMEOUT_MULTIPLIER
+// in drivers/scsi/sd.h): flushing a large cache to slow disks takes long.
 const flushPatience = 60 * time.Second
 
 // Flush is SYNCHRONIZE CACHE of the whole unit.
@@ -182,7 +181,7 @@ func (u *Unit) Reservations(ctx context.Context) (disk.Reservations, error) {
 	return r, u.wrapError("read the reservations of", err)
 }
 
-// Reserve carries out one PERSISTENT RESERVE OUT.
+// Reserve sends one PERSISTENT RESERVE OUT.
 func (u *Unit) Reserve(ctx context.Context, r disk.ReserveOut) error {
 	return u.wrapError("change the reservations of", Reserve(ctx, u.t, r))
 }
@@ -206,7 +205,7 @@ func (u *Unit) EndSessions(ctx context.Context, victim disk.Key) error {
 	return u.wrapError("end sessions with", err)
 }
 
-// Capabilities asks the target what it can do.
+// Capabilities queries the features that the target supports.
 func (u *Unit) Capabilities(ctx context.Context) (disk.Capabilities, error) {
 	c, err := Capabilities(ctx, u.t)
 	return c, u.wrapError("read the capabilities of", err)

@@ -45,11 +45,11 @@ func (e *ConflictError) Error() string {
 
 // Intervals between probes.
 const (
-	// Careful is for an address that an administrator names.
+	// Careful is the interval for an address that an administrator specifies.
 	Careful = 400 * time.Millisecond
-	// Hasty is for a failover.
+	// Hasty is the interval for a failover.
 	Hasty = 100 * time.Millisecond
-	// probes is how many are sent (RFC 5227, PROBE_NUM).
+	// probes is the number of ARP probes (RFC 5227, PROBE_NUM).
 	probes = 3
 )
 
@@ -105,7 +105,7 @@ func (i Interface) Probe(ctx context.Context, addr netip.Addr, every time.Durati
 	return false, &ConflictError{Address: addr, MAC: mac}
 }
 
-// Add adds an address that was probed before. It is no error if the interface already has it.
+// Add adds an address that was probed before. It is not an error if the interface already has the address.
 func (i Interface) Add(addr netip.Addr, subnet netip.Prefix) error {
 	_, err := i.Ensure(addr, subnet, nil)
 	return err
@@ -141,8 +141,8 @@ func (i Interface) add(addr netip.Addr, bits, flags int) (missing bool, err erro
 	return true, nil
 }
 
-// Announce tells the neighbours where the address is now (RFC 5227 section 2.3;
-// RFC 4861 section 7.2.6).
+// Announce announces the address's new location to the neighbours (RFC 5227 section 2.3; RFC 4861 section
+// 7.2.6).
 func (i Interface) Announce(addr netip.Addr) error {
 	var err error
 	if addr.Is4() {

@@ -100,7 +100,7 @@ func TestAddressIsAddedAndRemoved(t *testing.T) {
 				t.Fatalf("nobody has it: %v, %v", contested, err)
 			}
 			check(t, i.Add(c.addr, c.subnet))
-			check(t, i.Add(c.addr, c.subnet)) // once more is no error
+			check(t, i.Add(c.addr, c.subnet)) // repeating the call is not an error
 			check(t, i.Announce(c.addr))
 			w.over(func() {
 				j, err := Find(c.subnet)

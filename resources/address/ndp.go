@@ -86,7 +86,7 @@ func (i Interface) flags(addr netip.Addr) (int, error) {
 	return 0, fmt.Errorf("%s was removed from %s", addr, i.Name)
 }
 
-// neighbour returns the MAC of another machine from the kernel's neighbour cache, or nil.
+// neighbour returns the MAC address of another host from the kernel's neighbour cache, or nil.
 func (i Interface) neighbour(ctx context.Context, addr netip.Addr) net.HardwareAddr {
 	ctx, cancel := context.WithTimeout(ctx, neighbourLimit)
 	defer cancel()

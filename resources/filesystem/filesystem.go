@@ -36,8 +36,8 @@ import (
 // Filesystem is a file system in an image, with its mount point.
 type Filesystem struct{ Image, Mount string }
 
-// Create makes an image of this size, in bytes, with an empty file system. An existing one is not
-// changed, and is no error.
+// Create creates an image of this size, in bytes, with an empty file system. An existing image is not
+// changed, and is not an error.
 func Create(ctx context.Context, image string, size int64) error {
 	if _, err := os.Stat(image); err == nil {
 		return nil
@@ -47,7 +47,7 @@ func Create(ctx context.Context, image string, size int64) error {
 	if err := os.MkdirAll(filepath.Dir(image), 0o755); err != nil {
 		return err
 	}
-	// Under another name until it is complete.
+	// Use a temporary name until the image is complete.
 	made := image + ".new"
 	f, err := os.OpenFile(made, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600) // its contents are private
 	if err != nil {
@@ -89,7 +89,7 @@ func (f Filesystem) Start(ctx context.Context) error {
 		return fmt.Errorf("its image cannot be used: %w", err)
 	}
 	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&0o007 != 0 { // created by an earlier version
-		_ = os.Chmod(f.Image, mode.Perm()&^0o007) // a share may refuse it
+		_ = os.Chmod(f.Image, mode.Perm()&^0o007) // a network share may refuse the change
 	}
 	if m, err := mountedAt(f.Mount); err != nil || m != nil {
 		return errors.Join(err, fmt.Errorf("%s is already mounted at %s", m, f.Mount))
@@ -108,9 +108,8 @@ func (f Filesystem) Start(ctx context.Context) error {
 		}
 		return f.mount("ext4", "errors=remount-ro")
 	case disk.XFS:
-		// The mount is its check: it replays the journal, and data is verified when it is read. A
-		// file system that was shut down before, and that somebody still has open, has the same
-		// UUID.
+		// This file system needs no fsck: mounting replays the journal, and data is verified when it is read.
+		// An earlier instance that was shut down, but is still open in some process, has the same UUID.
 		if err := f.mount("xfs", "nouuid"); err != nil {
 			return fmt.Errorf("if the file system is damaged, run xfs_repair while the group is off: %w", err)
 		}
@@ -247,7 +246,7 @@ func (m *mount) String() string {
 // end shuts the file system down, waits for the writes in progress, and unmounts it.
 func (m *mount) end() error {
 	there, err := m.shutdown()
-	if err != nil && !errors.Is(err, unix.EIO) { // this means that it was already shut down
+	if err != nil && !errors.Is(err, unix.EIO) { // the file system was already shut down
 		return fmt.Errorf("shut down %s: %w", m.at, err)
 	}
 	if err == nil && !there {
@@ -268,7 +267,7 @@ func (m *mount) end() error {
 	}
 	localServer.releaseClients(m, time.Now())
 	err = unix.Unmount(m.at, unix.MNT_DETACH)
-	if errors.Is(err, unix.EINVAL) { // another process has done it meanwhile: noded or clusterd
+	if errors.Is(err, unix.EINVAL) { // noded or clusterd has unmounted it concurrently
 		err = nil
 	}
 	return errors.Join(device.Close(), err)
@@ -287,7 +286,7 @@ func (m *mount) shutdown() (there bool, err error) {
 	return true, unix.IoctlSetPointerInt(int(dir.Fd()), shutdown, withoutFlush)
 }
 
-// mountedAt returns what is mounted at a place, or nil.
+// mountedAt returns the mount at a path, or nil.
 func mountedAt(at string) (*mount, error) {
 	all, err := mounts()
 	for i := len(all) - 1; i >= 0; i-- {

@@ -18,7 +18,7 @@ import (
 // kinds of file systems, in images of the test's own.
 var kinds = []string{"ext4", "xfs"}
 
-// made is one of ext4.
+// made returns an ext4 file system in an image.
 func made(t *testing.T) (Filesystem, context.Context) { return madeOf(t, "ext4") }
 
 func madeOf(t *testing.T, kind string) (Filesystem, context.Context) {
@@ -35,7 +35,7 @@ func madeOf(t *testing.T, kind string) (Filesystem, context.Context) {
 	f := Filesystem{Image: filepath.Join(dir, "volume", "shop", "db.img"), Mount: filepath.Join(dir, "a place")}
 	size := int64(32 << 20)
 	if kind == "xfs" {
-		size = 320 << 20 // the smallest that it can
+		size = 320 << 20 // the minimum size that mkfs accepts
 		if _, err := exec.LookPath("mkfs.xfs"); err != nil {
 			t.Skip("needs mkfs.xfs (Debian package xfsprogs)")
 		}
@@ -80,7 +80,7 @@ func isThereAtTheNextMount(t *testing.T, kind string) {
 	must(t, f.Stop(ctx))
 	runs(t, f, false)
 	must(t, f.Stop(ctx))
-	must(t, Create(ctx, f.Image, 64<<20)) // it is there, and stays
+	must(t, Create(ctx, f.Image, 64<<20)) // the image exists, and is kept
 	must(t, f.Start(ctx))
 	if b, err := os.ReadFile(filepath.Join(f.Mount, "x")); string(b) != "kept" {
 		t.Errorf("ReadFile after a remount = %q, %v; want \"kept\"", b, err)
@@ -198,7 +198,7 @@ func TestFreedSpaceIsGivenBack(t *testing.T) {
 				must(t, unix.Stat(f.Image, &st))
 				return st.Blocks * 512
 			}
-			removed := func() int64 { // what the image takes up then
+			removed := func() int64 { // the space that the image occupies afterwards
 				must(t, os.WriteFile(x, bytes.Repeat([]byte("data"), size/4), 0o600))
 				must(t, run(ctx, "sync", "-f", f.Mount))
 				must(t, os.Remove(x))

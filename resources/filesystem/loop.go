@@ -16,8 +16,8 @@ import (
 // loopTries is how often another loop device is requested if some other process takes it first.
 const loopTries = 16
 
-// mount mounts the image with a loop device, which is removed with the mount. mount(8) would first
-// access the files of all existing loop devices, and wait for one that does not answer.
+// mount mounts the image with a loop device, which is removed with the mount. mount(8) would first access the
+// files of all existing loop devices, and block on any file that does not respond.
 func (f Filesystem) mount(kind, options string) error {
 	image, err := os.OpenFile(f.Image, os.O_RDWR, 0)
 	if err != nil {
@@ -65,17 +65,16 @@ func loop(image *os.File) (*os.File, error) {
 	return nil, err
 }
 
-// drain waits until a loop device has finished all its requests. The device has a separate queue
-// for each cgroup, and a flush overtakes the writes of the others. Setting its status, here to the
-// same value, waits for all requests first (loop_set_status in Linux's drivers/block/loop.c, since
-// 4.11). The status is read from /sys, because LOOP_GET_STATUS64 asks the image's file system,
-// which may not answer.
+// drain waits until a loop device has finished all its requests. The device has a separate queue for each
+// cgroup, and a flush overtakes the writes of the other queues. Setting its status, here to the same value,
+// waits for all requests first (loop_set_status in Linux's drivers/block/loop.c, since 4.11). The status is
+// read from /sys, because LOOP_GET_STATUS64 queries the image's file system, which may hang.
 func drain(device *os.File) error {
 	dir := filepath.Join("/sys/block", filepath.Base(device.Name()), "loop")
 	var info unix.LoopInfo64
 	name, err := os.ReadFile(filepath.Join(dir, "backing_file"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // it is not a loop device, or no longer has an image
+		return nil // the device is not a loop device, or no longer has an image
 	}
 	copy(info.File_name[:unix.LO_NAME_SIZE-1], imageName(name))
 	number := func(file string) (n uint64) {

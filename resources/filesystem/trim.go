@@ -43,7 +43,7 @@ func (m *mount) trimWhenDue(now time.Time) {
 	b := make([]byte, 32)
 	n, err := unix.Getxattr(m.at, trimmedAt, b)
 	if err != nil && !errors.Is(err, unix.ENODATA) {
-		return // it does not support such attributes
+		return // the file system does not support extended attributes
 	}
 	last, _ := strconv.ParseInt(string(b[:max(n, 0)]), 10, 64)
 	if now.Sub(time.Unix(last, 0)) < trimEvery || !trimming.CompareAndSwap(false, true) {

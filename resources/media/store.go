@@ -22,11 +22,11 @@ import (
 )
 
 var (
-	// ErrExists means that a medium of that name exists.
+	// ErrExists means that a media file of that name exists.
 	ErrExists = errors.New("a media file with this name already exists")
 	// ErrInUse means that a VM or another program has the image open.
 	ErrInUse = errors.New("it is in use: a VM has it in its drive, or another program has it open")
-	// ErrNoRoom means that the medium does not fit.
+	// ErrNoRoom means that there is not enough free space for the media file.
 	ErrNoRoom = errors.New("there is not enough space")
 )
 
@@ -37,7 +37,7 @@ type Store struct {
 	MayBeLink bool
 }
 
-// Medium is a file in the directory.
+// Medium is a media file (an ISO image or a disk image) in the directory.
 type Medium struct {
 	Name     string
 	Size     int64 // in bytes
@@ -96,7 +96,7 @@ func (s Store) List() ([]Medium, error) {
 	for _, name := range names {
 		m, err := stat(dir, name)
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // it was removed meanwhile, or is not a medium
+		case errors.Is(err, fs.ErrNotExist): // the file was removed concurrently, or is not a media file
 		case err != nil:
 			return nil, err
 		default:
@@ -106,7 +106,7 @@ func (s Store) List() ([]Medium, error) {
 	return out, nil
 }
 
-// Stat returns one medium; the error is fs.ErrNotExist if there is none of that name.
+// Stat returns one media file. The error is fs.ErrNotExist if there is none of that name.
 func (s Store) Stat(name string) (Medium, error) {
 	dir, err := s.open()
 	if err != nil {
@@ -175,7 +175,7 @@ func hold(dir *os.File, name string) (*os.File, error) {
 }
 
 // lock locks a whole file in the same way as QEMU locks parts of it (open file description locks,
-// fcntl_locking(2)). On a file system without locks, nobody holds one.
+// fcntl_locking(2)). On a file system without locks, the file is considered unlocked.
 func lock(f *os.File) error {
 	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {

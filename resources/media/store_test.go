@@ -23,7 +23,7 @@ func newStore(t *testing.T) Store {
 	return s
 }
 
-// add brings a medium, in pieces of so many bytes.
+// add uploads a media file in chunks of the given size.
 func add(s Store, name string, data []byte, replace bool, pieces int) error {
 	u, err := s.Begin(name, int64(len(data)), replace)
 	if err != nil {
@@ -119,7 +119,8 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 	}
 }
 
-// TestMediumThatIsOpenStays: QEMU locks parts of what it has (block/file-posix.c).
+// TestMediumThatIsOpenStays checks that a media file is kept while QEMU holds byte-range locks on it
+// (block/file-posix.c).
 func TestMediumThatIsOpenStays(t *testing.T) {
 	s := newStore(t)
 	if err := add(s, "a.iso", []byte("first"), false, 10); err != nil {

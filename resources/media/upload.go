@@ -22,8 +22,8 @@ const (
 	unfinished = ".upload-"
 	// piece is how much is written at once, in bytes. An upload uses no more memory than that.
 	piece = 1 << 20
-	// alignment is what address, position and length of a direct write must be multiples of, in
-	// bytes: disks have blocks of up to 4096.
+	// alignment is the required alignment of the address, offset and length of a direct write, in bytes:
+	// disks have blocks of up to 4096 bytes.
 	alignment = 4096
 	// spaceCheckInterval is the number of bytes between checks of the free space.
 	spaceCheckInterval = 64 << 20
@@ -97,7 +97,7 @@ func closed(f *os.File) error {
 	return f.Close()
 }
 
-// replaces locks the existing medium with this name, if it may be replaced.
+// replaces locks the existing media file with this name, if it may be replaced.
 func (u *Upload) replaces() (*os.File, error) {
 	var st unix.Stat_t
 	err := unix.Fstatat(int(u.dir.Fd()), u.name, &st, unix.AT_SYMLINK_NOFOLLOW)
@@ -199,7 +199,7 @@ func (u *Upload) flush() error {
 	return checkFreeSpace(u.dir, min(0, u.size-st.Blocks*512)) // space that the file got in advance is not used yet
 }
 
-// Commit gives the medium its name when it is complete, with this size and SHA-256. It is then durable.
+// Commit verifies the uploaded file's size and SHA-256, and durably renames it to its final name.
 func (u *Upload) Commit(size int64, sum []byte) error {
 	if err := u.finish(size, sum); err != nil {
 		return errors.Join(err, u.Abort())
@@ -222,7 +222,7 @@ func (u *Upload) finish(size int64, sum []byte) error {
 	if err := errors.Join(u.f.Truncate(u.size), u.f.Sync()); err != nil {
 		return fmt.Errorf("write %s: %w", u.name, err)
 	}
-	held, err := u.replaces() // it may have been put into a drive meanwhile
+	held, err := u.replaces() // the file may have been inserted into a CD drive in the meantime
 	if err != nil {
 		return err
 	}
@@ -251,7 +251,7 @@ func (u *Upload) publish() error {
 // Abort cancels the upload and removes its file.
 func (u *Upload) Abort() error {
 	err := unix.Unlinkat(int(u.dir.Fd()), u.tmp, 0)
-	if errors.Is(err, unix.ENOENT) { // it has its name, and something failed later
+	if errors.Is(err, unix.ENOENT) { // the file was renamed, and a later step failed
 		err = nil
 	}
 	return errors.Join(err, u.f.Close(), u.dir.Close())

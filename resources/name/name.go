@@ -19,7 +19,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-// ttl is how long others may cache an answer, in seconds.
+// ttl is how long resolvers may cache a record, in seconds.
 const ttl = 60
 
 // fudge is the allowed difference to the server's clock (RFC 8945 section 5.2.3), in seconds.

@@ -61,7 +61,7 @@ func serve(t *testing.T) (*zone, string) {
 		t.Fatal(err)
 	}
 	z := &zone{}
-	// By default updates are refused before anybody sees them.
+	// By default the server refuses updates before the handler sees them.
 	accept := func(dns.Header) dns.MsgAcceptAction { return dns.MsgAccept }
 	s := &dns.Server{Listener: l, Handler: z, TsigSecret: map[string]string{"cluster.": secret}, MsgAcceptFunc: accept}
 	go func() { _ = s.ActivateAndServe() }()

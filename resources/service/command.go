@@ -20,12 +20,12 @@ type Command struct {
 
 func (c Command) cell() cgroup { return c.Host.cell(c.Group, c.Resource) }
 
-// env tells the commands for which resource they run.
+// env returns the environment that identifies the resource to its commands.
 func (c Command) env() []string {
 	return []string{"QUORATE_GROUP=" + c.Group, "QUORATE_RESOURCE=" + c.Resource}
 }
 
-// Start runs the start command to its end.
+// Start runs the start command to completion.
 func (c Command) Start(ctx context.Context) error {
 	if err := c.Host.note(c.Group, c.Resource, false); err != nil {
 		return err
@@ -55,7 +55,7 @@ func (c Command) Stop(ctx context.Context) error {
 		}
 	}
 	c.cell().signal(unix.SIGTERM)
-	c.cell().signal(unix.SIGCONT) // a stopped process receives it then
+	c.cell().signal(unix.SIGCONT) // a stopped process receives the signal only after SIGCONT
 	if err := c.cell().empty(ctx); err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func (c Command) Check(ctx context.Context, quick bool) (bool, error) {
 	return true, nil
 }
 
-// Force ends all processes.
+// Force kills all of the service's processes.
 func (c Command) Force(ctx context.Context) error { return c.cell().end(ctx) }
 
 // short runs a command in a separate cgroup, and kills any processes that the command leaves behind.

@@ -64,8 +64,8 @@ func (h Host) Prepare() error {
 	return nil
 }
 
-// Shut immediately ends everything that runs, and whatever is started later, until Admit. It
-// returns how many processes there were, and does not wait for them.
+// Shut immediately kills all running service processes, and all that are started later, until Admit. It
+// returns the number of processes, and does not wait for them.
 func (h Host) Shut() (int, error) {
 	err := h.revokeAll()
 	n := 0
@@ -229,7 +229,7 @@ func (c cgroup) empty(ctx context.Context) error {
 	return nil
 }
 
-// remove removes a cgroup and those below it; a missing one is no error.
+// remove removes a cgroup and its descendants. A missing cgroup is not an error.
 func remove(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -287,7 +287,7 @@ func below(dir string) ([]int, error) {
 			continue
 		}
 		more, err := below(filepath.Join(dir, e.Name()))
-		if out = append(out, more...); !errors.Is(err, fs.ErrNotExist) { // it has ended meanwhile
+		if out = append(out, more...); !errors.Is(err, fs.ErrNotExist) { // the process has exited in the meantime
 			errs = append(errs, err)
 		}
 	}

@@ -25,8 +25,8 @@ type Agent struct {
 	// CheckLevel is the level of thorough checks that recur; empty: 0. Higher levels need
 	// parameters in many agents, and fail without them.
 	CheckLevel string
-	// Interval is the interval of the checks. 0: a single check whether it runs, which agents call
-	// a probe and answer differently.
+	// Interval is the interval of the checks. 0 means a single check whether the resource runs, which OCF
+	// agents call a probe and handle differently.
 	Interval time.Duration
 }
 
@@ -137,8 +137,8 @@ func (a Agent) short(ctx context.Context, action, level string) (status int, sai
 	return status, a.refusal(action, status, out), err
 }
 
-// Stop runs the agent's stop action, and ends the remaining processes. If the agent then reports
-// degraded, the service is active and has not stopped.
+// Stop runs the agent's stop action, and kills the remaining processes. If the agent then reports degraded,
+// the service is active and has not stopped.
 func (a Agent) Stop(ctx context.Context) error {
 	status, said, err := a.short(ctx, "stop", ocfLightest)
 	switch {
@@ -168,8 +168,8 @@ func (a Agent) Check(ctx context.Context, quick bool) (bool, error) {
 	return true, nil
 }
 
-// Force ends its processes, and lets the agent clean up. If the agent reports that the service
-// still runs, that is the result.
+// Force kills the service's processes, and lets the agent clean up. It fails if the agent reports that the
+// service still runs.
 func (a Agent) Force(ctx context.Context) error {
 	if err := a.Host.cell(a.Group, a.Resource).end(ctx); err != nil {
 		return err
@@ -217,7 +217,7 @@ func (a Agent) Validate(ctx context.Context) error {
 	}
 	var m metadata
 	if status != 0 || xml.Unmarshal([]byte(text), &m) != nil || len(m.Parameters) == 0 {
-		return nil // it does not describe its parameters
+		return nil // the agent does not describe its parameters
 	}
 	var names []string
 	var errs []error

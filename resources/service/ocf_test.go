@@ -105,7 +105,8 @@ func TestAgentsAreToldWhatACheckIs(t *testing.T) {
 	}
 }
 
-// TestDegradedResourceRuns: its agent says that it is active, and more likely to fail soon.
+// TestDegradedResourceRuns checks that a resource is considered running if its agent reports it as degraded
+// (active, but likely to fail soon).
 func TestDegradedResourceRuns(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()

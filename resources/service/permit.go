@@ -13,10 +13,10 @@ import (
 	"quorate/internal/durable"
 )
 
-// A group's unit needs a permit to run: a file that clusterd creates before it asks systemd to
-// start the unit, and removes when the unit has stopped. systemd checks the file when it starts the
-// unit, whoever requested that, and again before each program of the unit. When the lease is over,
-// noded removes all permits and then ends what is in the slice.
+// A group's unit needs a permit to run: a file that clusterd creates before it asks systemd to start the
+// unit, and removes when the unit has stopped. systemd checks the file when it starts the unit, regardless of
+// who requested the start, and again before each program of the unit. When the lease expires, noded removes
+// all permits and then kills all processes in the slice.
 
 // sliceName is the slice of the groups' units, and the name of its cgroup.
 const sliceName = "quorate.slice"
@@ -60,7 +60,7 @@ func (h Host) permitted() (map[string]string, error) {
 	for _, e := range entries {
 		b, err := os.ReadFile(h.permitOf(e.Name()))
 		if err != nil {
-			continue // it was removed meanwhile
+			continue // the permit was removed concurrently
 		}
 		first, _, _ := strings.Cut(string(b), "\n")
 		out[e.Name()] = strings.TrimPrefix(first, groupMark)
@@ -68,8 +68,8 @@ func (h Host) permitted() (map[string]string, error) {
 	return out, err
 }
 
-// revoke ends a unit without the help of systemd, and waits until all its processes are gone. The
-// unit cannot start again.
+// revoke kills a unit without the help of systemd, and waits until all its processes are gone. The unit
+// cannot start again.
 func (h Host) revoke(ctx context.Context, unit string) error {
 	if err := os.Remove(h.permitOf(unit)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -142,7 +142,7 @@ func (h Host) Guard(ctx context.Context, units []string) error {
 	for _, path := range have {
 		if unit := strings.TrimSuffix(filepath.Base(filepath.Dir(path)), ".d"); !slices.Contains(units, unit) {
 			errs = append(errs, os.Remove(path))
-			_ = os.Remove(filepath.Dir(path)) // unless it contains more
+			_ = os.Remove(filepath.Dir(path)) // fails if the directory contains other files
 			freed = true
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"quorate/internal/child"
 )
 
-// process is a program that runs to its end in a cell. Processes that it leaves behind stay there.
+// process is a program that runs to completion in a cgroup. Processes that it leaves behind stay there.
 type process struct {
 	cell cgroup
 	argv []string
@@ -25,11 +25,12 @@ type process struct {
 	out  *os.File // stdout and stderr
 }
 
-// reapLimit is how long to wait for a killed program. One that waits in the kernel for a disk or a
-// server ends only after that has answered.
+// reapLimit is how long to wait for a killed program. A program that is blocked in the kernel on a disk or a
+// server exits only after that I/O completes.
 const reapLimit = 2 * time.Second
 
-// run returns the exit status. When ctx ends, only the program is killed and nothing else in the cell.
+// run returns the exit status. When ctx is done, only the program is killed, not the other processes in its
+// cgroup.
 func (p process) run(ctx context.Context) (int, error) {
 	in, err := p.cell.open()
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// newHost is a place of the test's own, in real cgroups.
+// newHost returns a Host with private, real cgroups.
 func newHost(t *testing.T) Host {
 	t.Helper()
 	h, err := Find(t.TempDir(), t.TempDir())
@@ -56,7 +56,7 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 	dir := t.TempDir()
 	c := Command{
 		Host: h, Group: "shop", Resource: "web",
-		// It leaves its session and its environment, as daemons do.
+		// The process leaves its session and clears its environment, as daemons do.
 		StartWith: "echo begins; touch " + dir + "/works; env -i setsid sleep 1000 & sleep 0.01",
 		CheckWith: "test -e " + dir + "/works || { echo broken; exit 3; }",
 	}

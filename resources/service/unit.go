@@ -39,7 +39,7 @@ func (u Unit) Start(ctx context.Context) error {
 	if err := u.Host.permit(u.Name, u.Group, u.Resource); err != nil {
 		return err
 	}
-	_ = u.systemctl(ctx, "reset-failed") // the cluster counts its starts
+	_ = u.systemctl(ctx, "reset-failed") // the cluster limits restarts itself
 	// A unit that was killed without systemd's knowledge may count as active.
 	err := u.systemctl(ctx, "restart")
 	p, unseen := u.state(ctx)
@@ -68,8 +68,8 @@ func (u Unit) withJournal(ctx context.Context, err error, p map[string]string) e
 
 // Stop asks systemd to stop the unit, and kills the remaining processes.
 func (u Unit) Stop(ctx context.Context) error {
-	// Twice, because the node may be shutting down, or being drained for that: the first command,
-	// which also stops what depends on the unit, would wait until that is done.
+	// Stop twice, because the node may be shutting down, or being drained for a shutdown: the first command
+	// also stops the units that depend on this unit, and would wait for the shutdown.
 	err := u.systemctl(ctx, "stop", "--no-block")
 	if err == nil {
 		err = u.systemctl(ctx, "stop", "--job-mode=ignore-dependencies")

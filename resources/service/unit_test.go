@@ -150,7 +150,7 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	ctx, cancel := within()
 	defer cancel()
 	u := Unit{Host: h, Group: "shop", Resource: "web", Name: "nginx.service", CheckWith: "test -e " + h.Logs + "/works || { echo broken; exit 3; }"}
-	must(t, s.byHand("start", u.Name)) // nobody has told this node yet
+	must(t, s.byHand("start", u.Name)) // this node has not been notified yet
 	must(t, h.Guard(ctx, []string{u.Name}))
 	refused := func(when string) {
 		t.Helper()
@@ -182,7 +182,7 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	must(t, h.End(ctx, "shop"))
 	refused("where the group does not belong")
 	must(t, h.Guard(ctx, nil))
-	must(t, s.byHand("start", u.Name)) // it is nobody's
+	must(t, s.byHand("start", u.Name)) // no group owns the unit
 	must(t, s.byHand("stop", u.Name))
 	if left, err := os.ReadDir(h.Systemd.Units); err != nil || len(left) != 0 {
 		t.Errorf("the units directory has %v, %v; want no drop-ins", left, err)
@@ -241,7 +241,7 @@ func TestSystemdHangs(t *testing.T) {
 		t.Error("it runs")
 	}
 	close(s.hangs)
-	must(t, s.spawn(u.Name)) // it had looked for the permit before it hung
+	must(t, s.spawn(u.Name)) // systemd had checked the permit before it hung
 	must(t, h.Admit())
 	must(t, h.unitCell(u.Name).empty(ctx))
 }

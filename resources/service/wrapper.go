@@ -39,7 +39,7 @@ func wrapped(unit string, p map[string]string) (is bool, parts []string) {
 			case !strings.HasSuffix(part, ".service") || part == unit:
 			case strings.HasPrefix(part, strings.TrimSuffix(unit, ".service")+"@"):
 				instances = append(instances, part)
-			case name != "Wants" && name != "Requires": // it may want units with a purpose of their own
+			case name != "Wants" && name != "Requires": // the unit may want independent units
 				others = append(others, part)
 			}
 		}

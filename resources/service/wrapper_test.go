@@ -19,7 +19,7 @@ func TestWrapperUnitsAreRefused(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		properties []string
-		want       string // empty: a group can have it
+		want       string // empty if a group may use the unit
 	}{
 		{"postgresql.service", unit(idle, "Wants=postgresql@15-main.service", "ConsistsOf=postgresql@15-main.service", "PropagatesReloadTo=postgresql@15-main.service"), "use unit=postgresql@15-main.service"},
 		{"postfix.service", unit(idle, "Wants=postfix@-.service"), "use unit=postfix@-.service"},
@@ -43,7 +43,8 @@ func TestWrapperUnitsAreRefused(t *testing.T) {
 	}
 }
 
-// TestEveryProgramOfAUnitIsLookedAt: systemd tells them in one line each.
+// TestEveryProgramOfAUnitIsLookedAt checks that every program of a unit is validated; systemd prints one line
+// for each.
 func TestEveryProgramOfAUnitIsLookedAt(t *testing.T) {
 	h := newHost(t)
 	s := newSystemd(&h, t)

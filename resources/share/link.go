@@ -22,7 +22,7 @@ func checkLinks(path string) error {
 		rest = rest[1:]
 		info, err := os.Lstat(next)
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it will be created
+			return nil // the directory will be created
 		} else if err != nil {
 			return err
 		}

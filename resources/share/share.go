@@ -135,7 +135,7 @@ func (e export) arg() string {
 	return e.client + ":" + e.path
 }
 
-// exports returns those whose file system ID begins with a prefix. A node without exportfs has none.
+// exports returns the exports whose file system ID begins with a prefix. A node without exportfs has none.
 func (s Server) exports(ctx context.Context, fsid string) ([]export, error) {
 	if _, err := exec.LookPath(s.Exportfs); err != nil {
 		return nil, nil //nolint:nilerr // see above
@@ -179,7 +179,7 @@ func (s Server) checkRunning() error {
 	return nil
 }
 
-// answerLimit is how long the server may take to answer an empty request.
+// answerLimit is how long the server may take to respond to a null request.
 const answerLimit = 10 * time.Second
 
 // ping calls the server's null procedure (RFC 5531 section 8, RFC 8881 section 17.1). The server does not
@@ -202,7 +202,7 @@ func (s Server) ping(ctx context.Context) error {
 	}
 	_, err = c.Write(ask)
 	if err = errors.Join(err, c.SetDeadline(end)); err == nil {
-		_, err = c.Read(make([]byte, 1)) // any answer is good
+		_, err = c.Read(make([]byte, 1)) // any response is sufficient
 	}
 	if err != nil {
 		return fmt.Errorf("the NFS server does not respond: %w", err)

@@ -27,7 +27,7 @@ case $1 in
 esac
 `
 
-// server is one that runs, and answers as often as it is sent something to.
+// server is a running fake server that sends one response for each value it receives.
 func server(t *testing.T) (s Server, dir string, answer chan bool) {
 	t.Helper()
 	dir = t.TempDir()
@@ -131,7 +131,7 @@ func TestShareThatCannotBeServed(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "threads"), []byte("8\n"), 0o600))
 	s.Server.Exportfs = "no-such-exportfs"
 	refused(s, "install nfs-kernel-server")
-	must(t, s.Stop(ctx)) // or the group could not leave this node
+	must(t, s.Stop(ctx)) // otherwise the group could not leave this node
 	if runs, err := s.Check(ctx, true); runs || err != nil {
 		t.Errorf("without exportfs: %v, %v", runs, err)
 	}

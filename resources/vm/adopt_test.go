@@ -49,14 +49,15 @@ func TestImportedVMKeepsItsHardware(t *testing.T) {
 	}
 }
 
-// TestEveryDescriptionBecomesAMachine with valid settings, unless it has more disks than fit.
+// TestEveryDescriptionBecomesAMachine checks that any description yields valid settings, unless it has more
+// disks than fit.
 func TestEveryDescriptionBecomesAMachine(t *testing.T) {
 	const seed = 22
 	r := rand.New(rand.NewPCG(seed, seed))
 	buses := []string{"", "virtio", "scsi"}
 	for range 1000 {
 		m := appliance.Machine{Name: "m", UUID: "?", MemoryMiB: 16 + r.Int64N(1<<20), CPUs: r.IntN(64), System: []string{"", "linux", "windows", "other"}[r.IntN(4)], UEFI: r.IntN(2) == 0, SecureBoot: r.IntN(2) == 0}
-		for range 1 + r.IntN(maxDisks-1) { // and one for the firmware's variables
+		for range 1 + r.IntN(maxDisks-1) { // plus one disk for the firmware's variables
 			m.Disks = append(m.Disks, appliance.Disk{Bus: buses[r.IntN(3)]})
 		}
 		for range r.IntN(20) {

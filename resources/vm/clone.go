@@ -214,8 +214,8 @@ func (h *Home) walk(skip map[string]bool, visit func(path, rel string, d fs.DirE
 	})
 }
 
-// QEMU's locks on a disk are of single bytes: it locks byte lockUses+n if it uses permission n, and
-// byte lockForbids+n if it lets nobody else use that (block/file-posix.c of QEMU).
+// QEMU locks single bytes of a disk: byte lockUses+n if it uses permission n, and byte lockForbids+n if it
+// denies that permission to other processes (block/file-posix.c of QEMU).
 const (
 	lockUses    = 100
 	lockForbids = 200

@@ -41,7 +41,7 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			path := raw
 			if to != nil {
-				path = filepath.Join(t.TempDir(), "an image, of "+name) // with a comma, which parts options
+				path = filepath.Join(t.TempDir(), "an image, of "+name) // contains a comma, which separates QEMU options
 				qemuImg(t, append([]string{"convert", "-f", "raw", "-O", to[0]}, append(to[1:], raw, path)...)...)
 			}
 			root := t.TempDir()

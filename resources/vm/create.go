@@ -234,7 +234,7 @@ func (d draft) fill(ctx context.Context, dir string) error {
 	}
 	for i, disk := range d.Disks {
 		if disk.Bus == Flash {
-			continue // copyVariables writes it
+			continue // copyVariables writes this disk
 		}
 		if err := makeDisk(ctx, filepath.Join(dir, disk.Path), disk.Size, d.sources[i], more); err != nil {
 			return err

@@ -114,7 +114,8 @@ func TestCreateFromImages(t *testing.T) {
 	})
 }
 
-// TestImageIsTheOneThatWasOpened, whatever has got its name since.
+// TestImageIsTheOneThatWasOpened checks that the opened image is used, even if another file has taken its
+// name since.
 func TestImageIsTheOneThatWasOpened(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "image")

@@ -79,7 +79,7 @@ func Delete(folder string) error {
 		return fmt.Errorf("vm: %s is a link, not a directory: remove the link and the directory yourself", folder)
 	}
 	volumeRoot := filepath.Dir(folder)
-	_ = sweepDeleted(volumeRoot) // the agent's next sweep reports it
+	_ = sweepDeleted(volumeRoot) // the agent's next sweep reports the error
 	aside := deletedName(folder)
 	if err := publish(folder, aside); err != nil {
 		return err

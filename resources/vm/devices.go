@@ -12,7 +12,7 @@ import (
 // which are lower than these.
 const (
 	scsiPlace = "0x1b"
-	portPlace = 0x1c // two places have eight ports each
+	portPlace = 0x1c // two PCI slots with eight ports each
 )
 
 // bootFirst is the place in the boot order before the first disk, which has 1.
@@ -61,7 +61,7 @@ func (s Settings) busArgs() (a []string) {
 func (s Settings) diskDevice(i int) []string {
 	d, id := s.Disks[i], fmt.Sprintf("disk%d", s.number(i))
 	rest := fmt.Sprintf(",drive=%s,bootindex=%d,werror=stop,rerror=stop", s.topNode(i), i+1)
-	if d.bus() != SATA { // QEMU refuses it there
+	if d.bus() != SATA { // QEMU refuses the option on this bus
 		rest += fmt.Sprintf(",discard_granularity=%d", granularity)
 	}
 	var device string

@@ -20,7 +20,7 @@ func allocated(t *testing.T, image string) int64 {
 	return st.Sys().(*syscall.Stat_t).Blocks * 512
 }
 
-// discards has QEMU do to a disk what a guest's trim does, and looks whether the image gets smaller.
+// discards makes QEMU discard blocks of a disk, as a guest's trim does, and checks whether the image shrinks.
 func discards(t *testing.T, m *vm.Machine, node, image string) {
 	t.Helper()
 	q, err := m.Monitor(t.Context())
@@ -42,7 +42,7 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 			device = d.Qdev
 		}
 	}
-	const at, size = 56 << 20, 2 << 20 // where the guest has nothing
+	const at, size = 56 << 20, 2 << 20 // an area that the guest does not use
 	do := func(what string) int64 {
 		var said string
 		err := q.Execute(t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s \"%s %d %d\"", device, what, at, size)}, &said)
@@ -56,7 +56,7 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 	}
 }
 
-// TestTrimMakesTheImageSmaller, also when the disk has moved.
+// TestTrimMakesTheImageSmaller checks that a trim shrinks the image, also after a storage move.
 func TestTrimMakesTheImageSmaller(t *testing.T) {
 	l := newLab(t)
 	m := start(t, newHost(t, runDir(t)), l)

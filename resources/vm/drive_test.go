@@ -36,7 +36,7 @@ func opened(t *testing.T, m *vm.Machine, path string) bool {
 	return false
 }
 
-// drive is the drive of a running VM, and two media for it. The VM starts with the first.
+// drive is the CD drive of a running VM, with two ISO images. The VM starts with the first image.
 type drive struct {
 	t             *testing.T
 	m             *vm.Machine
@@ -82,8 +82,8 @@ func (d *drive) goesOn() {
 	}
 }
 
-// TestMediumIsChangedWhileTheMachineRuns: what is in the drive is what was asked for, and no
-// other file stays open.
+// TestMediumIsChangedWhileTheMachineRuns checks that the CD drive contains the requested ISO image, and that
+// no other file stays open.
 func TestMediumIsChangedWhileTheMachineRuns(t *testing.T) {
 	d := newDrive(t)
 	d.has("started", d.first)

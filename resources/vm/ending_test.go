@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// ending names, in the environment, the process that has begun to end.
+// ending is the environment variable that marks the half-exited child process.
 const ending = "QUORATE_TEST_ENDING"
 
 func init() {

@@ -5,7 +5,7 @@ import (
 	"io"
 )
 
-// SaveTo is Save to something else than a file.
+// SaveTo is like Save, but writes to a writer instead of a file.
 func (m *Machine) SaveTo(ctx context.Context, w io.Writer) error {
 	_, err := m.save(ctx, w)
 	return err

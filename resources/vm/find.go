@@ -82,13 +82,13 @@ func (h *Host) open(name string) (*Machine, error) {
 	}
 	r, err := loadRecord(p)
 	if err == nil {
-		err = p.seal(proc.PID) // the process that started it may have ended before
+		err = p.seal(proc.PID) // the process that started the VM may have exited before this step
 	}
 	if err != nil {
 		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; kill the process by hand: %w", proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
 	}
 	m := &Machine{host: h, paths: p, record: r, proc: proc, user: p.user()}
-	m.enterScope() // an earlier version may have started it
+	m.enterScope() // an earlier version may have started the VM
 	return m, nil
 }
 

@@ -47,7 +47,7 @@ func TestBadHardwareIsNamed(t *testing.T) {
 	}
 }
 
-// TestBootOrder: a VM boots from what its settings name, and from its disk if they name nothing.
+// TestBootOrder checks that a VM boots from the device in its settings, and from its disk by default.
 func TestBootOrder(t *testing.T) {
 	for boot, want := range map[string]string{"": "disk", "disk": "disk", BootCD: "ide-cd", BootNetwork: "virtio-net"} {
 		s := sound()

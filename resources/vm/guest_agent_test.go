@@ -10,9 +10,9 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestGuestAgentIsReached: the agent of a real guest answers and runs commands; one that
-// hangs keeps its port open and answers nothing; a reset closes the port until the guest is
-// up again. A VM that was started without a port has no agent.
+// TestGuestAgentIsReached checks that the agent of a real guest responds and runs commands, that a hung agent
+// keeps its port open without responding, and that a reset closes the port until the guest is up again. A VM
+// that was started without a port has no agent.
 func TestGuestAgentIsReached(t *testing.T) {
 	l := newLab(t)
 	l.settings.GuestAgent = true
@@ -45,7 +45,7 @@ func TestGuestAgentIsReached(t *testing.T) {
 	}
 
 	ticks(t, m, 5)
-	_, _ = c.Start(t.Context(), "/bin/busybox", "killall", "-STOP", "agent") // which may stop before it answers
+	_, _ = c.Start(t.Context(), "/bin/busybox", "killall", "-STOP", "agent") // the agent may stop before it responds
 	wait.For(t, "an agent that stands still answers nothing", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -75,7 +75,7 @@ func agentOf(t *testing.T, m *vm.Machine) *qga.Client {
 	return c
 }
 
-// runIn runs a command in the guest until it ends.
+// runIn runs a command in the guest and waits for it to exit.
 func runIn(t *testing.T, c *qga.Client, command ...string) (status int) {
 	t.Helper()
 	pid, err := c.Start(t.Context(), command[0], command[1:]...)

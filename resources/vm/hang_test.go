@@ -19,7 +19,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// reading names, in the environment, the file that a process reads: a device again and again.
+// reading is the environment variable with the file that the child process reads. A device is read
+// repeatedly.
 const reading = "QUORATE_TEST_READING"
 
 func init() {
@@ -64,7 +65,7 @@ func TestStoppedQEMUHangs(t *testing.T) {
 	}
 }
 
-// reader is a process that reads a file, and passes for the VM m.
+// reader starts a process that reads a file, and poses as the VM m.
 func reader(t *testing.T, dir, file string) *exec.Cmd {
 	t.Helper()
 	machine := filepath.Join(dir, "m")
@@ -86,7 +87,7 @@ func reader(t *testing.T, dir, file string) *exec.Cmd {
 	return cmd
 }
 
-// only is the one VM that is found.
+// only returns the single VM that Find reports.
 func only(t *testing.T, h *vm.Host) *vm.Machine {
 	t.Helper()
 	found, _, err := h.Find(nil)
@@ -126,7 +127,7 @@ func TestProcessStoppedAsItReadHangs(t *testing.T) {
 	}
 }
 
-// silent is a file whose reads are answered when answer is closed.
+// silent is a file whose reads block until the channel answer is closed.
 type silent struct {
 	fs.Inode
 	asked, answer chan struct{}
@@ -175,7 +176,8 @@ func TestProcessThatWaitsForItsDisk(t *testing.T) {
 	}
 }
 
-// opensLate is a file that opens when open is closed, and tells when it is closed again.
+// opensLate is a file whose open blocks until the channel open is closed. It signals when the file is closed
+// again.
 type opensLate struct {
 	fs.Inode
 	open, closed chan struct{}

@@ -36,7 +36,7 @@ const (
 	Flash      = "flash" // the memory of the firmware, for its variables
 	E1000E     = "e1000e"
 	StayOff    = "stay-off"
-	// BootCD and BootNetwork are what a VM can boot from before its disk.
+	// BootCD and BootNetwork are the devices that a VM can boot from before its disk.
 	BootCD      = "cd"
 	BootNetwork = "network"
 )
@@ -135,7 +135,7 @@ func normalizeValue(value string) string {
 // bus is how the guest sees the disk.
 func (d Disk) bus() string { return cmp.Or(d.Bus, VirtIO) }
 
-// slots is how many places a bus has.
+// slots returns the number of slots on a bus.
 func slots(bus string) int {
 	switch bus {
 	case SATA:

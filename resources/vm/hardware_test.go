@@ -14,8 +14,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// TestHardwareOfAMachine: the guest finds what the settings name. What its TPM keeps is there after it
-// was saved and restored, and after a power cut.
+// TestHardwareOfAMachine checks that the guest finds the devices in the settings, and that the TPM's contents
+// survive a save and restore, and a power failure.
 func TestHardwareOfAMachine(t *testing.T) {
 	k, _ := minivm.ForTest(t.Context(), t)
 	initrd := filepath.Join(t.TempDir(), "initrd")
@@ -81,8 +81,8 @@ func TestHardwareOfAMachine(t *testing.T) {
 	}
 }
 
-// TestWindowsHardware: a system starts under Secure Boot that has only the drivers that the installation
-// of Windows has (AHCI, e1000e, TPM), and finds its disk, its NIC and its TPM.
+// TestWindowsHardware checks that a guest with only the drivers of the Windows installer (AHCI, e1000e, TPM)
+// starts under Secure Boot, and finds its disk, NIC and TPM.
 func TestWindowsHardware(t *testing.T) {
 	_, cache := minivm.ForTest(t.Context(), t)
 	k, err := minivm.FetchUsual(t.Context(), cache)

@@ -247,7 +247,7 @@ func blankDisk(ctx context.Context, path string, size int64, chain []layer) erro
 }
 
 func (h *Home) copyFile(ctx context.Context, from, to string) error {
-	src, err := os.OpenFile(from, os.O_RDONLY|unix.O_NOFOLLOW, 0) // it was not a link a moment ago
+	src, err := os.OpenFile(from, os.O_RDONLY|unix.O_NOFOLLOW, 0) // the file was not a link a moment ago
 	if err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 			t.Errorf("it is gone: %v", err)
 		}
 	}
-	stays(from, 1) // it bears no number
+	stays(from, 1) // the directory has no move number
 	h, err := NewHome(s, from, to, 3, false)
 	if err != nil {
 		t.Fatal(err)
@@ -105,7 +105,7 @@ func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 	if err := h.Make(t.Context(), false); err != nil {
 		t.Fatal(err)
 	}
-	stays(from, 3) // it is marked when the copy is whole
+	stays(from, 3) // the directory is marked when the copy is complete
 	if err := h.Settle(); err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +134,8 @@ func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
 	}
 }
 
-// TestHalfMadeHomeIsRemoved: a crash leaves it under either name.
+// TestHalfMadeHomeIsRemoved checks that an incomplete destination directory is removed, under either name
+// that a crash can leave.
 func TestHalfMadeHomeIsRemoved(t *testing.T) {
 	_, _, to := housed(t)
 	if err := os.MkdirAll(filepath.Join(making(to, 5), "x"), 0o750); err != nil {
@@ -189,7 +190,8 @@ func TestHomeRefused(t *testing.T) {
 	}
 }
 
-// TestFilesBesideAMachineAreNamed: what lies in its directory is where the volume is.
+// TestFilesBesideAMachineAreNamed checks that files in a VM's directory are resolved relative to the volume's
+// current location.
 func TestFilesBesideAMachineAreNamed(t *testing.T) {
 	s := Settings{Disks: []Disk{{Path: "disk0.raw"}}, ISO: "/root/install.iso", Kernel: "/boot/vmlinuz", Initrd: "initrd"}
 	if got := s.FilesBeside(); !slices.Equal(got, []string{"/boot/vmlinuz", "/root/install.iso"}) {

@@ -54,7 +54,7 @@ type Options struct {
 	Log *zap.Logger
 }
 
-// withDefaults sets what was left out.
+// withDefaults sets defaults for unset options.
 func (o Options) withDefaults() Options {
 	if o.RunDir == "" {
 		o.RunDir = DefaultRunDir

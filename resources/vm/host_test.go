@@ -32,8 +32,8 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
-// starter is what the test that kills a parent runs: it starts a VM, says
-// so, and stays.
+// starter is the child process of the test that kills QEMU's parent: it starts a VM, reports that, and keeps
+// running.
 func starter(runDir, folder string) {
 	s, err := vm.Load(folder)
 	if err != nil {
@@ -141,7 +141,7 @@ func console(t *testing.T, m *vm.Machine) guest.Console {
 	return c
 }
 
-// ticks waits until the guest has counted n further.
+// ticks waits until the guest's counter has advanced by n.
 func ticks(t *testing.T, m *vm.Machine, n uint64) {
 	t.Helper()
 	from := console(t, m).Last()

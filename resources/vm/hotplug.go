@@ -13,8 +13,8 @@ import (
 	"quorate/internal/qmp"
 )
 
-// How long a guest may take to release a device, and how often this is checked. A Linux guest takes
-// up to 8 s: it waits 5 s for somebody to press the button of the slot again.
+// How long a guest may take to release a device, and how often this is checked. A Linux guest takes up to 8
+// s, because it waits 5 s for a second press of the slot's attention button.
 const (
 	releaseTimeout = 20 * time.Second
 	releasePoll    = 50 * time.Millisecond
@@ -145,7 +145,7 @@ func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 		return "", err
 	}
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
-		if err := closeUnused(ctx, q, diskNode); err != nil { // a change that was cut off may have left it open
+		if err := closeUnused(ctx, q, diskNode); err != nil { // an interrupted change may have left the file open
 			return err
 		}
 		if err := m.openImage(ctx, q, fmt.Sprintf("disk%d", with.number(i)), resolve(m.Folder(), d.Path), d.Format, files); err != nil {
@@ -183,7 +183,7 @@ func (m *Machine) hotplugResult(ctx context.Context, id string, err error, undo 
 // still may, and otherwise the device is gone at the next start.
 func (m *Machine) release(ctx context.Context, id string) (why string) {
 	why = whySilent
-	_ = m.withMonitor(ctx, func(q *qmp.Monitor) error { // why says what an error means
+	_ = m.withMonitor(ctx, func(q *qmp.Monitor) error { // why explains an error
 		has, err := q.QueryDevices(ctx)
 		if err != nil {
 			return err
@@ -192,7 +192,7 @@ func (m *Machine) release(ctx context.Context, id string) (why string) {
 			why = ""
 			return nil
 		}
-		refused := q.DeviceDel(ctx, id) // also if it was asked before, and has not released it yet
+		refused := q.DeviceDel(ctx, id) // the guest may have been asked before, and not have released the device yet
 		why = whyUsed
 		tick := time.NewTicker(releasePoll)
 		defer tick.Stop()
@@ -226,7 +226,7 @@ func (m *Machine) RemoveDisk(ctx context.Context, path string) (why string, err 
 	}
 	i := slices.IndexFunc(present.Disks, func(d Disk) bool { return d.Path == path })
 	switch {
-	case i < 0: // it waited for the next start
+	case i < 0: // the device was pending until the next start
 	case present.Disks[i].Slot == 0:
 		return whyFixed, nil
 	case present.Disks[i].bus() == SATA:
@@ -251,7 +251,7 @@ func (m *Machine) GrowDisk(ctx context.Context, d Disk) (why string, err error) 
 		return "", err
 	}
 	i := slices.IndexFunc(present.Disks, func(other Disk) bool { return other.Path == d.Path })
-	if i < 0 { // it waits for the next start
+	if i < 0 { // the disk is pending until the next start
 		return "", m.host.Grow(ctx, m.Folder(), d)
 	}
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {

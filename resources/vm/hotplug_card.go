@@ -48,7 +48,7 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 				return err
 			}
 			defer f.Close()
-			_ = q.NetdevDel(ctx, backend) // a change that was cut off may have left it
+			_ = q.NetdevDel(ctx, backend) // an interrupted change may have left the tap
 			if err := q.NetdevAdd(ctx, backend, f); err != nil {
 				return err
 			}
@@ -56,7 +56,7 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 		})
 	}
 	return m.hotplugResult(ctx, with.cardID(i), err, func(q *qmp.Monitor) error {
-		_ = q.NetdevDel(ctx, backend) // unless it was not created
+		_ = q.NetdevDel(ctx, backend) // unless the tap was not created
 		return m.withoutCard(present, n.MAC, name)
 	})
 }
@@ -77,7 +77,7 @@ func (m *Machine) RemoveCard(ctx context.Context, mac string) (why string, err e
 	}
 	i := slices.IndexFunc(present.Networks, func(n Network) bool { return n.MAC == mac })
 	if i < 0 {
-		return "", nil // it waited for the next start
+		return "", nil // the NIC was pending until the next start
 	}
 	if present.Networks[i].Slot == 0 {
 		return whyFixed, nil

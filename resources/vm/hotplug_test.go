@@ -23,7 +23,7 @@ import (
 
 func anything(_, _ vm.Settings) error { return nil }
 
-// changed changes a VM, which succeeds.
+// changed applies a change to a VM, and fails the test on an error.
 func changed(t *testing.T, h *vm.Host, l lab, m *vm.Machine, c changes.Change) changes.Result {
 	t.Helper()
 	out, err := changes.Run(t.Context(), h, l.folder, m, c, anything)
@@ -48,7 +48,7 @@ func sees(t *testing.T, c *qga.Client, what, command string) {
 	wait.For(t, what, func() bool { return runIn(t, c, "/bin/busybox", "sh", "-c", command) == 0 })
 }
 
-// disksOf are the paths of a VM's disks, as it would take them elsewhere.
+// disksOf returns the paths of the disks with which a VM would migrate.
 func disksOf(t *testing.T, m *vm.Machine) string {
 	t.Helper()
 	s, err := m.Now(t.Context())
@@ -62,8 +62,8 @@ func disksOf(t *testing.T, m *vm.Machine) string {
 	return strings.Join(paths, " ")
 }
 
-// TestDisksComeAndGoWhileTheMachineRuns: the guest sees it, and the VM keeps them when it is saved
-// and continues elsewhere.
+// TestDisksComeAndGoWhileTheMachineRuns checks that the guest sees hot-plugged and removed disks, and that
+// the VM keeps its disks when it is saved and resumed elsewhere.
 func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	l.settings.GuestAgent = true
@@ -112,7 +112,8 @@ func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	ticks(t, m, 5)
 }
 
-// TestAddedDiskGoesToAnotherFolder with the VM, and can be changed there.
+// TestAddedDiskGoesToAnotherFolder checks that a hot-plugged disk moves with the VM, and can be changed in
+// the new directory.
 func TestAddedDiskGoesToAnotherFolder(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -127,7 +128,7 @@ func TestAddedDiskGoesToAnotherFolder(t *testing.T) {
 	ticks(t, m, 5)
 }
 
-// TestChangeThatFailsChangesNothing, whichever step it is that fails.
+// TestChangeThatFailsChangesNothing checks that a failed change has no effect, whichever step fails.
 func TestChangeThatFailsChangesNothing(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
@@ -168,7 +169,7 @@ func TestChangeThatFailsChangesNothing(t *testing.T) {
 	same("it is not allowed", try(changes.AddDisk{Size: 1 << 20}, func(_, _ vm.Settings) error { return errors.New("not this") }), "not this")
 	same("the system disk", try(changes.RemoveDisk{Disk: "disk0"}, anything), "stop it first")
 	same("a size that is too large", try(changes.GrowDisk{Disk: "disk0", Size: 1 << 62}, anything), "")
-	now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20})) // nothing is in its way
+	now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20})) // no leftover blocks the retry
 	ticks(t, m, 5)
 }
 
@@ -234,7 +235,8 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	}
 }
 
-// TestMachineOfAnEarlierVersionIsChanged: it gets places for further devices at its next start.
+// TestMachineOfAnEarlierVersionIsChanged checks that a VM of an earlier version gets hot-plug slots at its
+// next start.
 func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -324,7 +326,8 @@ func TestInterruptedChangeIsRetried(t *testing.T) {
 	}
 }
 
-// TestMachineWithUEFIIsChanged: the file with the variables of its firmware is no disk that comes or goes.
+// TestMachineWithUEFIIsChanged checks that the firmware's variable store is not treated as a hot-pluggable
+// disk.
 func TestMachineWithUEFIIsChanged(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -350,7 +353,8 @@ func TestMachineWithUEFIIsChanged(t *testing.T) {
 	}
 }
 
-// TestDiskFullWhileAMachineIsChanged: of a change there is all or nothing, however many files still fit.
+// TestDiskFullWhileAMachineIsChanged checks that a change is atomic, however many files still fit on the
+// disk.
 func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 	h, complete := newHost(t, runDir(t)), false
 	for inodes := 4; !complete && inodes < 12; inodes++ {
@@ -376,7 +380,8 @@ func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 	}
 }
 
-// TestCardsComeAndGoWhileTheMachineRuns, and change their network. An address that is in use is refused.
+// TestCardsComeAndGoWhileTheMachineRuns checks that NICs can be hot-plugged, removed and connected to another
+// network, and that a MAC address that is in use is refused.
 func TestCardsComeAndGoWhileTheMachineRuns(t *testing.T) {
 	l := newLab(t)
 	inNamespace(t)

@@ -9,8 +9,8 @@ import (
 	"github.com/google/uuid"
 )
 
-// copied is a VM's directory, copied as an administrator does it: the settings file has
-// the new directory's name, and says in it what it said before.
+// copied is a VM's directory as an administrator would copy it: the settings file is renamed after the new
+// directory, but its contents are unchanged.
 func copied(t *testing.T, from, to string) {
 	t.Helper()
 	text, err := os.ReadFile(SettingsPath(from))

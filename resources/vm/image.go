@@ -12,11 +12,11 @@ import (
 	"quorate/resources/vm/qemuimg"
 )
 
-// Image is a file from elsewhere from which a disk is created, in any format that QEMU can read.
+// Image is an external file from which a disk is created, in any format that QEMU can read.
 type Image = qemuimg.Image
 
-// openSource opens the image of a spec. It refuses one from which no disk can be created, or none
-// of the requested size.
+// openSource opens the image of a spec. It refuses an image from which no disk of the requested size can be
+// created.
 func (s Spec) openSource(ctx context.Context) (*qemuimg.Source, error) {
 	img := Image{Name: s.Image, File: s.Opened}
 	if img.File == nil {

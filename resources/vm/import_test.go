@@ -15,7 +15,7 @@ import (
 	"quorate/internal/image"
 )
 
-// imported are the settings of a VM with so many disks.
+// imported returns the settings of a VM with the given number of disks.
 func imported(name string, disks int) Settings {
 	s := Spec{Name: name, MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}.settings()
 	s.Disks = nil
@@ -57,7 +57,8 @@ func beside(t *testing.T, dir string) func(string) (*os.File, error) {
 	return root.Open
 }
 
-// TestSeveralImagesBecomeOneMachine: those in an archive, those that VMware has split, and an empty disk.
+// TestSeveralImagesBecomeOneMachine checks that one VM can be created from images in an archive, split VMware
+// images, and an empty disk.
 func TestSeveralImagesBecomeOneMachine(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -119,7 +120,8 @@ func TestSeveralImagesBecomeOneMachine(t *testing.T) {
 	}
 }
 
-// TestPartsAreBesideTheirDescription, and complete.
+// TestPartsAreBesideTheirDescription checks that the parts of a split disk must be complete, and in the same
+// directory as their descriptor.
 func TestPartsAreBesideTheirDescription(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -155,7 +157,7 @@ func TestPartsAreBesideTheirDescription(t *testing.T) {
 	}
 }
 
-// TestDiskSaysThatItNeedsUEFI, whatever the format of its image.
+// TestDiskSaysThatItNeedsUEFI checks that a disk that needs UEFI is detected in any image format.
 func TestDiskSaysThatItNeedsUEFI(t *testing.T) {
 	dir := t.TempDir()
 	raw := filepath.Join(dir, "raw")

@@ -22,7 +22,7 @@ func newEmulatingHost(t *testing.T) *Host {
 			t.Skip(err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "qm-") // short, for the sockets
+	dir, err := os.MkdirTemp("", "qm-") // a short path, for the sockets
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestVMInheritsNeitherEnvironmentNorOOMAdjustment(t *testing.T) {
 	t.Setenv("TZ", "Europe/Berlin")
 	before, err := os.ReadFile("/proc/self/oom_score_adj")
 	if err == nil {
-		err = os.WriteFile("/proc/self/oom_score_adj", []byte("777"), 0) // a negative one needs CAP_SYS_RESOURCE
+		err = os.WriteFile("/proc/self/oom_score_adj", []byte("777"), 0) // a negative value needs CAP_SYS_RESOURCE
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ func (h *Host) logDir(uuid string) string {
 func (h *Host) placeLogs(p paths, s Settings, folder string) error {
 	key := s.UUID
 	if strings.Contains(filepath.Base(filepath.Dir(folder)), makingMark) {
-		key = "trial-" + s.Name // FromPoint.Try runs beside the machine whose UUID it has
+		key = "trial-" + s.Name // FromPoint.Try runs its copy next to the VM with the same UUID
 	}
 	if err := logfile.Place(h.logDir(key), p.log(), p.consoleLog()); err != nil {
 		return err
@@ -36,13 +36,14 @@ func (h *Host) ConsoleLogOf(folder string) string {
 	p := h.paths(filepath.Base(folder))
 	s, err := Load(folder)
 	if _, ended := loadRecord(p); ended == nil || err != nil {
-		return p.consoleLog() // it runs, or nothing but its name is known
+		return p.consoleLog() // the VM is running, or only its name is known
 	}
 	own := filepath.Join(h.logDir(s.UUID), filepath.Base(p.consoleLog()))
 	if target, _ := os.Readlink(p.consoleLog()); logfile.IsByUUID(target) {
 		return own
 	}
-	// An earlier version has made a log by the name alone. That of a deleted namesake is older than these settings.
+	// An earlier version created logs by name only. The log of a deleted VM with the same name is older than
+	// these settings.
 	log, err := os.Stat(p.consoleLog())
 	if settings, statErr := os.Stat(SettingsPath(folder)); err == nil && statErr == nil && log.ModTime().After(settings.ModTime()) {
 		return p.consoleLog()

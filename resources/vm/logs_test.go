@@ -17,7 +17,7 @@ import (
 func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 	dir, labs := plain(t, "web")
 	logs := filepath.Join(t.TempDir(), "logs")
-	for range 2 { // as two clusterds do, one after the other
+	for range 2 { // simulates two successive clusterd processes
 		if err := vm.MountLogs(logs); errors.Is(err, unix.EPERM) {
 			t.Skip("nothing can be mounted here")
 		} else if err != nil {
@@ -47,7 +47,7 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	own := filepath.Join(logs, ".uuid-"+labs[0].settings.UUID)
-	for range 2 { // it goes on when the VM starts again
+	for range 2 { // the log continues when the VM starts again
 		m := start(t, h, labs[0])
 		for _, name := range []string{"console.log", "qemu.log"} {
 			if !opened(t, m, filepath.Join(own, name)) || opened(t, m, filepath.Join(dir, "web", name)) {
@@ -82,7 +82,7 @@ func TestLogsBelongToTheUUID(t *testing.T) {
 		_, err := vm.Create(t.Context(), root, vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20})
 		check(err)
 	}
-	// run starts a VM, adds a word to its log, and ends it.
+	// run starts a VM, adds a word to its log, and kills it.
 	run := func(folder, word string) {
 		s, err := vm.Load(folder)
 		check(err)

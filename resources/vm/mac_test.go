@@ -29,13 +29,14 @@ func TestAddressesOfCardsInAllNotations(t *testing.T) {
 			t.Errorf("%q is %+v, %v", typed, s.Networks, err)
 		}
 	}
-	// Numbers without quotes are text all the same.
+	// Unquoted numbers are still parsed as text.
 	if s, err := Parse([]byte(strings.Replace(string(text), mac, "525400123456", 1))); err != nil || s.Networks[0].MAC != "52:54:00:12:34:56" {
 		t.Errorf("Parse with an unquoted MAC = %+v, %v; want 52:54:00:12:34:56", s.Networks, err)
 	}
 }
 
-// TestSettingsAsPeopleSaveThem: an editor of Windows saved them, and a person typed the keys.
+// TestSettingsAsPeopleSaveThem checks that settings load if they were saved by a Windows editor, with
+// hand-typed keys.
 func TestSettingsAsPeopleSaveThem(t *testing.T) {
 	want := sound()
 	text, err := want.Encode()
@@ -57,7 +58,7 @@ func TestSettingsAsPeopleSaveThem(t *testing.T) {
 	}
 }
 
-// TestEveryAddressInEveryNotation is the same address.
+// TestEveryAddressInEveryNotation checks that all notations of a MAC address parse to the same address.
 func TestEveryAddressInEveryNotation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := rapid.SliceOfN(rapid.Byte(), 6, 6).Draw(t, "address")

@@ -17,8 +17,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// killTimeout is how long a killed process may take to end. It is long because a process cannot end
-// before a write that hangs.
+// killTimeout is how long a killed process may take to exit. It is long because a process cannot exit while
+// one of its writes hangs.
 const killTimeout = 60 * time.Second
 
 // Machine is a VM's QEMU process on this node. It is safe for concurrent use. Every request to QEMU returns
@@ -85,8 +85,8 @@ func (m *Machine) ConsoleLog() string { return m.paths.consoleLog() }
 // VNCPath is the unix socket of the screen.
 func (m *Machine) VNCPath() string { return m.paths.vnc() }
 
-// AgentPath is the unix socket of the guest agent's port; it serves one client. Empty: the machine
-// was started without one.
+// AgentPath is the Unix socket of the guest agent's port, which serves one client. It is empty if the VM was
+// started without the port.
 func (m *Machine) AgentPath() string {
 	if !m.record.Settings.GuestAgent {
 		return ""
@@ -199,7 +199,7 @@ func (m *Machine) Pause(ctx context.Context) error {
 	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Stop(ctx) })
 }
 
-// announcements are five within two seconds.
+// announcements configures five announcements within two seconds.
 var announcements = qmp.Announce{Initial: 50, Max: 550, Rounds: 5, Step: 100}
 
 // Announce announces the VM's MAC addresses to the switches, five times within two seconds.
@@ -233,7 +233,7 @@ func (m *Machine) EndedByGuest() bool {
 	return m.mu.monitor.ShutdownCause() == qmp.GuestShutdown
 }
 
-// Wait returns nil once the process has ended, for whatever reason.
+// Wait returns nil once the process has exited, for whatever reason.
 func (m *Machine) Wait(ctx context.Context) error { return m.proc.Wait(ctx) }
 
 // Stop presses the power button, waits up to grace for the guest to shut down, and then cuts the
@@ -255,8 +255,8 @@ func (m *Machine) Stop(ctx context.Context, grace time.Duration) (forced bool, e
 	return forced, m.Kill(ctx)
 }
 
-// Quit ends QEMU through its monitor after flushing its disks, and kills it if that does not end it
-// within the host's QMPTimeout. The guest is not asked.
+// Quit flushes the VM's disks and terminates QEMU through its monitor, and kills QEMU if it does not exit
+// within the host's QMPTimeout. The guest is not shut down.
 func (m *Machine) Quit(ctx context.Context) error {
 	err := m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Quit(ctx) })
 	if err == nil || errors.Is(err, qmp.ErrClosed) {
@@ -267,8 +267,8 @@ func (m *Machine) Quit(ctx context.Context) error {
 	return m.Kill(ctx)
 }
 
-// Kill ends the process with SIGKILL, waits until it is gone, and cleans up. It sends no request to
-// QEMU. It returns nil if the process had already ended.
+// Kill sends SIGKILL, waits until the process is gone, and cleans up. It sends no request to QEMU. It returns
+// nil if the process had already exited.
 func (m *Machine) Kill(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, killTimeout)
 	defer cancel()

@@ -46,9 +46,9 @@ func lockWhole(f *os.File) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
 }
 
-// SweepIncomplete removes what a crash has left of an import, a clone, a restore or a deletion on a volume. It
-// reports whether such a directory remains, for example because its operation is still in progress.
-// fault is why one could not be removed.
+// SweepIncomplete removes the leftovers of an import, a clone, a restore or a deletion that a crash
+// interrupted on a volume. It reports whether such a directory remains, for example because its operation is
+// still in progress. fault is the reason why a directory could not be removed.
 func SweepIncomplete(volumeRoot string) (remains bool, fault error) {
 	fault = removeAbandoned(volumeRoot)
 	entries, err := os.ReadDir(volumeRoot)
@@ -74,7 +74,8 @@ func removeAbandoned(volumeRoot string) error {
 		folder := filepath.Join(volumeRoot, e.Name())
 		lock, err := os.OpenFile(filepath.Join(folder, makingLock), os.O_RDWR|unix.O_NOFOLLOW, 0)
 		if err != nil {
-			// It was started a moment ago, by an earlier version, or on a file system without locks.
+			// The directory was created a moment ago, by an earlier version, or on a file system without
+			// locks.
 			removeIfNeverUsed(folder)
 			continue
 		}
@@ -109,6 +110,6 @@ func removeIfNeverUsed(folder string) {
 	}
 	entries, err := os.ReadDir(folder)
 	if err == nil && !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !strings.HasPrefix(e.Name(), makingLock) }) {
-		_ = os.RemoveAll(folder) // or the next sweep does
+		_ = os.RemoveAll(folder) // on an error, the next sweep retries
 	}
 }

@@ -154,7 +154,7 @@ func (m *Machine) ChangeMedium(ctx context.Context, path string, force bool) err
 	})
 }
 
-// exchange replaces what is in a drive by a block node, or by nothing.
+// exchange replaces the contents of a CD drive by a block node, or empties the drive.
 func exchange(ctx context.Context, q *qmp.Monitor, d qmp.Drive, next string, force bool) error {
 	err := openTray(ctx, q, d.ID, force)
 	if err == nil && d.Medium.Name != "" {

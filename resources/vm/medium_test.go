@@ -47,7 +47,8 @@ func TestGuestIsAskedForItsMedium(t *testing.T) {
 	})
 }
 
-// TestMediumIsSetInTheSettings, and all else there stays as somebody wrote it.
+// TestMediumIsSetInTheSettings checks that setting the ISO image leaves the rest of the settings file as it
+// was written.
 func TestMediumIsSetInTheSettings(t *testing.T) {
 	root := t.TempDir()
 	if _, err := Create(t.Context(), root, spec("sql01")); err != nil {
@@ -84,7 +85,8 @@ func TestMediumIsSetInTheSettings(t *testing.T) {
 	}
 }
 
-// TestMediumThatAMachineNeedsStays: it has nothing else to boot from.
+// TestMediumThatAMachineNeedsStays checks that the ISO image cannot be removed from a VM that has no other
+// boot device.
 func TestMediumThatAMachineNeedsStays(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "live")
 	text, err := Settings{Name: "live", UUID: uuid.NewString(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1, ISO: "/srv/live.iso"}.Encode()

@@ -342,7 +342,7 @@ func closeUnused(ctx context.Context, q *qmp.Monitor, images *regexp.Regexp) err
 			if has(nodes, name+"-file") {
 				errs = append(errs, q.BlockdevDel(ctx, name+"-file"))
 			}
-		case !has(nodes, name): // its format was not opened
+		case !has(nodes, name): // the format node was not opened
 			errs = append(errs, q.BlockdevDel(ctx, n.Name))
 		}
 	}

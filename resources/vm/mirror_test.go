@@ -66,8 +66,8 @@ func goOver(t *testing.T, m *vm.Machine, l lab, to string, move uint64) lab {
 	return lab{settings: l.settings, folder: to}
 }
 
-// TestMachineGoesToAnotherFolderAndBack while it writes, and can be found and started
-// there.
+// TestMachineGoesToAnotherFolderAndBack checks that a VM can be moved to another directory and back while it
+// writes, and can be found and started there.
 func TestMachineGoesToAnotherFolderAndBack(t *testing.T) {
 	l, dir := newLab(t), runDir(t)
 	first := l.folder
@@ -83,7 +83,7 @@ func TestMachineGoesToAnotherFolderAndBack(t *testing.T) {
 		t.Errorf("found %v, %v", found, err)
 	}
 	second := l.folder
-	for move := range uint64(6) { // which is often enough to meet a write at each point
+	for move := range uint64(6) { // often enough to overlap with a write in every phase
 		to := first
 		if l.folder == first {
 			to = second
@@ -109,7 +109,7 @@ func TestMirrorIsCancelled(t *testing.T) {
 	for move, upTo := range map[uint64]func(move uint64){
 		1: func(uint64) {},
 		2: func(move uint64) {
-			if err := m.Mirror(t.Context(), to, move, 1<<20); err != nil { // which takes its time
+			if err := m.Mirror(t.Context(), to, move, 1<<20); err != nil { // a slow mirror
 				t.Fatal(err)
 			}
 		},
@@ -123,7 +123,7 @@ func TestMirrorIsCancelled(t *testing.T) {
 	} {
 		home(t, m, l, to, move)
 		upTo(move)
-		for range 2 { // who does it may do it again
+		for range 2 { // the call can be repeated
 			if err := m.EndMirror(t.Context(), move, ""); err != nil {
 				t.Fatalf("move %d: %v", move, err)
 			}
@@ -181,8 +181,8 @@ func TestMirrorSurvivesItsCaller(t *testing.T) {
 	nothingLost(t, console(t, m), filepath.Join(to, "disk0.raw"))
 }
 
-// TestMirrorThatFailsHarmsNobody: the other volume is full; the VM is shown nothing
-// of it.
+// TestMirrorThatFailsHarmsNobody checks that the guest is unaffected if a mirror fails because the
+// destination volume is full.
 func TestMirrorThatFailsHarmsNobody(t *testing.T) {
 	l := newLab(t)
 	m := start(t, newHost(t, runDir(t)), l)
@@ -199,7 +199,7 @@ func TestMirrorThatFailsHarmsNobody(t *testing.T) {
 	if err := h.Make(t.Context(), true); err == nil || !strings.Contains(err.Error(), "free some space") {
 		t.Errorf("a volume without room is taken: %v", err)
 	}
-	// It had room when it was looked at.
+	// The volume had enough free space when it was checked.
 	if err := os.Mkdir(to, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -226,7 +226,8 @@ func TestMirrorThatFailsHarmsNobody(t *testing.T) {
 	nothingLost(t, console(t, m), l.disk())
 }
 
-// TestDiskOfAnotherSizeIsMirrored: it was enlarged by hand, and its settings do not say so.
+// TestDiskOfAnotherSizeIsMirrored checks that a disk is mirrored if it was enlarged by hand and its settings
+// still have the old size.
 func TestDiskOfAnotherSizeIsMirrored(t *testing.T) {
 	l := newLab(t)
 	info, err := os.Stat(l.disk())
@@ -245,8 +246,8 @@ func TestDiskOfAnotherSizeIsMirrored(t *testing.T) {
 	}
 }
 
-// TestSnapshotsAreNotLost: a mirror copies what the guest sees, and not the snapshots within
-// an image.
+// TestSnapshotsAreNotLost checks that an image with internal snapshots is not mirrored, because a mirror
+// copies only the data that the guest sees.
 func TestSnapshotsAreNotLost(t *testing.T) {
 	l := newLab(t)
 	packed := filepath.Join(l.folder, "disk0.qcow2")

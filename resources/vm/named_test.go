@@ -13,13 +13,13 @@ import (
 	"quorate/resources/vm"
 )
 
-// namedFiles opens the files of a VM, as it is told.
+// namedFiles opens the files of a VM as the test configures it.
 type namedFiles struct {
 	t       *testing.T
-	folder  string   // the VM's
-	asked   []string // what was opened
-	refused string   // is not opened
-	swapped string   // is another file by the time it is open
+	folder  string   // the VM's directory
+	asked   []string // the files that were opened
+	refused string   // this file is refused
+	swapped string   // this file is replaced while it is being opened
 }
 
 func (n *namedFiles) open(in, path string) (*os.File, error) {

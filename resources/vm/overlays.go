@@ -159,7 +159,7 @@ func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string
 	for _, d := range s.Disks {
 		has, want := chains[d.Path], s.chain(d)
 		if len(has) == 0 {
-			continue // the guest has released it
+			continue // the guest has released the disk
 		}
 		top, path := has[len(has)-1], s.top(d).path
 		switch node := NodeOf(has[0], path); {

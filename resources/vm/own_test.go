@@ -71,7 +71,7 @@ func identity(t *testing.T, pid int) (user, group uint32, further []string) {
 	return user, group, further
 }
 
-// within lists a directory with all that lies in it.
+// within lists a directory recursively.
 func within(t *testing.T, dir string) (all []string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
@@ -95,7 +95,7 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = vm.KillAll(t.Context(), run) })
-	copied := filepath.Join(open, "volume", "copied.raw")                                                          // by hand, for everybody
+	copied := filepath.Join(open, "volume", "copied.raw")                                                          // made world-accessible by hand
 	if err := errors.Join(os.WriteFile(copied, make([]byte, 1<<20), 0o644), os.Chmod(copied, 0o666)); err != nil { //nolint:gosec // as somebody does
 		t.Fatal(err)
 	}
@@ -119,7 +119,7 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 		t.Errorf("its command line is %q, %v", line, err)
 	}
 
-	// What that user can do, in words.
+	// A description of that user's permissions.
 	const script = `for f; do [ -e "$f" ] && echo "finds $f"; done
 cat "$COPIED" 2>/dev/null | head -c 1 | tr '\\0' '?'
 cd "$OWN" && for f in qemu.pid machine.yaml lock console.log new; do (: >>"$f") 2>/dev/null && echo "writes $f"; rm -f "$f" 2>/dev/null && [ "$f" != new ] && echo "removes $f"; done
@@ -182,8 +182,8 @@ func startByFirstRelease(t *testing.T, l lab, dir string) {
 	})
 }
 
-// TestMachineOfAnEarlierVersionGoesOn: one that runs as root, as the first release started it,
-// is found, gets an ISO image, goes to another directory, is saved, and goes on as a user of its own.
+// TestMachineOfAnEarlierVersionGoesOn checks that a VM that runs as root, as the first release started it, is
+// found, gets an ISO image, is moved to another directory, is saved, and resumes as its own user.
 func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
 	open, labs := plain(t, "web")
 	l, dir := labs[0], filepath.Join(open, "web")
@@ -239,7 +239,7 @@ func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
 	}
 }
 
-// TestKernelThatOnlyRootMayRead boots, without a boot loader.
+// TestKernelThatOnlyRootMayRead checks that a kernel that only root may read boots without a boot loader.
 func TestKernelThatOnlyRootMayRead(t *testing.T) {
 	l := newLab(t)
 	skip.IfShort(t)

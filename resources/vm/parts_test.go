@@ -7,8 +7,8 @@ import (
 	"quorate/internal/qmp"
 )
 
-// TestDisksAreMeasuredByTheirNames: what QEMU counts for a disk is found by the name that the machine
-// has for it there.
+// TestDisksAreMeasuredByTheirNames checks that QEMU's statistics for a disk can be found by the disk's name
+// in QEMU.
 func TestDisksAreMeasuredByTheirNames(t *testing.T) {
 	m := start(t, newHost(t, runDir(t)), booting(t, "web", []byte{0xf4, 0xeb, 0xfd})) // hlt; jmp -3
 	disks, _ := m.Parts()

@@ -286,7 +286,7 @@ func (p FromPoint) claim() (unlock func(), err error) {
 	} else if len(foreign) > 0 {
 		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the VM and would be deleted: move that away first", ErrSpec, p.Folder, strings.Join(foreign, ", "))
 	}
-	old.Disks = slices.DeleteFunc(old.Disks, func(d Disk) bool { // a disk that is lost may be why it is restored
+	old.Disks = slices.DeleteFunc(old.Disks, func(d Disk) bool { // a lost disk may be the reason for the restore
 		_, err := os.Stat(resolve(p.Folder, d.Path))
 		return errors.Is(err, fs.ErrNotExist)
 	})
@@ -343,7 +343,7 @@ func (p FromPoint) publish(tmp string, unlock func()) error {
 	}
 	unlock() // NFS keeps a directory with open files
 	if syncPath(filepath.Dir(p.Folder)) == nil {
-		_ = os.RemoveAll(aside) // the next sweep removes what is left
+		_ = os.RemoveAll(aside) // the next sweep removes any leftovers
 	}
 	return nil
 }

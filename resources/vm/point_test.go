@@ -11,8 +11,8 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// pointOf makes the VM web with a qcow2 disk, a kernel in its directory and an ISO image that it may not
-// have, and returns what a backup has of it.
+// pointOf creates the VM web with a qcow2 disk, a kernel in its directory and an ISO image that it may not
+// access, and returns the files that a backup stores for it.
 func pointOf(t *testing.T, root string) (was vm.Settings, p vm.FromPoint) {
 	t.Helper()
 	folder := filepath.Join(root, "web")
@@ -25,7 +25,7 @@ func pointOf(t *testing.T, root string) (was vm.Settings, p vm.FromPoint) {
 	}
 	edited := strings.NewReplacer("disk0.raw", "disk0.qcow2", "format: raw", "format: qcow2").Replace(string(text)) + "kernel: linux # mine\niso: /etc/hostname\n"
 	err = errors.Join(os.WriteFile(vm.SettingsPath(folder), []byte(edited), 0o640), os.WriteFile(filepath.Join(folder, "linux"), []byte("kernel"), 0o640),
-		os.Remove(filepath.Join(folder, "disk0.raw")), // it is lost
+		os.Remove(filepath.Join(folder, "disk0.raw")), // the file is lost
 		os.MkdirAll(filepath.Dir(filepath.Join(folder, swtpm.StateFile)), 0o700), os.WriteFile(filepath.Join(folder, swtpm.StateFile), []byte("keys"), 0o600))
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ type Acceleration struct {
 	Reason string
 }
 
-// accel is QEMU's name of it.
+// accel returns QEMU's name of the accelerator.
 func (a Acceleration) accel() Accel {
 	if a.KVM {
 		return AccelKVM
@@ -60,7 +60,8 @@ func (h *Host) Probe(ctx context.Context) (Acceleration, error) {
 	return a, nil
 }
 
-// ProbeAgain is like Probe, but replaces the result that was kept. Machines can start meanwhile, with the previous result.
+// ProbeAgain is like Probe, but replaces the cached result. In the meantime, VMs can start with the previous
+// result.
 func (h *Host) ProbeAgain(ctx context.Context) (Acceleration, error) {
 	a, err := h.findAccelerator(ctx)
 	h.mu.Lock()
@@ -157,7 +158,7 @@ func (h *Host) runProbe(ctx context.Context, accel Accel) error {
 	cmd := exec.CommandContext(ctx, h.o.Binary, args...)
 	runtime.LockOSThread() // QEMU is killed when the thread that started it ends
 	defer runtime.UnlockOSThread()
-	as.Pdeathsig = unix.SIGKILL // a guest that KVM cannot run never ends, also after clusterd was killed
+	as.Pdeathsig = unix.SIGKILL // a guest that KVM cannot run never exits, even after clusterd was killed
 	cmd.SysProcAttr = as
 	if cmd.ExtraFiles, err = files.openAll(); err != nil {
 		return fmt.Errorf("vm: probe: %w", err)

@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// probeProgram names, in the environment, the program that stands for QEMU in a second process of
-// this test.
+// probeProgram is the environment variable with the fake QEMU program for this test's child process.
 const probeProgram = "QUORATE_TEST_PROBE"
 
-// TestProbeEndsWithClusterd: a guest that KVM cannot run never ends by itself.
+// TestProbeEndsWithClusterd checks that the probe's QEMU exits with clusterd, because a guest that KVM cannot
+// run never exits by itself.
 func TestProbeEndsWithClusterd(t *testing.T) {
 	if program := os.Getenv(probeProgram); program != "" {
 		h, err := NewHost(Options{Binary: program})
@@ -31,7 +31,7 @@ func TestProbeEndsWithClusterd(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	program, seconds := filepath.Join(dir, "qemu"), fmt.Sprint(1_000_000+os.Getpid()) // a number that no other process has
+	program, seconds := filepath.Join(dir, "qemu"), fmt.Sprint(1_000_000+os.Getpid()) // a value that no other process has
 	if err := os.WriteFile(program, []byte("#!/bin/sh\nexec sleep "+seconds+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,8 @@ func TestOptionsValidate(t *testing.T) {
 	}
 }
 
-// TestHostThatHasNoUsersForMachines says so before a VM is to start.
+// TestHostThatHasNoUsersForMachines checks that a host without user IDs for VMs reports that before any VM
+// starts.
 func TestHostThatHasNoUsersForMachines(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to hide a program from others")

@@ -98,7 +98,7 @@ func uses(p *process.Process, s Settings, folder string) bool {
 	dir := filepath.Join("/proc", strconv.Itoa(p.PID), "fd")
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(s.Disks) == 0 {
-		return true // it has ended meanwhile, or there is nothing to identify it
+		return true // the process has exited in the meantime, or cannot be identified
 	}
 	// The link is read but not followed, so that a disk that hangs does not block this.
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TestRealProcessor asks a real QEMU, which leaves nothing behind.
+// TestRealProcessor checks that querying a real QEMU for its CPU models works and leaves no files.
 func TestRealProcessor(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -35,15 +35,15 @@ func TestRealProcessor(t *testing.T) {
 	}
 }
 
-// TestLargeMachineHasTheAddressesThatItNeeds: QEMU gives a CPU 40 bits of them, which is 1 TiB
-// with all devices.
+// TestLargeMachineHasTheAddressesThatItNeeds checks that a large VM gets enough physical address bits. QEMU's
+// default is 40 bits, which is 1 TiB including all devices.
 func TestLargeMachineHasTheAddressesThatItNeeds(t *testing.T) {
 	const gib = 1 << 10
 	for _, tc := range []struct {
 		memoryMiB int64
 		model     string
 		accel     Accel
-		marked    bool // it was started by a version that gives VMs such addresses
+		marked    bool // the VM was started by a version that widens the address bits
 		want      string
 	}{
 		{512 * gib, "EPYC", AccelKVM, true, "EPYC"},
@@ -85,7 +85,8 @@ func TestRedHatsMachineTypesDoNotTakeTheHostsAddressBits(t *testing.T) {
 	}
 }
 
-// TestKernelCarriesCardsWhereItCan, and what a NIC offers is the same where it does not.
+// TestKernelCarriesCardsWhereItCan checks that NICs use vhost where it is available, and offer the same
+// features where it is not.
 func TestKernelCarriesCardsWhereItCan(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "vhost-net")
 	if err := os.WriteFile(there, nil, 0o600); err != nil {

@@ -6,7 +6,7 @@ import "os/exec"
 // Red Hat Enterprise Linux, which is not in the shell's path.
 var programs = []string{"qemu-system-x86_64", "/usr/libexec/qemu-kvm", "qemu-kvm"}
 
-// findProgram returns the first of them that exists, or simply the first.
+// findProgram returns the first QEMU program that exists, or else the first in the list.
 func findProgram() string {
 	for _, name := range programs {
 		if path, err := exec.LookPath(name); err == nil {

@@ -9,14 +9,15 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestQEMUMayHaveAnyName, as Red Hat's has: its VMs are found again, and ended.
+// TestQEMUMayHaveAnyName checks that VMs are found and killed if QEMU's binary has another name, as on Red
+// Hat.
 func TestQEMUMayHaveAnyName(t *testing.T) {
 	l, run := blankMachine(t, t.TempDir(), 1<<20), runDir(t)
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, err := os.MkdirTemp("", "q") // which machines' users may enter
+	dir, err := os.MkdirTemp("", "q") // accessible to the VMs' users
 	if err != nil {
 		t.Fatal(err)
 	}

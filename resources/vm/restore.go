@@ -41,7 +41,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 	if a.accel() != head.Accel {
 		return nil, fmt.Errorf("%w: it was saved with %s, but this node runs VMs with %s: start it on a node like the one that saved it", ErrState, head.Accel, a.accel())
 	}
-	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // they may have been merged since
+	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // the overlays may have been merged since
 		return nil, err
 	}
 	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the VM's name
@@ -138,7 +138,7 @@ func readHeader(in io.Reader) (stateHeader, error) {
 	return h, h.Settings.Validate()
 }
 
-// summing counts what is read through it, and calculates the checksum.
+// summing counts the bytes read through it, and calculates their checksum.
 type summing struct {
 	r io.Reader
 	sum

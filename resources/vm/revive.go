@@ -55,7 +55,7 @@ func (r Revival) Settings() (Settings, []byte, error) {
 			renew(fields, name)
 		}
 	})
-	if err == nil { // which refuses absolute paths into the old directory
+	if err == nil { // this refuses absolute paths into the old directory
 		_, err = NewHome(s, r.oldFolder(), r.Folder, 0, false)
 	}
 	if err == nil {
@@ -128,7 +128,7 @@ func (r Revival) Do() error {
 	}
 	if err := r.move(); err != nil {
 		if renamed {
-			_ = os.Remove(next) // err says more than its failure could
+			_ = os.Remove(next) // err is more informative than a failure of this call
 		}
 		return err
 	}
@@ -182,8 +182,8 @@ func CopyDisk(ctx context.Context, from, to string) error {
 	return nil
 }
 
-// CopyDiskInto is CopyDisk to a new file in the directory of a VM, which appears when it is complete.
-// SweepIncomplete removes what a crash leaves.
+// CopyDiskInto is like CopyDisk, but the new file is in a VM's directory, and appears only when it is
+// complete. SweepIncomplete removes the leftovers of a crash.
 func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 	tmp, end, err := beginCreate(filepath.Dir(folder), filepath.Base(folder))
 	if err != nil {
@@ -191,7 +191,7 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 	}
 	defer func() {
 		_ = end()                 // nothing was written to the lock
-		_ = removeIncomplete(tmp) // or the next sweep does
+		_ = removeIncomplete(tmp) // on an error, the next sweep retries
 	}()
 	copied := filepath.Join(tmp, "disk")
 	if err := CopyDisk(ctx, from, copied); err != nil {

@@ -144,7 +144,7 @@ func (m *Machine) receiveState(ctx context.Context, mon *qmp.Monitor, out io.Wri
 	}
 	copied := both.Wait()
 	if copied != nil && beside != nil {
-		_ = mon.MigrateCancel(ctx) // it would wait before its last part
+		_ = mon.MigrateCancel(ctx) // QEMU would wait before sending the last part
 	}
 	_ = conn.Close() // if data was missing, QEMU reports an error
 	if err := awaitMigrationEnd(ctx, mon); err != nil || copied != nil {
@@ -197,7 +197,7 @@ func awaitMigrationEnd(ctx context.Context, mon *qmp.Monitor) error {
 	}
 }
 
-// summed counts what is written through it, and calculates the checksum.
+// summed counts the bytes written through it, and calculates their checksum.
 type summed struct {
 	w *bufio.Writer
 	sum

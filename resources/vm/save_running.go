@@ -62,7 +62,7 @@ func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
 		case i.Status == qmp.MigrationFailed, i.Status == qmp.MigrationCancelled:
 			return errors.New("QEMU aborted it: " + i.ErrorDesc)
 		case i.RAM.DirtySyncCount > saveRounds:
-			_ = mon.Stop(ctx) // it fails if QEMU has just paused the VM itself
+			_ = mon.Stop(ctx) // the command fails if QEMU has just paused the VM itself
 		}
 		select {
 		case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// fullDisk takes so many bytes and no more.
+// fullDisk is a writer that accepts only the given number of bytes.
 type fullDisk struct{ left int }
 
 func (d *fullDisk) Write(b []byte) (int, error) {
@@ -23,7 +23,7 @@ func (d *fullDisk) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// refusesDamage tries to restore a VM from states that are not what was saved.
+// refusesDamage checks that a VM cannot be restored from a modified saved state.
 func refusesDamage(t *testing.T, h *vm.Host, folder, path string, info vm.StateInfo) {
 	t.Helper()
 	text, err := os.ReadFile(path)

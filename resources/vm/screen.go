@@ -13,7 +13,7 @@ import (
 	"quorate/resources/vm/qemuimg"
 )
 
-// maxScreenshot is the most that a picture of a screen may have, in bytes.
+// maxScreenshot is the maximum size of a screenshot, in bytes.
 const maxScreenshot = 32 << 20
 
 // Screenshot returns a picture of the VM's screen, as PNG. QEMU has no permission to create files,

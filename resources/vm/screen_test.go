@@ -11,12 +11,13 @@ import (
 	"quorate/internal/testkit/wait"
 )
 
-// TestScreenAndKeyboard: a guest switches its screen to graphics, and ends when a key is pressed.
+// TestScreenAndKeyboard checks screenshots and key presses with a guest that switches to graphics mode, and
+// powers off when a key is pressed.
 func TestScreenAndKeyboard(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
-	// mov ah, 0; int 0x16 (wait for a key); then what TestGuestShutsDown does to switch off.
+	// mov ah, 0; int 0x16 (wait for a key); then the power-off code of TestGuestShutsDown.
 	m := start(t, newHost(t, runDir(t)), booting(t, "web", []byte{0xb4, 0x00, 0xcd, 0x16, 0xba, 0x04, 0x06, 0xb8, 0x00, 0x20, 0xef, 0xf4}))
 	picture, err := m.Screenshot(t.Context())
 	if err != nil {
@@ -31,7 +32,7 @@ func TestScreenAndKeyboard(t *testing.T) {
 		// A booting guest ignores keys, and sending them without a pause would fill QEMU's queue.
 		if time.Since(sent) > time.Second && !m.Gone() {
 			sent = time.Now()
-			_ = m.SendKeys(t.Context(), []string{"ret"}) // it may just have ended
+			_ = m.SendKeys(t.Context(), []string{"ret"}) // QEMU may just have exited
 		}
 		return m.Gone()
 	})
@@ -40,7 +41,8 @@ func TestScreenAndKeyboard(t *testing.T) {
 	}
 }
 
-// TestSecondFindsTheConsoleHeld, until the first has closed it.
+// TestSecondFindsTheConsoleHeld checks that a second client finds the console busy until the first client has
+// closed it.
 func TestSecondFindsTheConsoleHeld(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")

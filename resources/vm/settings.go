@@ -47,8 +47,8 @@ type Settings struct {
 	// GuestAgent is set in the settings of a running VM that has a port for QEMU's guest
 	// agent. It is never in a settings file.
 	GuestAgent bool `yaml:"guest_agent,omitempty"`
-	// CDDrive is set in the settings of a running VM that has a CD drive, even without a
-	// ISO image. It is never in a settings file.
+	// CDDrive is set in the settings of a running VM that has a CD drive, even without an ISO image. It is
+	// never in a settings file.
 	CDDrive bool `yaml:"cd_drive,omitempty"`
 	// VHost is set in the settings of a running VM whose NICs offer only the features that the kernel
 	// supports (vhost), and whose vCPUs have the address bits that its memory needs, on every node. It is
@@ -84,7 +84,8 @@ type Settings struct {
 	SecureBoot bool `yaml:"secure_boot,omitempty" since:"12"`
 	// TPM gives the VM a TPM 2.0.
 	TPM bool `yaml:"tpm,omitempty" since:"12"`
-	// Clock is what the hardware clock shows: utc, which is the default, or local, which Windows expects.
+	// Clock is the time zone of the hardware clock: utc, which is the default, or local, which Windows
+	// expects.
 	Clock string `yaml:"clock,omitempty" since:"12"`
 	// HyperV offers the guest the interfaces of Hyper-V with which Windows runs faster (KVM only).
 	HyperV bool `yaml:"hyperv,omitempty" since:"12"`
@@ -93,7 +94,7 @@ type Settings struct {
 	Sockets int `yaml:"sockets,omitempty" since:"12"`
 	// Drivers is the ISO image in a second CD drive, such as the virtio drivers for Windows.
 	Drivers string `yaml:"drivers,omitempty" since:"12"`
-	// Boot is what the guest boots from first: disk, which is the default, cd or network.
+	// Boot is the first boot device: disk, which is the default, cd or network.
 	Boot string `yaml:"boot,omitempty" since:"12"`
 	// OnShutdown is what the cluster does when the guest shuts itself down: restart, which is the
 	// default, or stay-off.
@@ -233,7 +234,7 @@ func parse(text []byte) (Settings, error) {
 	if err := edited.Strict(text, &s); err != nil {
 		return Settings{}, fmt.Errorf("vm: cannot parse the settings: %w", err)
 	}
-	s.UUID = strings.ToLower(s.UUID) // as other programs write it
+	s.UUID = strings.ToLower(s.UUID) // the notation that other programs use
 	for _, value := range []*string{&s.OS, &s.Firmware, &s.Clock, &s.Boot, &s.OnShutdown} {
 		*value = normalizeValue(*value)
 	}

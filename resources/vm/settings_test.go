@@ -104,8 +104,8 @@ func TestArgsEscape(t *testing.T) {
 	}
 }
 
-// TestMachineOfAnEarlierVersionKeepsItsHardware: the guest finds each device where it was, whose
-// place follows from the order of the devices.
+// TestMachineOfAnEarlierVersionKeepsItsHardware checks that each device keeps its address, which depends on
+// the order of the devices.
 func TestMachineOfAnEarlierVersionKeepsItsHardware(t *testing.T) {
 	s, err := Parse([]byte(`name: web
 uuid: 34b2e2c9-92c6-4757-874d-d281e609e758
@@ -122,7 +122,7 @@ networks:
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.GuestAgent, s.CDDrive, s.VHost = true, true, true // as every start adds them
+	s.GuestAgent, s.CDDrive, s.VHost = true, true, true // every start adds these settings
 	args, _ := invocation{settings: s, folder: "/v/web", paths: "/run/web", accel: AccelTCG, taps: []*os.File{nil}}.args()
 	var got []string
 	for i, a := range args {
@@ -145,7 +145,7 @@ networks:
 // TestStopTimeout checks the notations of stop_timeout, and its default of one minute.
 func TestStopTimeout(t *testing.T) {
 	text, err := Spec{Name: "a", MemoryMiB: 256, CPUs: 1, DiskSize: 1 << 20}.settings().Encode()
-	if err != nil || strings.Contains(string(text), "stop_timeout") { // an earlier version does not know it
+	if err != nil || strings.Contains(string(text), "stop_timeout") { // an earlier version does not know the key
 		t.Fatalf("Encode = %s, %v; want no stop_timeout", text, err)
 	}
 	for more, want := range map[string]time.Duration{"": time.Minute, "stop_timeout:\n": time.Minute, "stop_timeout: 1h20m\n": 80 * time.Minute} {
@@ -159,7 +159,8 @@ func TestStopTimeout(t *testing.T) {
 	}
 }
 
-// TestSizesAndTimesInSettings have the units that flags have; a bare number has the unit of its key.
+// TestSizesAndTimesInSettings checks that settings accept the same units as flags, and that a bare number has
+// the unit of its key.
 func TestSizesAndTimesInSettings(t *testing.T) {
 	plain, err := sound().Encode()
 	if err != nil {

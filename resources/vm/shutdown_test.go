@@ -11,7 +11,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestGuestShutsDown: a process that ends because its guest has shut down is told from one that is killed.
+// TestGuestShutsDown checks that a QEMU that exits because its guest shut down is distinguished from a killed
+// QEMU.
 func TestGuestShutsDown(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
@@ -40,7 +41,7 @@ func TestGuestShutsDown(t *testing.T) {
 		if m.EndedByGuest() != (name == "off") {
 			t.Errorf("%s: ended by its guest: %v", name, m.EndedByGuest())
 		}
-		_, _ = m.Status(t.Context()) // it cannot connect again, and still knows
+		_, _ = m.Status(t.Context()) // the monitor cannot reconnect, but the cause is remembered
 		if m.EndedByGuest() != (name == "off") {
 			t.Errorf("%s: it has forgotten", name)
 		}

@@ -27,8 +27,8 @@ const (
 	logTail = 2 << 10
 )
 
-// spawn runs QEMU in a session of its own and waits until it answers. QEMU cannot daemonise itself,
-// because its sandbox forbids fork.
+// spawn runs QEMU in its own session and waits until it responds. QEMU cannot daemonise itself, because its
+// sandbox forbids fork.
 func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, h.o.StartTimeout, fmt.Errorf("vm: %s did not answer within %v after its start", v.settings.Name, h.o.StartTimeout))
 	defer cancel()
@@ -55,7 +55,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 			return nil, err
 		}
 	}
-	// No CommandContext: that would end the VM with the context.
+	// No CommandContext: it would kill the VM when the context is done.
 	cmd := exec.Command(h.o.Binary, append(p.args, v.paths.forEarlierVersion()...)...)
 	cmd.Dir, cmd.Env = "/", child.MinimalEnv()
 	cmd.Stdout, cmd.Stderr = log, log
@@ -64,7 +64,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	}
 	cmd.ExtraFiles = p.opened
 	err = child.Start(cmd)
-	hostfile.CloseAll(p.opened) // immediately: the lock of a disk outlives QEMU while a copy is open
+	hostfile.CloseAll(p.opened) // close immediately: a disk's lock outlives QEMU while a copy of the descriptor is open
 	if err != nil {
 		return nil, fmt.Errorf("vm: start QEMU for %s as user %d: %w", v.settings.Name, user, err)
 	}
@@ -73,7 +73,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	if err != nil {
 		return nil, fmt.Errorf("vm: process %d of %s: %w", cmd.Process.Pid, v.settings.Name, errors.Join(err, cmd.Process.Kill(), cmd.Wait()))
 	}
-	_ = cmd.Process.Release() // from here on the descriptor represents it
+	_ = cmd.Process.Release() // from here on, the pidfd represents the process
 	m := &Machine{host: h, paths: v.paths, record: r, proc: proc, user: user}
 	if err := m.finishStart(ctx); err != nil {
 		err = startError(v.settings.Name, err, log, p.files)
@@ -82,7 +82,7 @@ func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, err
 	return m, nil
 }
 
-// finishStart gives a new QEMU its file limit and its scope, and waits until it answers.
+// finishStart sets a new QEMU's file limit and scope, and waits until QEMU responds.
 func (m *Machine) finishStart(ctx context.Context) error {
 	if err := child.RaiseFileLimit(m.PID()); err != nil { // the usual limit is enough for all but large VMs
 		m.host.o.Log.Info("cannot raise QEMU's limit of open files", zap.String("vm", m.Name()), zap.Error(err))
@@ -103,7 +103,7 @@ type prepared struct {
 	args   []string
 	files  *passedFiles
 	opened []*os.File
-	tpm    int // the number of the TPM's folder, 0: the VM has none
+	tpm    int // the number of the TPM's state directory; 0 if the VM has no TPM
 }
 
 // prepare builds a command line and opens its files. On a hung disk that may never finish, so prepare returns
@@ -124,7 +124,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 		defer v.files.close()
 		for _, d := range v.settings.Disks {
 			below, err := layers(v.files, v.folder, d)
-			if err == nil && v.settings.top(d).format == "raw" && !v.incoming { // otherwise its process on another node knows the size
+			if err == nil && v.settings.top(d).format == "raw" && !v.incoming { // otherwise the VM's process on another node knows the size
 				err = wholeBlocks(v.files.at(resolve(v.folder, d.Path)))
 			}
 			if err != nil {
@@ -144,7 +144,7 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 		}
 		p.args, p.files = v.args()
 		if p.opened, err = p.files.openAll(); err != nil && v.tpm != nil {
-			_ = v.tpm.Close() // it may be open if a file before it could not be opened
+			_ = v.tpm.Close() // the file may still be open if an earlier file could not be opened
 		}
 		return p, err
 	}, func(p prepared) { hostfile.CloseAll(p.opened) })
@@ -189,7 +189,7 @@ func (m *Machine) firstCont(ctx context.Context) error {
 	}
 }
 
-// errEnded means that QEMU ended while it was being started.
+// errEnded means that QEMU exited during startup.
 var errEnded = errors.New("QEMU exited immediately")
 
 // startError adds QEMU's output to the reason.

@@ -81,7 +81,7 @@ func (s Settings) Boots(folder string) bool {
 		return false
 	}
 	if overlays, _ := OverlaysIn(folder); len(overlays[s.Disks[0].Path]) > 0 {
-		return true // its system may have been installed after a checkpoint
+		return true // the guest OS may have been installed after a checkpoint
 	}
 	disk, err := os.Open(resolve(folder, s.Disks[0].Path))
 	if err != nil {

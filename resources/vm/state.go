@@ -26,7 +26,7 @@ type StateInfo struct {
 	CRC32C uint32
 }
 
-// stateHeader is what a state contains besides QEMU's data.
+// stateHeader is the metadata that a saved state contains besides QEMU's data.
 type stateHeader struct {
 	// Settings are those with which the VM was running: it continues with them, and later
 	// changes apply from its next start.
@@ -70,7 +70,7 @@ func UseUp(path string) error {
 	return syncPath(filepath.Dir(path))
 }
 
-// sum is the size and checksum of what was added.
+// sum is the size and checksum of the data added so far.
 type sum struct {
 	n   int64
 	crc uint32

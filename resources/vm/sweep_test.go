@@ -14,7 +14,7 @@ func TestSweepWaitsForTheEndOfACopy(t *testing.T) {
 	if remains, err := SweepIncomplete(root); !remains || err != nil {
 		t.Error("a copy in progress was removed, or not reported")
 	}
-	end() // as the death of its process would
+	end() // simulates the death of the process
 	remains, _ := SweepIncomplete(root)
 	if _, err := os.Stat(incomplete); remains || err == nil {
 		t.Errorf("an abandoned copy was kept: remains is %v, and Stat returns %v", remains, err)

@@ -34,7 +34,7 @@ func inNamespace(t *testing.T) {
 	}
 	t.Cleanup(func() {
 		if err := netns.Set(before); err != nil {
-			t.Error(err) // the thread is not given back
+			t.Error(err) // the thread stays locked
 			return
 		}
 		_ = own.Close()
@@ -43,7 +43,7 @@ func inNamespace(t *testing.T) {
 	})
 }
 
-// taps counts the taps in this network namespace, each of which is to be on a bridge.
+// taps counts the taps in this network namespace, each of which must be on a bridge.
 func taps(t *testing.T) (n int) {
 	t.Helper()
 	links, err := netlink.LinkList()
@@ -124,8 +124,8 @@ func TestCards(t *testing.T) {
 	}
 }
 
-// offersNoReset looks at what a NIC offers its guest: not to reset single queues, which the kernel's
-// vhost has from Linux 6.2 on alone.
+// offersNoReset checks that a NIC does not offer the reset of single queues, which the kernel's vhost
+// supports only from Linux 6.2.
 func offersNoReset(t *testing.T, m *vm.Machine) {
 	t.Helper()
 	mon, err := m.Monitor(t.Context())

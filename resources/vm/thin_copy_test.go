@@ -76,7 +76,8 @@ func TestCopiesSkipHoles(t *testing.T) {
 	}
 }
 
-// TestSlowCopyIsCancelled while it waits for a bandwidth limit under which the next read is due in hours.
+// TestSlowCopyIsCancelled checks that a copy can be cancelled while a bandwidth limit delays its next read by
+// hours.
 func TestSlowCopyIsCancelled(t *testing.T) {
 	l := blankMachine(t, t.TempDir(), 4<<20)
 	writeAt(t, l.disk(), bytes.Repeat([]byte("data"), 1<<20), 0)

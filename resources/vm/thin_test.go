@@ -13,7 +13,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// blankMachine is one with nothing installed, and a disk of this size.
+// blankMachine returns a VM without an OS, with a disk of this size.
 func blankMachine(t *testing.T, root string, size int64) lab {
 	t.Helper()
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
@@ -65,10 +65,10 @@ func TestThinDiskStaysThin(t *testing.T) {
 	}
 }
 
-// TestDiskOfAnySizeStarts: 1 GB is no whole number of blocks of 4096 bytes, nor is what somebody has made by
-// hand. It moves, and starts where it went.
+// TestDiskOfAnySizeStarts checks that a VM starts, also after a storage move, if its disk size is not a
+// multiple of 4096 bytes, such as 1 GB or a hand-made image.
 func TestDiskOfAnySizeStarts(t *testing.T) {
-	// Like a volume, it lets QEMU guess how large its blocks are.
+	// Like a volume, this file system makes QEMU guess its block size.
 	root := t.TempDir()
 	if err := unix.Mount("tmpfs", root, "tmpfs", 0, "size=64m"); err != nil {
 		t.Skipf("a tmpfs cannot be mounted: %v", err)

@@ -42,7 +42,7 @@ func (h *Host) runTPM(v invocation, user uint32) (*os.File, int, error) {
 	return socket, n, err
 }
 
-// endTPM ends the TPM of a VM without a process. Not every version of swtpm ends by itself.
+// endTPM kills the TPM of a VM without a process. Not every version of swtpm exits by itself.
 func endTPM(machine uint32) error {
 	if machine == 0 {
 		return nil

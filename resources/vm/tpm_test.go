@@ -12,14 +12,15 @@ import (
 	"quorate/resources/vm/swtpm"
 )
 
-// TestFailedStartLeavesNoTPM: otherwise its process would keep the TPM's folder from the next start.
+// TestFailedStartLeavesNoTPM checks that a failed start stops the TPM process, which would otherwise keep the
+// TPM's directory locked at the next start.
 func TestFailedStartLeavesNoTPM(t *testing.T) {
 	for _, program := range []string{swtpm.Program, "qemu-system-x86_64"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip(err)
 		}
 	}
-	dir, err := os.MkdirTemp("", "qm-") // short: sockets lie in it
+	dir, err := os.MkdirTemp("", "qm-") // a short path, because it contains sockets
 	if err != nil {
 		t.Fatal(err)
 	}

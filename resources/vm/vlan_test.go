@@ -16,8 +16,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// TestCardInAVLAN: its frames are in the VLAN of the settings and in no other one; a bridge that
-// separates none is refused with the command that changes that.
+// TestCardInAVLAN checks that a NIC's frames are only in its configured VLAN, and that a bridge without VLAN
+// filtering is refused with the command that enables it.
 func TestCardInAVLAN(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")

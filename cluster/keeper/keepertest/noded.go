@@ -67,7 +67,7 @@ func (n *Noded) Run(ctx context.Context) {
 	n.mu.Lock()
 	n.started = time.Now()
 	n.mu.Unlock()
-	var next time.Time // when the lease is to be requested again
+	var next time.Time // when to request the lease again
 	for {
 		n.mu.Lock()
 		now, wait := time.Now(), idle

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// TestEachMachineGetsAUserOfItsOwn: the same each time, and never one that is taken.
+// TestEachMachineGetsAUserOfItsOwn checks that a VM gets the same user each time, and never a user that is
+// taken.
 func TestEachMachineGetsAUserOfItsOwn(t *testing.T) {
 	taken := map[uint32]bool{}
 	first, err := Pick("/run/quorate/machines/sql01", taken)
@@ -37,8 +38,8 @@ func TestAccountsOfTheHost(t *testing.T) {
 	}
 }
 
-// TestKVMIsOpenToMachines by the group that udev gives it, and by one of ours where root
-// alone may open it; never by root's.
+// TestKVMIsOpenToMachines checks that VMs get access to /dev/kvm through udev's group, or through Quorate's
+// group if only root may open it, but never through root's group.
 func TestKVMIsOpenToMachines(t *testing.T) {
 	for _, c := range []struct {
 		mode, group, want uint32

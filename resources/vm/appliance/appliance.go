@@ -36,7 +36,7 @@ const (
 	Other   = "other"
 )
 
-// Machine is what a description says about a VM. A value that it does not give is empty.
+// Machine is a VM as a description defines it. Values that the description omits are empty.
 type Machine struct {
 	// Source is the program or format that described the VM, as people call it.
 	Source string
@@ -53,7 +53,7 @@ type Machine struct {
 	UEFI, SecureBoot, TPM bool
 	// LocalClock is set if the hardware clock shows local time.
 	LocalClock bool
-	// Disks are in the order in which the firmware looks for a system.
+	// Disks are in boot order.
 	Disks []Disk
 	Cards []Card
 	// Left lists what cannot be imported, with the consequence if it is not obvious.
@@ -62,10 +62,10 @@ type Machine struct {
 
 // Disk is a hard disk of a VM.
 type Disk struct {
-	// File is its image as the description names it: a name beside the description, or a path on
-	// the computer where the VM was. Empty: the disk has no image yet.
+	// File is the disk's image as the description names it: a file next to the description, or a path on the
+	// source host. It is empty if the disk has no image yet.
 	File string
-	// Size is what the description says that the guest sees, in bytes.
+	// Size is the virtual size according to the description, in bytes.
 	Size int64
 	// Bus is virtio or scsi if the guest had one of QEMU's virtio drivers for it, otherwise empty.
 	Bus string
@@ -83,7 +83,7 @@ type Card struct {
 	VLAN int
 }
 
-// Parse reads a description, whatever kind it is.
+// Parse parses a description in any supported format.
 func Parse(text []byte) (Machine, error) {
 	if len(text) > MaxText {
 		return Machine{}, fmt.Errorf("the description has %d bytes; at most %d are read", len(text), MaxText)
@@ -135,7 +135,7 @@ func (m *Machine) leave(format string, a ...any) {
 	}
 }
 
-// leaveTPM says what is lost with the contents of a TPM, which belong to the former host.
+// leaveTPM records that the TPM's contents, which belong to the former host, are not imported.
 func (m *Machine) leaveTPM() {
 	m.TPM = true
 	m.leave("the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key")

@@ -135,7 +135,7 @@ const domainXML = `<domain type='kvm' id='3'>
 
 const tpmLost = "the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key"
 
-// TestDescriptionsOfOtherPrograms are read in full.
+// TestDescriptionsOfOtherPrograms checks that other programs' descriptions are parsed completely.
 func TestDescriptionsOfOtherPrograms(t *testing.T) {
 	vmxText, err := charmap.Windows1251.NewEncoder().String(workstationVMX)
 	if err != nil {
@@ -174,8 +174,8 @@ func TestDescriptionsOfOtherPrograms(t *testing.T) {
 	}
 }
 
-// TestVariantsOfAnAppliance: the VM has what its default variant has, and no limits. A vApp with one
-// VM is that VM.
+// TestVariantsOfAnAppliance checks that the VM gets the values of the default variant, and not the limits. A
+// vApp with one VM is imported as that VM.
 func TestVariantsOfAnAppliance(t *testing.T) {
 	const text = `<Envelope><DeploymentOptionSection><Configuration id="small"/><Configuration id="large" default="true"/></DeploymentOptionSection>
 <VirtualSystemCollection id="vApp"><VirtualSystem id="web"><VirtualHardwareSection>
@@ -193,7 +193,7 @@ func TestVariantsOfAnAppliance(t *testing.T) {
 	}
 }
 
-// TestDescriptionsInOtherEncodings, as editors of Windows save them.
+// TestDescriptionsInOtherEncodings checks that descriptions parse in the encodings that Windows editors use.
 func TestDescriptionsInOtherEncodings(t *testing.T) {
 	plain := strings.Replace(domainXML, "web1", "Сервер", 1)
 	var wide strings.Builder
@@ -218,7 +218,8 @@ func TestDescriptionsInOtherEncodings(t *testing.T) {
 	}
 }
 
-// TestWhatIsNoMachineIsRefused with the reason.
+// TestWhatIsNoMachineIsRefused checks that text that does not describe an importable VM is refused with the
+// reason.
 func TestWhatIsNoMachineIsRefused(t *testing.T) {
 	for text, part := range map[string]string{
 		"":                         "it is not an OVF",
@@ -302,7 +303,7 @@ func asOVF(m Machine) string {
 		"</VirtualHardwareSection></VirtualSystem></Envelope>", files.String(), disks.String(), word(m.Name), m.CPUs, m.MemoryMiB, items.String())
 }
 
-// TestWhatIsWrittenIsRead: any VM is the same in all three kinds of description.
+// TestWhatIsWrittenIsRead checks that any VM parses identically from all three description formats.
 func TestWhatIsWrittenIsRead(t *testing.T) {
 	const seed = 22
 	r := rand.New(rand.NewPCG(seed, seed))
@@ -332,7 +333,7 @@ func TestWhatIsWrittenIsRead(t *testing.T) {
 	}
 }
 
-// FuzzParse: nothing breaks the reader, and what it returns is within its limits.
+// FuzzParse checks that the parser never panics, and that its results are within the limits.
 func FuzzParse(f *testing.F) {
 	for _, text := range []string{vmwareOVF, virtualBoxOVF, workstationVMX, domainXML} {
 		f.Add([]byte(text))

@@ -101,7 +101,7 @@ type domainDisk struct {
 	} `xml:"boot"`
 }
 
-// parseDomain reads a VM of libvirt's.
+// parseDomain parses a libvirt domain.
 func parseDomain(text []byte) (Machine, error) {
 	var d domain
 	if err := unmarshal(text, &d); err != nil {
@@ -148,7 +148,7 @@ func parseDomain(text []byte) (Machine, error) {
 // addDisks adds the hard disks: first those with a boot order, then the others as they are listed.
 func (d *domain) addDisks(m *Machine) {
 	slices.SortStableFunc(d.Disks, func(a, b domainDisk) int {
-		order := func(d domainDisk) uint { return uint(d.Boot.Order - 1) } // none is last
+		order := func(d domainDisk) uint { return uint(d.Boot.Order - 1) } // disks without a boot order come last
 		return cmp.Compare(order(a), order(b))
 	})
 	scsi := slices.ContainsFunc(d.Controllers, func(c controller) bool { return c.Type == "scsi" && strings.HasPrefix(c.Model, "virtio") })

@@ -39,18 +39,18 @@ type virtualSystem struct {
 	Name       string `xml:"Name"`
 	Annotation string `xml:"AnnotationSection>Annotation"`
 	OS         struct {
-		Type        string `xml:"osType,attr"` // VMware's
+		Type        string `xml:"osType,attr"` // a VMware extension
 		Description string `xml:"Description"`
 		VirtualBox  string `xml:"OSType"`
 	} `xml:"OperatingSystemSection"`
 	Hardware struct {
 		Items  []item `xml:"Item"`
 		Disks  []item `xml:"StorageItem"`      // since OVF 2.0
-		Cards  []item `xml:"EthernetPortItem"` // the same
+		Cards  []item `xml:"EthernetPortItem"` // also since OVF 2.0
 		Config []struct {
 			Key   string `xml:"key,attr"`
 			Value string `xml:"value,attr"`
-		} `xml:"Config"` // VMware's
+		} `xml:"Config"` // a VMware extension
 	} `xml:"VirtualHardwareSection"`
 	// VirtualBox has its own settings beside the standard's.
 	VirtualBox *struct {
@@ -73,7 +73,7 @@ type virtualSystem struct {
 
 // item is a device (DSP0243, 8.3: CIM_ResourceAllocationSettingData).
 type item struct {
-	Options  string   `xml:"configuration,attr"` // for which it is; empty: all
+	Options  string   `xml:"configuration,attr"` // the variants to which the item applies; empty means all
 	Bound    string   `xml:"bound,attr"`         // min or max if it is only a limit (8.4)
 	ID       string   `xml:"InstanceID"`
 	Name     string   `xml:"ElementName"`
@@ -86,7 +86,7 @@ type item struct {
 	Host     string   `xml:"HostResource"`
 	Address  string   `xml:"Address"`
 	Networks []string `xml:"Connection"`
-	Cores    int      `xml:"CoresPerSocket"` // VMware's
+	Cores    int      `xml:"CoresPerSocket"` // a VMware extension
 }
 
 // Types of devices (CIM schema, CIM_ResourceAllocationSettingData.ResourceType).
@@ -123,7 +123,7 @@ func parseOVF(text []byte) (Machine, error) {
 		Source: "OVF", Name: strings.TrimSpace(cmp.Or(s.Name, s.ID)), Description: strings.TrimSpace(s.Annotation),
 		System: systemOf(cmp.Or(s.OS.Type, s.OS.VirtualBox, s.OS.Description)),
 	}
-	m.LocalClock = m.System == Windows // unless VirtualBox says something else
+	m.LocalClock = m.System == Windows // unless VirtualBox's own section overrides this value
 	items := slices.Concat(s.Hardware.Items, s.Hardware.Disks, s.Hardware.Cards)
 	if max(len(items), len(e.Files), len(e.Disks)) > maxItems {
 		return Machine{}, errors.New("the OVF descriptor has too many devices or files")
@@ -143,9 +143,9 @@ func parseOVF(text []byte) (Machine, error) {
 			m.Cards = append(m.Cards, Card{Network: strings.TrimSpace(strings.Join(i.Networks, "")), MAC: i.Address, VirtIO: isVirtIO(i.SubType)})
 		case ofDisk:
 			disks = append(disks, i)
-		case 0, ofIDE, ofSCSI, ofFloppy, ofCD, ofDVD, ofStorage, ofUSB, ofGraphics: // every VM has its own
+		case 0, ofIDE, ofSCSI, ofFloppy, ofCD, ofDVD, ofStorage, ofUSB, ofGraphics: // every VM gets its own such devices
 		default:
-			if i.Type != 1 && i.Type != 35 { // VMCI, which is of VMware's tools, and sound
+			if i.Type != 1 && i.Type != 35 { // VMCI, which VMware Tools uses, and sound
 				m.leave("the device %q", cmp.Or(i.Name, i.SubType))
 			}
 		}
@@ -175,7 +175,7 @@ func (e *envelope) counts(i item) bool {
 	return slices.Contains(strings.Fields(i.Options), chosen)
 }
 
-// addDisks adds the disks in the order of their controllers, and of their places on them.
+// addDisks adds the disks, ordered by controller and by address on the controller.
 func (e *envelope) addDisks(m *Machine, disks, items []item) error {
 	controller := func(i item) int {
 		return slices.IndexFunc(items, func(c item) bool { return i.Parent != "" && c.ID == i.Parent })
@@ -207,7 +207,7 @@ func (e *envelope) addDisks(m *Machine, disks, items []item) error {
 		for _, f := range e.Files {
 			if direct && f.ID == file {
 				d.File, d.Packed = f.Href, f.Compression
-				d.Size = max(0, d.Size) // its image says it
+				d.Size = max(0, d.Size) // the value is read from the disk's image
 			}
 		}
 		if d.File == "" && (direct || d.Size <= 0) {
@@ -221,7 +221,7 @@ func (e *envelope) addDisks(m *Machine, disks, items []item) error {
 	return nil
 }
 
-// addConfig adds what VMware and VirtualBox say outside of the standard.
+// addConfig adds the vendor extensions of VMware and VirtualBox.
 func (s *virtualSystem) addConfig(m *Machine) {
 	for _, c := range s.Hardware.Config {
 		switch c.Key {

@@ -11,7 +11,7 @@ import (
 	"quorate/internal/edited"
 )
 
-// decode returns a text in UTF-8, as far as its byte-order mark tells how it is written.
+// decode converts a text to UTF-8 according to its byte-order mark.
 func decode(text []byte) []byte { return edited.Text(text) }
 
 // unmarshal reads XML in any encoding that it declares.
@@ -19,7 +19,7 @@ func unmarshal(text []byte, into any) error {
 	d := xml.NewDecoder(strings.NewReader(string(text)))
 	d.CharsetReader = func(label string, in io.Reader) (io.Reader, error) {
 		if strings.HasPrefix(strings.ToLower(label), "utf") {
-			return in, nil // decode has converted it
+			return in, nil // decode has already converted the text
 		}
 		e, err := htmlindex.Get(label)
 		if err != nil {
@@ -33,7 +33,7 @@ func unmarshal(text []byte, into any) error {
 	return nil
 }
 
-// parseXML reads the kinds of description that are XML, which their first element tells apart.
+// parseXML parses the XML description formats, which it distinguishes by their first element.
 func parseXML(text []byte) (Machine, error) {
 	var root struct{ XMLName xml.Name }
 	if err := unmarshal(text, &root); err != nil {

@@ -21,7 +21,7 @@ var vmxLine = regexp.MustCompile(`^\s*([A-Za-z0-9_.:]+)\s*=\s*"(.*)"\s*$`)
 // vmxDisk is the key of a device on a controller, such as scsi0:1.filename.
 var vmxDisk = regexp.MustCompile(`^((ide|sata|scsi|nvme)([0-9]+)):([0-9]+)\.filename$`)
 
-// isVMX recognises a VMX file by a key that each of them has.
+// isVMX recognises a VMX file by a key that every VMX file has.
 func isVMX(text []byte) bool {
 	lower := bytes.ToLower(text)
 	return bytes.Contains(lower, []byte("virtualhw.version")) || bytes.Contains(lower, []byte("config.version"))
@@ -72,7 +72,7 @@ func unescape(text string) string {
 
 func (v vmx) is(key string) bool { return strings.EqualFold(v[key], "true") }
 
-// count reads a number; a key that is not there has the default.
+// count parses a number, and returns the default for a missing key.
 func (v vmx) count(key string, otherwise int64) int64 {
 	if v[key] == "" {
 		return otherwise
@@ -80,7 +80,7 @@ func (v vmx) count(key string, otherwise int64) int64 {
 	return number(v[key])
 }
 
-// parseVMX reads the settings of a VM of VMware's.
+// parseVMX parses the settings of a VMware VM.
 func parseVMX(text []byte) (Machine, error) {
 	v, err := readVMX(text)
 	if err != nil {
@@ -167,7 +167,8 @@ func (v vmx) addCards(m *Machine) {
 		if strings.EqualFold(v[at+"addresstype"], "static") || mac == "" {
 			mac = v[at+"address"]
 		}
-		// vSphere names the network, or its group of ports on a distributed switch. Workstation has one of its own kinds, of which bridged is the default.
+		// vSphere names the network, or its port group on a distributed switch. Workstation has a connection
+		// type instead, which defaults to bridged.
 		network := cmp.Or(v[at+"networkname"], v[at+"dvs.portgroupid"], v[at+"vnet"], v[at+"connectiontype"], "bridged")
 		m.Cards = append(m.Cards, Card{Network: network, MAC: mac})
 	}

@@ -38,7 +38,7 @@ func With(s vm.Settings, c Change, running *vm.Settings) (vm.Settings, error) {
 		text, err = s.Encode()
 	}
 	if err == nil {
-		s, err = vm.Parse(text) // which reads all notations of the values, and checks them
+		s, err = vm.Parse(text) // parsing accepts all notations of the values, and validates them
 	}
 	if err != nil {
 		return vm.Settings{}, fmt.Errorf("%w: %w", ErrRefused, err)
@@ -46,7 +46,7 @@ func With(s vm.Settings, c Change, running *vm.Settings) (vm.Settings, error) {
 	return s, nil
 }
 
-// Set changes single settings. nil: the setting stays.
+// Set changes individual settings. Nil fields are left unchanged.
 type Set struct {
 	MemoryMiB                               *int64
 	CPUs, Sockets                           *int

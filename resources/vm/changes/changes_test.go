@@ -46,7 +46,7 @@ networks:
     - {name: br0, mac: 52-54-00-8F-89-C1}
 `
 
-// TestChangeKeepsWhatItDoesNotTouch of a file that somebody has written.
+// TestChangeKeepsWhatItDoesNotTouch checks that a change preserves the rest of a hand-written settings file.
 func TestChangeKeepsWhatItDoesNotTouch(t *testing.T) {
 	folder := written(t, byHand)
 	memory, limit := int64(4096), 20*time.Minute
@@ -87,7 +87,7 @@ func TestChangeKeepsWhatItDoesNotTouch(t *testing.T) {
 	}
 }
 
-// TestFileIsPutBack, unless somebody has edited it since.
+// TestFileIsPutBack checks that the settings file is restored, unless it has been edited since.
 func TestFileIsPutBack(t *testing.T) {
 	folder := written(t, byHand)
 	was, err := vm.Load(folder)
@@ -114,7 +114,7 @@ func TestFileIsPutBack(t *testing.T) {
 	}
 }
 
-// TestEveryChangeIsWritten: whatever the settings are and whatever is changed, the file says it, and
+// TestEveryChangeIsWritten checks that any change to any settings is written to the file, and that the file
 // keeps its comments.
 func TestEveryChangeIsWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
@@ -127,9 +127,9 @@ func TestEveryChangeIsWritten(t *testing.T) {
 			}
 			next, err := With(was, anyChange(t, was), nil)
 			if err != nil {
-				continue // it is refused before anything is written
+				continue // the change is refused before anything is written
 			}
-			after, err := rewritten("/web1", []byte(text), was, next) // which compares
+			after, err := rewritten("/web1", []byte(text), was, next) // the call compares the result
 			if err != nil {
 				t.Fatalf("%v\n%s\nto %+v", err, text, next)
 			}
@@ -166,7 +166,7 @@ func anyChange(t *rapid.T, s vm.Settings) Change {
 	}).Draw(t, "change")
 }
 
-// TestChangesThatAreRefused say why, and what to do.
+// TestChangesThatAreRefused checks that a refusal gives the reason and a remedy.
 func TestChangesThatAreRefused(t *testing.T) {
 	s, err := vm.Parse([]byte("name: web1\n" + strings.TrimPrefix(byHand, "\ufeff")))
 	if err != nil {
@@ -199,7 +199,8 @@ func TestChangesThatAreRefused(t *testing.T) {
 	}
 }
 
-// TestDiskGoesBackToItsPlace if its bus is changed and changed back before the next start.
+// TestDiskGoesBackToItsPlace checks that a disk keeps its slot if its bus is changed and changed back before
+// the next start.
 func TestDiskGoesBackToItsPlace(t *testing.T) {
 	s, err := vm.Parse([]byte("name: web1\n" + strings.TrimPrefix(byHand, "\ufeff")))
 	if err != nil {

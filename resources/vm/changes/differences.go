@@ -9,7 +9,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// A Difference is something that a running VM gets, or loses, when it starts the next time.
+// A Difference is a change that takes effect at a running VM's next start.
 type Difference struct {
 	// Setting is the name in the settings file, or "disk" or "card" with its path or address.
 	Setting string
@@ -25,11 +25,11 @@ var notCompared = map[string]bool{
 	"scsi_drive": true, "fixed_address_bits": true,
 }
 
-// defaults are the values that empty settings stand for.
+// defaults are the default values of empty settings.
 var defaults = map[string]string{"firmware": vm.BIOS, "clock": vm.Clocks[0]}
 
-// Differences returns what a VM that runs with these settings gets when it starts with the
-// next ones.
+// Differences returns the changes that a VM running with these settings gets when it starts with the next
+// settings.
 func Differences(s, next vm.Settings) []Difference {
 	var out []Difference
 	add := func(setting, was, is string) {
@@ -38,7 +38,7 @@ func Differences(s, next vm.Settings) []Difference {
 		}
 	}
 	if s.CPUFrom != "" && next.CPUModel == vm.ClusterCPU || strings.HasPrefix(s.CPUModel, next.CPUModel+",") {
-		next.CPUModel = s.CPUModel // as the cluster and the node have completed it
+		next.CPUModel = s.CPUModel // the cluster and the node have filled in these values
 	}
 	was, is := reflect.ValueOf(s), reflect.ValueOf(next)
 	for i := range was.NumField() {
@@ -50,7 +50,7 @@ func Differences(s, next vm.Settings) []Difference {
 	devices := func(kind string, was, is map[string]string, order []string) {
 		for _, id := range order {
 			add(kind+" "+id, was[id], is[id])
-			delete(is, id) // a device that both have is in the order twice
+			delete(is, id) // a device that is in both settings appears twice in the order
 			delete(was, id)
 		}
 	}

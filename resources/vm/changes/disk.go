@@ -18,7 +18,7 @@ func busOf(d vm.Disk) string { return cmp.Or(d.Bus, vm.VirtIO) }
 // the VM's directory.
 type AddDisk struct {
 	Path string
-	// Format is raw or qcow2; empty: as the file's name says.
+	// Format is raw or qcow2. If empty, it is derived from the file name.
 	Format string
 	Size   int64 // bytes
 	// Bus is virtio, scsi or sata; empty: that of the first disk.
@@ -76,7 +76,7 @@ func (c SetDisk) apply(s, running *vm.Settings) error {
 	if busOf(*d) == bus {
 		return nil
 	}
-	if running != nil { // back to where it still is
+	if running != nil { // the disk returns to the slot that it still occupies
 		for _, now := range running.Disks {
 			if now.Path == d.Path && busOf(now) == bus {
 				d.Bus, d.Slot = now.Bus, now.Slot
@@ -107,7 +107,7 @@ func (c GrowDisk) apply(s, _ *vm.Settings) error {
 type RemoveDisk struct {
 	Disk   string
 	Delete bool
-	// Trash gets the file that is to be deleted first. It may be nil.
+	// Trash is called with a file before it is deleted. It may be nil.
 	Trash Discarder
 }
 

@@ -110,7 +110,7 @@ func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error 
 		return err
 	}
 	defer root.Close()
-	if _, err := root.Lstat(d.Path); err == nil && trash != nil { // which follows no link out of the directory
+	if _, err := root.Lstat(d.Path); err == nil && trash != nil { // os.Root follows no link out of the directory
 		if kept, err := trash.Discard(s, d, filepath.Join(folder, d.Path)); err != nil {
 			return fmt.Errorf("the VM does not have %s any more, but the file stays in its directory: %w", d.Path, err)
 		} else if kept {

@@ -14,9 +14,9 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// rewrite durably changes the settings file in folder from what it says to other settings. Whatever
-// is the same in both stays as it was written, with comments. putBack restores the file, unless
-// somebody has changed it since.
+// rewrite durably changes the settings file in folder from its current settings to new ones. Unchanged
+// settings stay as they were written, with their comments. putBack restores the file, unless it has been
+// edited since.
 func rewrite(folder string, was, next vm.Settings) (putBack func() error, err error) {
 	return rewriteBy(durable.WriteLike, folder, was, next)
 }
@@ -123,7 +123,7 @@ func mergeItems(node, from, to *yaml.Node) {
 				kept, next = append(kept, node.Content[i]), next+1
 			}
 		}
-		if node.Content = kept; next < len(to.Content) { // others were changed too
+		if node.Content = kept; next < len(to.Content) { // other items were changed too
 			node.Content = to.Content
 		}
 		return

@@ -21,11 +21,11 @@ type Result struct {
 	Device string
 }
 
-// run is a change that is being carried out.
+// run is a change in progress.
 type run struct {
 	host      *vm.Host
 	folder    string
-	m         *vm.Machine // nil: it is off
+	m         *vm.Machine // nil if the VM is off
 	was, next vm.Settings
 	undo      []func() error // in the order of the steps
 }
@@ -47,7 +47,7 @@ func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change
 	var running *vm.Settings
 	if m != nil {
 		now, err := m.Now(ctx)
-		if err != nil { // the file can be changed all the same
+		if err != nil { // the file can be changed anyway
 			now = m.Settings()
 		}
 		running, out.Running = &now, true

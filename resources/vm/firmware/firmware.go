@@ -63,8 +63,7 @@ func (f Description) serves(machine string, secure bool) bool {
 	return false
 }
 
-// Find returns the first installed firmware, in the order of their files' names, that
-// serves a VM.
+// Find returns the first installed firmware, in file name order, that suits a VM.
 func Find(dirs []string, machine string, secure bool) (Description, error) {
 	files := map[string]string{}
 	for _, dir := range slices.Backward(dirs) {

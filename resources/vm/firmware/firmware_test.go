@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestFirmwareIsChosenByItsDescription: the first that serves the VM, by the names of the files,
-// where a file in the first directory stands for one of the same name in the second.
+// TestFirmwareIsChosenByItsDescription checks that the first suitable firmware in file name order is chosen,
+// and that a file in the first directory overrides a file of the same name in the second.
 func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	own, usual := t.TempDir(), t.TempDir()
 	write := func(dir, name, code, features string) {

@@ -70,9 +70,8 @@ func OpenPrivate(path string, flags int) (*os.File, error) {
 	return f, nil
 }
 
-// InMemory is a copy of a file that QEMU can open by its descriptor's path: the code that boots a
-// kernel opens files only by name, and an initial RAM disk stays mapped as long as the machine
-// runs.
+// InMemory returns a copy of a file that QEMU can open by its descriptor's path: the code that boots a kernel
+// opens files only by name, and an initial RAM disk stays mapped as long as the VM runs.
 func InMemory(path string) (*os.File, error) {
 	from, err := Open(path, unix.O_RDONLY)
 	if err != nil {

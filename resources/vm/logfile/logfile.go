@@ -19,8 +19,8 @@ import (
 // has broken out of a guest even faster than noded shortens the logs. If it is full, only log lines
 // are lost, and neither /run nor any daemon is affected.
 const (
-	// logOptions are options of tmpfs(5): a twentieth of the node's memory has room for the 8 MiB
-	// (cluster/keeper) of each VM that has 160 MiB.
+	// logOptions are options of tmpfs(5): a twentieth of the node's memory is enough for 8 MiB of logs
+	// (cluster/keeper) per 160 MiB of VM memory.
 	logOptions = "size=5%,mode=0700"
 	// maxConsoleLog is the size in bytes from which a console log is renamed to console.log.1 when
 	// its VM starts.
@@ -69,11 +69,11 @@ func Place(dir string, links ...string) error {
 		switch {
 		case err == nil && to == file:
 			continue
-		case err == nil && IsByUUID(to): // of another VM that had the name
+		case err == nil && IsByUUID(to): // the log belongs to another VM that had this name
 			err = os.Remove(link)
 		default:
 			if err = moveLog(link, file+".1"); err == nil && to != "" {
-				_ = os.Remove(to) // it only takes memory
+				_ = os.Remove(to) // a leftover log only wastes memory
 			}
 		}
 		if err != nil {
@@ -116,7 +116,7 @@ func Prune(parent, pattern string) error {
 func moveLog(from, to string) error {
 	old, err := os.Open(from)
 	if errors.Is(err, os.ErrNotExist) {
-		err = os.Remove(from) // a link to nothing
+		err = os.Remove(from) // a dangling link
 		if errors.Is(err, os.ErrNotExist) {
 			return nil
 		}

@@ -18,7 +18,8 @@ type evicting struct {
 
 func (e evicting) Err() error { return os.RemoveAll(e.dir) }
 
-// TestImportFailsIfItsSourceIsDeleted: the VM would otherwise get its disks back with an empty TPM.
+// TestImportFailsIfItsSourceIsDeleted checks that an import fails if its source is deleted, because the VM
+// would otherwise get its disks back with an empty TPM.
 func TestImportFailsIfItsSourceIsDeleted(t *testing.T) {
 	d := Disks{Folder: t.TempDir(), All: []vm.Disk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}}}
 	exported := filepath.Join(t.TempDir(), "content")

@@ -100,7 +100,8 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 	return d, nil
 }
 
-// MakeFolder makes the directory for the files of checkpoints. It refuses one that somebody else has made.
+// MakeFolder creates the directory for checkpoint files. It refuses an existing directory that Quorate did
+// not create.
 func MakeFolder(folder string) error {
 	path := filepath.Join(folder, vm.CheckpointFolder)
 	entries, err := os.ReadDir(path)
@@ -141,13 +142,13 @@ func (d Disks) NewLayer(ctx context.Context, layer, below uint64) error {
 	return durable.SyncDir(filepath.Join(d.Folder, vm.CheckpointFolder))
 }
 
-// StatePath is the file with the memory of a checkpoint, or with the one from which a revert continues.
+// StatePath returns the file with the memory of a checkpoint, or the file from which a revert resumes.
 func StatePath(folder string, id uint64) string {
 	return filepath.Join(folder, vm.CheckpointFolder, strconv.FormatUint(id, 10)+".state")
 }
 
-// LinkState gives the memory of a checkpoint a second name for a revert, durably. That name is removed
-// when the VM continues from it, as that of a saved state is.
+// LinkState durably hard-links the memory of a checkpoint for a revert. Like a saved state, the link is
+// removed when the VM resumes from it.
 func LinkState(folder string, checkpoint, revert uint64) error {
 	to := StatePath(folder, revert)
 	if err := os.Link(StatePath(folder, checkpoint), to); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -159,7 +160,7 @@ func LinkState(folder string, checkpoint, revert uint64) error {
 var (
 	// ownFile matches the names of overlays, and those of other files of checkpoints.
 	ownFile = regexp.MustCompile(`^(\d+)-\d+\.qcow2$|^(\d+)\.(?:state|tpm)$`)
-	// indexFile matches the index, and what a crash may leave of a new one.
+	// indexFile matches the index, and the temporary files that a crash may leave while it is replaced.
 	indexFile = regexp.MustCompile(`index\.json`)
 )
 
@@ -192,7 +193,7 @@ func Measure(folder string) (Usage, error) {
 	return u, each(folder, func(path string, number uint64, overlay bool) error {
 		info, err := os.Lstat(path)
 		switch {
-		case errors.Is(err, fs.ErrNotExist): // it was merged meanwhile
+		case errors.Is(err, fs.ErrNotExist): // the layer was merged concurrently
 		case err != nil:
 			return err
 		case overlay:

@@ -37,7 +37,7 @@ func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64,
 		}
 		c := qmp.Commit{Job: fmt.Sprint(vm.MergeJob, i), Device: chain[len(chain)-1], Top: vm.NodeOf(chain[0], d.path(i, upper)), Base: vm.NodeOf(chain[0], d.path(i, lower))}
 		if !slices.Contains(chain, c.Top) {
-			continue // an earlier attempt has merged it
+			continue // an earlier attempt has merged the layer
 		}
 		if top = c.Top == c.Device; !top {
 			c.BackingFile = vm.BackingName(d.path(i, lower))

@@ -15,8 +15,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// tpmState is the file with all that a TPM keeps without power. swtpm replaces it by a rename, so it is
-// complete at any moment (SWTPM_NVRAM_StoreData_Dir in src/swtpm/swtpm_nvstore_dir.c).
+// tpmState is the file with the TPM's persistent state. swtpm replaces it by a rename, so it is always
+// complete (SWTPM_NVRAM_StoreData_Dir in src/swtpm/swtpm_nvstore_dir.c).
 const tpmState = "tpm2-00.permall"
 
 func tpmPath(folder string, checkpoint uint64) string {
@@ -32,8 +32,8 @@ func KeepTPM(folder string, checkpoint uint64) error {
 	return copyTPM(state, tpmPath(folder, checkpoint))
 }
 
-// RestoreTPM gives the VM in the folder to, which is off, the TPM of a checkpoint of the VM in
-// the folder from. It can be repeated.
+// RestoreTPM copies the TPM state of a checkpoint of the VM in the directory from to the stopped VM in the
+// directory to. It is idempotent.
 func RestoreTPM(from string, checkpoint uint64, to string) error {
 	state, err := vm.TPMFolder(to)
 	if err == nil {

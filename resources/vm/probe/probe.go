@@ -1,4 +1,4 @@
-// Package probe has the guest that shows whether KVM works, and reads what its QEMU reports.
+// Package probe provides the test guest that shows whether KVM works, and parses the output of its QEMU.
 package probe
 
 import (
@@ -9,7 +9,7 @@ import (
 // maxOutput limits how much output of its QEMU is kept, in bytes.
 const maxOutput = 16 << 10
 
-// Exit is what the probe's guest writes to isa-debug-exit; QEMU then exits with twice that plus one.
+// Exit is the value that the probe's guest writes to isa-debug-exit. QEMU then exits with status 2*Exit+1.
 const Exit = 0x10
 
 // Sector is the boot sector of the probe's guest, built from probe.asm.

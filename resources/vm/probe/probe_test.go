@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// TestSectorIsItsSource: the boot sector is what its source says.
+// TestSectorIsItsSource checks that the boot sector matches its assembly source.
 func TestSectorIsItsSource(t *testing.T) {
 	if _, err := exec.LookPath("as"); err != nil {
 		t.Skip("as is not here; install Debian's binutils")
@@ -26,7 +26,7 @@ func TestSectorIsItsSource(t *testing.T) {
 	}
 }
 
-// TestOutput: what QEMU says of a KVM that fails ends the probe, however it comes.
+// TestOutput checks that QEMU's report of a KVM failure ends the probe, however the output is split.
 func TestOutput(t *testing.T) {
 	ended := 0
 	o := &Output{Broken: func() { ended++ }}

@@ -1,4 +1,4 @@
-// Package process observes and ends the processes of VMs, by what the kernel says about them.
+// Package process monitors and kills the processes of VMs, using information from the kernel.
 //
 // It is called by resources/vm, and knows nothing of QEMU.
 package process
@@ -55,7 +55,8 @@ func stat(folder string) string {
 	return strings.TrimPrefix(string(text[bytes.LastIndexByte(text, ')')+1:]), " ")
 }
 
-// CommandLine is the command line of the process (proc_pid_cmdline(5)); empty once it ends.
+// CommandLine returns the command line of the process (proc_pid_cmdline(5)), which is empty once the process
+// exits.
 func (p *Process) CommandLine() ([]byte, error) {
 	return os.ReadFile(filepath.Join("/proc", strconv.Itoa(p.PID), "cmdline"))
 }
@@ -86,7 +87,7 @@ func polled(fd int, wait time.Duration) (bool, error) {
 	fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
 	n, err := unix.Poll(fds, int(wait.Milliseconds()))
 	if n > 0 {
-		// If this process started it, it is a zombie until it is waited for. Otherwise this fails
+		// A child of this process remains a zombie until it is reaped. For any other process, this call fails
 		// and changes nothing.
 		_ = unix.Waitid(unix.P_PIDFD, fd, nil, unix.WEXITED|unix.WNOHANG, nil)
 	}
@@ -106,7 +107,7 @@ func (p *Process) control(do func(fd int)) error {
 	return c.Control(func(fd uintptr) { do(int(fd)) })
 }
 
-// Signal sends a signal, unless the process has ended.
+// Signal sends a signal, unless the process has exited.
 func (p *Process) Signal(sig unix.Signal) (err error) {
 	if ctl := p.control(func(fd int) { err = unix.PidfdSendSignal(fd, sig, nil, 0) }); ctl != nil {
 		return ctl
@@ -117,14 +118,14 @@ func (p *Process) Signal(sig unix.Signal) (err error) {
 	return err
 }
 
-// Wait returns nil once the process has ended. It needs no thread, however many VMs are waited for.
+// Wait returns nil once the process has exited. It blocks no thread, however many VMs are waited for.
 func (p *Process) Wait(ctx context.Context) error {
 	own, err := p.again()
 	if err != nil {
 		return fmt.Errorf("vm: process %d: %w", p.PID, err)
 	}
 	defer own.Close()
-	defer context.AfterFunc(ctx, func() { _ = own.SetReadDeadline(time.Unix(1, 0)) })() // it may be closed
+	defer context.AfterFunc(ctx, func() { _ = own.SetReadDeadline(time.Unix(1, 0)) })() // the descriptor may be closed
 	c, err := own.SyscallConn()
 	if err == nil {
 		err = c.Read(func(fd uintptr) bool {
@@ -152,7 +153,7 @@ func (p *Process) again() (own *os.File, err error) {
 	return own, errors.Join(ctl, err)
 }
 
-// Kill ends the process with SIGKILL and waits until it is gone.
+// Kill sends SIGKILL and waits until the process is gone.
 func (p *Process) Kill(ctx context.Context) error {
 	if err := p.Signal(unix.SIGKILL); err != nil {
 		return fmt.Errorf("vm: kill process %d: %w", p.PID, err)

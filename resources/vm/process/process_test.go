@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestProcessIsAwaited: several wait for one process, each as long as it likes, and all
-// hear that it has ended.
+// TestProcessIsAwaited checks that several callers can wait for one process, each with its own timeout, and
+// that all are notified of its exit.
 func TestProcessIsAwaited(t *testing.T) {
 	cmd := exec.Command("sleep", "1000")
 	if err := cmd.Start(); err != nil {
@@ -19,7 +19,7 @@ func TestProcessIsAwaited(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer p.Close()
-	for line := []byte(nil); len(line) == 0; { // it has none for a moment of its exec
+	for line := []byte(nil); len(line) == 0; { // a process briefly has no command line during exec
 		if line, err = p.CommandLine(); err != nil {
 			t.Fatal(err)
 		}

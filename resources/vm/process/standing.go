@@ -13,7 +13,7 @@ import (
 // Unlike its name and command line, the process cannot change it.
 type Standing struct {
 	User   uint32 // the real user ID
-	Memory bool   // it has memory, and so has not begun to end
+	Memory bool   // the process has memory, and so has not begun to exit
 	Killed bool   // a SIGKILL is pending
 }
 

@@ -14,11 +14,11 @@ import (
 // Thread describes what may be blocking a thread.
 type Thread struct {
 	InDisk bool          // the kernel waits for a disk or a server on its behalf
-	Queued time.Duration // how long it has waited for a CPU since it began
+	Queued time.Duration // total time that the thread has waited for a CPU
 }
 
-// Threads returns the threads of the process. A thread about which the kernel reports nothing
-// counts as not blocked.
+// Threads returns the threads of the process. A thread about which the kernel reports nothing is considered
+// not blocked.
 func (p *Process) Threads() map[string]Thread {
 	tasks, _ := filepath.Glob(filepath.Join("/proc", strconv.Itoa(p.PID), "task", "*"))
 	out := map[string]Thread{}

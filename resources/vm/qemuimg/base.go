@@ -8,7 +8,7 @@ import (
 	"quorate/internal/qcow2header"
 )
 
-// Base is the image on which another one is based. Without a path there is none.
+// Base is an image's backing file. An empty path means that there is none.
 type Base struct{ Path, Format string }
 
 // ParseBase reads the base image from an image's header (docs/interop/qcow2.txt of QEMU). The

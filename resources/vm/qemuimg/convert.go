@@ -22,8 +22,8 @@ import (
 // inspectTimeout is how long qemu-img may take to examine an image.
 const inspectTimeout = 30 * time.Second
 
-// maxInfo limits what qemu-img may print about an image, in bytes. This includes a list of the
-// image's snapshots.
+// maxInfo limits the output of qemu-img about an image, in bytes. This includes a list of the image's
+// snapshots.
 const maxInfo = 4 << 20
 
 // imageName is the image's name for qemu-img.
@@ -49,7 +49,7 @@ func (s *Source) options() string {
 	return opts
 }
 
-// files are what qemu-img sees of the image.
+// files are the image's files that are visible to qemu-img.
 func (s *Source) files() []File {
 	out := []File{{Name: imageName, File: s.file}}
 	if s.table != "" {
@@ -152,7 +152,7 @@ func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) e
 	// If the disk went through the host's cache, making it durable would delay others.
 	cache := "none"
 	if direct, err := reopen(to, unix.O_RDWR|unix.O_DIRECT); err != nil {
-		cache = "writeback" // its file system does not support direct writes
+		cache = "writeback" // the destination's file system does not support direct writes
 	} else if err := direct.Close(); err != nil {
 		return err
 	}
@@ -225,7 +225,8 @@ func (p *percent) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Progress returns the writer for what qemu-img prints with -p. done is told how many of size bytes that is.
+// Progress returns a writer that parses the output of qemu-img -p, and calls done with the number of bytes
+// completed, out of size.
 func Progress(size int64, done func(int64)) io.Writer {
 	var sum int64
 	return &percent{size: size, copied: func(n int64) { sum += n; done(sum) }}

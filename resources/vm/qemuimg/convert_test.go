@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// TestImageLeadsQEMUToNoOtherFile of the host's, where it was taken for one that is complete.
+// TestImageLeadsQEMUToNoOtherFile checks that qemu-img cannot reach another host file, even through an image
+// that was mistaken for self-contained.
 func TestImageLeadsQEMUToNoOtherFile(t *testing.T) {
 	dir := t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
@@ -37,7 +38,7 @@ func TestImageLeadsQEMUToNoOtherFile(t *testing.T) {
 	refused(t, at("flat"), "vmdk")
 }
 
-// refused has an image read as one of a format, by default that of its name.
+// refused checks that an image is refused when read in a format, by default the format of its file name.
 func refused(t *testing.T, path, driver string) {
 	t.Helper()
 	f, err := os.Open(path)

@@ -15,7 +15,7 @@ import (
 // copyBuffer is how much of an image is copied at once, in bytes.
 const copyBuffer = 1 << 20
 
-// Image is a file from elsewhere from which a disk is created, in any format that QEMU can read.
+// Image is an external file from which a disk is created, in any format that QEMU can read.
 type Image struct {
 	// Name is the image's name in messages.
 	Name string
@@ -23,8 +23,8 @@ type Image struct {
 	File *os.File
 	// Offset and Size are where the archive has the image, in bytes. Size 0: File is the image.
 	Offset, Size int64
-	// Beside opens another file in the image's folder by its name, if VMware has split the disk
-	// into several files. nil: the image must be complete by itself.
+	// Beside opens another file in the image's directory by name, if VMware has split the disk into several
+	// files. If nil, the image must be self-contained.
 	Beside func(name string) (*os.File, error)
 }
 
@@ -54,7 +54,7 @@ func (i Image) NeedsUEFI(ctx context.Context) (bool, error) {
 type Source struct {
 	file   *os.File
 	name   string
-	driver string // QEMU's
+	driver string // QEMU's name of the format
 	size   int64  // size of the disk, in bytes
 	// offset and length are the image's place in an archive; length 0: it is the whole file.
 	offset, length int64
@@ -65,7 +65,7 @@ type Source struct {
 	before []os.FileInfo // of all that is read
 }
 
-// Open opens the image. It refuses one from which no disk can be created.
+// Open opens the image, and refuses it if no disk can be created from it.
 func (i Image) Open(ctx context.Context) (*Source, error) {
 	f, err := reopen(i.File, os.O_RDONLY) // File may have been opened without the right to read
 	if err != nil {
@@ -100,8 +100,8 @@ func (s *Source) read() []*os.File {
 	return out
 }
 
-// SamePath is a path with which an open file can be opened again, by this process or another one,
-// whatever has its name by now.
+// SamePath returns a path with which any process can reopen an open file, even if the file was renamed or
+// replaced.
 func SamePath(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
 
 // detectFormat determines the format and size of the image.

@@ -25,9 +25,9 @@ import (
 // Command is a call of qemu-img.
 type Command struct {
 	Args []string
-	// Files are the files that it sees, by their names in its root directory.
+	// Files are the files that qemu-img can see, by their names in its root directory.
 	Files []File
-	// Said receives its output.
+	// Said receives qemu-img's output.
 	Said io.Writer
 }
 
@@ -35,7 +35,7 @@ type Command struct {
 type File struct {
 	Name string
 	File *os.File
-	// Text is what it contains, if there is no File.
+	// Text is the file's contents, if File is nil.
 	Text     string
 	Writable bool
 }
@@ -44,13 +44,13 @@ const (
 	// maxMemory is how much memory qemu-img may map, in bytes. It needs 25 MiB for most images,
 	// and more for the tables of some.
 	maxMemory = 2 << 30
-	// maxFiles is how many open files it may have beside those that it is given.
+	// maxFiles is how many files qemu-img may open besides those that it is given.
 	maxFiles = 64
 	// maxErrorOutput limits the error output that is kept, in bytes.
 	maxErrorOutput = 2 << 10
 )
 
-// Run waits until it has ended. It is killed when ctx or this process ends.
+// Run runs qemu-img and waits for it to exit. qemu-img is killed when ctx is done or this process exits.
 func (c Command) Run(ctx context.Context) error {
 	program, err := exec.LookPath("qemu-img")
 	if err != nil {
@@ -84,7 +84,7 @@ func (c Command) Run(ctx context.Context) error {
 		if limits != nil && !errors.Is(limits, unix.ESRCH) {
 			_ = cmd.Process.Kill()
 		}
-		return errors.Join(limits, cmd.Wait()) // here, because it ends with the thread that started it
+		return errors.Join(limits, cmd.Wait()) // wait on this thread, because qemu-img is killed when the thread that started it exits
 	})
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -124,16 +124,16 @@ func onOwnThread(do func() error) error {
 		runtime.LockOSThread()
 		if unix.Gettid() != unix.Getpid() {
 			done <- do()
-			return // the thread is still locked, and so ends
+			return // the thread is still locked, and so exits
 		}
-		// The first thread never ends, and its view counts as that of the process.
+		// The main thread never exits, and its mount namespace is reported as that of the process.
 		done <- onOwnThread(do)
 		runtime.UnlockOSThread()
 	}()
 	return <-done
 }
 
-// enter makes this thread, and what it starts, see only these files (pivot_root(2), "pivot_root(".", ".")").
+// enter restricts this thread and its child processes to these files (pivot_root(2), "pivot_root(".", ".")").
 func (c Command) enter() error {
 	trees, links, err := c.clone()
 	defer func() {
@@ -176,8 +176,8 @@ type tree struct {
 	dev  bool
 }
 
-// clone clones the mounts that the new root gets. links are its symbolic links. The trees are
-// to be closed after an error too.
+// clone clones the mounts for the new root. links are the root's symbolic links. The caller must close the
+// trees, even after an error.
 func (c Command) clone() (trees []tree, links map[string]string, err error) {
 	take := func(t tree, dir int, path string, flags uint) (err error) {
 		if t.fd, err = unix.OpenTree(dir, path, flags|unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC); err == nil {
@@ -186,7 +186,7 @@ func (c Command) clone() (trees []tree, links map[string]string, err error) {
 		return err
 	}
 	links = map[string]string{}
-	for _, name := range []string{"usr", "lib", "lib64", "bin"} { // all but the first may be links into it
+	for _, name := range []string{"usr", "lib", "lib64", "bin"} { // all directories but the first may be links into the first
 		if to, err := os.Readlink("/" + name); err == nil {
 			links[name] = to
 		} else if err := take(tree{name: name, ro: true}, unix.AT_FDCWD, "/"+name, 0); err != nil && !errors.Is(err, unix.ENOENT) {
@@ -263,7 +263,7 @@ func dropCapabilities() error {
 		if c == unix.CAP_DAC_OVERRIDE {
 			continue
 		}
-		if err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) { // older kernels have fewer
+		if err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) { // older kernels have fewer capabilities
 			return err
 		}
 	}

@@ -2,9 +2,9 @@ package qemuimg
 
 import "os"
 
-// DiskBlock is what a disk's size must be a multiple of, in bytes. QEMU refuses a disk whose last
-// block is incomplete on its file system (O_DIRECT, open(2)). The largest blocks have 4096 bytes:
-// those of our volumes, and of disks with 4 KiB sectors. Disks may move between volumes.
+// DiskBlock is the granularity of a disk's size, in bytes. QEMU refuses a disk whose last block is incomplete
+// on its file system (O_DIRECT, open(2)). The largest blocks have 4096 bytes: those of our volumes, and of
+// disks with 4 KiB sectors. Disks may move between volumes.
 const DiskBlock = 4096
 
 // DiskSize is the size of a disk for a requested size: the same or slightly more.

@@ -23,8 +23,9 @@ var (
 // startup is TPM2_Startup(TPM_SU_CLEAR): tag, size, command code and argument (TPM 2.0 Library, part 3, 9.3).
 var startup = []byte{0x80, 0x01, 0, 0, 0, 12, 0, 0, 0x01, 0x44, 0, 0}
 
-// Probe starts a TPM as for a VM whose directory is in parent, talks to it as QEMU does, and removes it again. So it finds what a
-// security module such as AppArmor denies. It does not end with ctx while parent's file system hangs.
+// Probe starts a TPM as for a VM whose directory is in parent, talks to it as QEMU does, and removes it
+// again. This detects denials by a security module such as AppArmor. Probe ignores ctx while parent's file
+// system hangs.
 func Probe(ctx context.Context, parent string, user uint32) error {
 	folder, err := os.MkdirTemp(parent, ".tpm-probe-")
 	if err != nil {
@@ -47,7 +48,7 @@ func Probe(ctx context.Context, parent string, user uint32) error {
 		return err
 	}
 	err = exercise(ctx, control)
-	_ = control.Close() // swtpm ends with its connection, and then closes the pipe
+	_ = control.Close() // swtpm exits when its connection closes, and then closes the pipe
 	defer context.AfterFunc(ctx, func() { _ = output.SetReadDeadline(time.Unix(1, 0)) })()
 	text, _ := io.ReadAll(io.LimitReader(output, 1<<10))
 	if line, _, _ := bytes.Cut(bytes.TrimSpace(text), []byte("\n")); err != nil && len(line) > 0 {

@@ -59,7 +59,7 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 	}
 	path := filepath.Join(folder, Folder, strconv.Itoa(n))
 	if incoming {
-		err = os.RemoveAll(path) // an earlier attempt may have left it
+		err = os.RemoveAll(path) // an earlier attempt may have left the directory
 	}
 	if err == nil {
 		err = os.MkdirAll(path, 0o700)
@@ -74,7 +74,7 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 	return dir, n, err
 }
 
-// ownAll gives a directory and its files to a user, and nobody else.
+// ownAll makes a directory and its files accessible only to the given user.
 func ownAll(folder string, user int) error {
 	entries, err := os.ReadDir(folder)
 	errs := []error{err, os.Lchown(folder, user, user), os.Chmod(folder, 0o700)}
@@ -97,7 +97,8 @@ func Start(dir, log *os.File, user uint32) (*os.File, error) {
 	own, qemu := os.NewFile(uintptr(pair[0]), "tpm"), os.NewFile(uintptr(pair[1]), "tpm")
 	defer own.Close()
 	const firstHanded = 3 // the number of the first of ExtraFiles
-	// No CommandContext: that would end the TPM with the context. It ends with its connection.
+	// No CommandContext: it would kill the TPM when the context is done. swtpm exits when its connection
+	// closes.
 	cmd := exec.Command(path, "socket", "--tpm2", "--terminate", "--ctrl", fmt.Sprintf("type=unixio,clientfd=%d", firstHanded),
 		"--tpmstate", fmt.Sprintf("dir=/proc/self/fd/%d,mode=0600", firstHanded+1))
 	cmd.Dir, cmd.Env = "/", child.MinimalEnv()
@@ -107,7 +108,7 @@ func Start(dir, log *os.File, user uint32) (*os.File, error) {
 	if err := child.Start(cmd); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the TPM as user %d: %w", user, err), qemu.Close())
 	}
-	go func() { _ = cmd.Wait() }() // if this process ends first, init waits for it
+	go func() { _ = cmd.Wait() }() // if this process exits first, init reaps swtpm
 	return qemu, nil
 }
 

@@ -1,7 +1,7 @@
-// Package tap makes the taps that connect VMs' NICs to the bridges of a node.
+// Package tap creates the taps that connect VMs' NICs to the bridges of a node.
 //
-// It is called by resources/vm. A tap has a name of at most 15 characters; its caller chooses the same
-// one for a NIC each time, so that what a crash has left is replaced.
+// It is called by resources/vm. A tap's name has at most 15 characters. The caller chooses the same name for
+// a NIC each time, so that a tap left by a crash is replaced.
 package tap
 
 import (
@@ -86,7 +86,7 @@ func MakePort(name string, port netbridge.Port) error {
 	return err
 }
 
-// Remove removes taps; missing ones are no error.
+// Remove removes taps, and ignores missing ones.
 func Remove(taps []string) error {
 	var errs []error
 	for _, name := range taps {

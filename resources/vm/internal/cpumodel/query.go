@@ -47,7 +47,7 @@ func Query(ctx context.Context, binary string, kvm bool) (Support, error) {
 }
 
 func query(ctx context.Context, binary string, kvm bool, path string) (Support, error) {
-	runtime.LockOSThread() // its end would end QEMU
+	runtime.LockOSThread() // cancelling the context would kill QEMU
 	defer runtime.UnlockOSThread()
 	ctx, cancel := context.WithCancel(ctx)
 	accel, most := "tcg", "max"
@@ -83,7 +83,7 @@ func query(ctx context.Context, binary string, kvm bool, path string) (Support, 
 	return supportOf(defs, all), nil
 }
 
-// dialNew connects to the monitor of a QEMU that was just started, unless it ends.
+// dialNew connects to the monitor of a QEMU that was just started, and fails if QEMU exits.
 func dialNew(ctx context.Context, path string, ended <-chan struct{}) (*qmp.Monitor, error) {
 	for {
 		mon, err := qmp.Dial(ctx, path, qmp.Options{Timeout: queryTimeout})
@@ -110,7 +110,7 @@ var notFeatures = []string{
 	"legacy-cache", "lmce", "migratable", "pmu", "start-powered-off", "tcg-cpuid", "vmware-cpuid-freq",
 }
 
-// supportOf evaluates QEMU's answer, and what is missing for our own models.
+// supportOf evaluates QEMU's response, and the features that are missing for our own models.
 func supportOf(defs []qmp.CPUDefinition, all qmp.CPUModel) Support {
 	p := Support{Models: map[string][]string{}}
 	for name, on := range all.Props {

@@ -24,7 +24,8 @@ const (
 
 // Manager is a systemd that runs as process 1.
 type Manager struct {
-	// Socket is where it serves root without a bus daemon, which a server need not have.
+	// Socket is systemd's private socket, which root can use without a bus daemon. A server may not have a
+	// bus daemon.
 	Socket string
 	// Daemon is the end of the path of clusterd's control group.
 	Daemon string
