@@ -92,7 +92,7 @@ type PointDisk struct {
 	Stored int64 `json:"stored"`
 }
 
-// Stored is the size of the point's images, in bytes.
+// Stored returns the size of the restore point's images, in bytes.
 func (p Point) Stored() (bytes int64) {
 	for _, d := range p.Disks {
 		bytes += d.Stored

@@ -30,7 +30,7 @@ func AppendExtent(list []Extent, e Extent) []Extent {
 
 // Base is the restore point on which an incremental backup is based. It is empty for a full backup.
 type Base struct {
-	// Mark is the point's Mark.
+	// Mark is the Mark of the restore point.
 	Mark string
 	// Sizes lists the disks that may be backed up incrementally, by name, with their sizes in bytes. A disk
 	// that is missing here, or whose size has changed, must be offered in full.
@@ -92,6 +92,6 @@ type Image struct {
 type Progress struct {
 	// Done of Total were read.
 	Done, Total int64
-	// Written is what went to the store or to restored disks.
+	// Written is the number of bytes written to the store or to restored disks.
 	Written int64
 }

@@ -55,10 +55,10 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 			hear(t, c, m)
 			settle(c)
 			if !c.Changing() {
-				t.Fatal("a change is in the log, and it does not say so")
+				t.Fatal("Changing() with a change in the log = false, want true")
 			}
 			if re := open(); !re.Changing() {
-				t.Fatal("the same check fails after a restart")
+				t.Fatal("Changing() after a restart = false, want true")
 			}
 			now := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(2), Index: proto.Uint64(2), Commit: proto.Uint64(2)}
 			if follows {

@@ -48,7 +48,7 @@ func TestAgentApart(t *testing.T) {
 	if p.HangsAt == "" {
 		settle := l.serve(l.s2)
 		fmt.Println(answer + l.s2.addr)
-		_, _ = io.Copy(io.Discard, os.Stdin) // until nobody has it do more
+		_, _ = io.Copy(io.Discard, os.Stdin) // until the test closes standard input
 		settle()
 		for len(l.s2.outcome) > 0 {
 			fmt.Printf("%s%v\n", answer, <-l.s2.outcome)
@@ -65,10 +65,10 @@ type apart struct {
 	t       *testing.T
 	cmd     *exec.Cmd
 	in      io.Closer
-	answers chan string // one line; closed when there are no more
+	answers chan string // one result line each; closed at the end of the output
 }
 
-// startApart starts an agent in a process of its own, which ends with the test.
+// startApart starts an agent in a separate process, which is stopped at the end of the test.
 func (l *lab) startApart(hangsAt string) *apart {
 	l.t.Helper()
 	c := l.common
@@ -101,7 +101,7 @@ func (l *lab) startApart(hangsAt string) *apart {
 	return a
 }
 
-func (a *apart) signal(sig syscall.Signal) { _ = a.cmd.Process.Signal(sig) } // it may have ended
+func (a *apart) signal(sig syscall.Signal) { _ = a.cmd.Process.Signal(sig) } // the process may have exited
 
 // hangs waits until the process is stopped.
 func (a *apart) hangs() {

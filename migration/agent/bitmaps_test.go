@@ -68,7 +68,7 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 	move()
 	backUp(protection.Bitmap)
 
-	// There and back, so that the folder is the same and the node is not.
+	// Move the storage away and back, so that the directory has the same path but the block node differs.
 	m, d := l.found(on), l.settings.Disks[0]
 	for n, to := range []string{t.TempDir(), l.common.folder()} {
 		sparse(filepath.Join(to, d.Path), d.Size)

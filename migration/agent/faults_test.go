@@ -35,7 +35,7 @@ func (w *wire) Dial(ctx context.Context) (net.Conn, error) {
 	return &counted{Conn: c, w: w}, nil
 }
 
-// counted is a stream. It hides CloseWrite, as some connections do.
+// counted wraps a stream. It hides CloseWrite, which some connections lack.
 type counted struct {
 	net.Conn
 	w *wire
@@ -155,7 +155,7 @@ func faultTargetKilledAtPreSwitchover(t *testing.T, l *lab) {
 				once.Do(func() { _ = syscall.Kill(l.s2.target.Load().PID(), syscall.SIGKILL) })
 			}
 		}
-		// What comes after migrate-continue is held up by the kill itself.
+		// The kill itself delays everything after migrate-continue.
 	})
 	t.Log(r.Reason)
 	l.stayed(migration.TargetEnded)
@@ -200,7 +200,7 @@ func faultTargetHangsThenWakes(t *testing.T, l *lab) {
 	if err := syscall.Kill(target.PID(), syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
-	// It wakes with its stream broken, and nobody ends it yet.
+	// The process resumes with a broken stream, and is not killed yet.
 	l.runs(l.s1, 50)
 	close(target.hung)
 	l.stayed(migration.TargetEnded)
@@ -296,8 +296,8 @@ func faultTheSourceSAgentDiesWithTheSwitchOnItsWay(t *testing.T, l *lab) {
 	if r := s.Run(own); r.Outcome != migration.OutcomeNone {
 		t.Fatalf("Run of a dying agent = %+v, want OutcomeNone", r)
 	}
-	// The target hears nothing more, and finds in the database that it is
-	// the owner; what is left of the source is ended.
+	// The target gets no more messages, and finds in the database that it is the owner. The source's
+	// remaining process is killed.
 	l.ended(l.s1, migration.TargetRuns)
 	action, err := agent.Recover(ctx, m, m.Incoming(), func(context.Context) (migration.Owner, error) { return l.ownerFor(l.s2), nil })
 	if err != nil || action != migration.ActKill {

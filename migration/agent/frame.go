@@ -21,7 +21,7 @@ const (
 	// in other goroutines, so silence means that its node hangs or the network is down.
 	pingEvery = time.Second
 	silence   = 5 * time.Second
-	// writeTimeout is how long a frame may wait until it can be written.
+	// writeTimeout is the timeout for writing a frame.
 	writeTimeout = 3 * time.Second
 )
 
@@ -108,7 +108,7 @@ var (
 	sayOpened  = &migrationpb.ToSource{Body: &migrationpb.ToSource_Opened{Opened: &migrationpb.Opened{}}}
 )
 
-// sayReady tells the source that the target is ready, and with which options.
+// sayReady returns the message that reports to the source that the target is ready, and with which options.
 func sayReady(c migration.Carriage) *migrationpb.ToSource {
 	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Ready{Ready: &migrationpb.Ready{Carriage: carriageOut(c)}}}
 }
@@ -123,7 +123,7 @@ func carriageIn(c *migrationpb.Carriage) (migration.Carriage, error) {
 	return out, out.Validate()
 }
 
-// sayFailed tells the source that the target has failed.
+// sayFailed returns the message that reports to the source that the target has failed.
 func sayFailed(reason string) *migrationpb.ToSource {
 	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Failed{Failed: &migrationpb.Failed{Reason: reason}}}
 }

@@ -25,7 +25,7 @@ func (c bytesConn) Read(p []byte) (int, error)       { return c.r.Read(p) }
 func (c bytesConn) SetReadDeadline(time.Time) error  { return nil }
 func (c bytesConn) SetWriteDeadline(time.Time) error { return nil }
 
-// sink is a connection that keeps what is written.
+// sink is a connection that records all writes.
 type sink struct {
 	bytesConn
 	bytes.Buffer
@@ -73,7 +73,7 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
-// pair is two ends of a unix connection.
+// pair returns the two ends of a unix connection.
 func pair(t *testing.T) (a, b net.Conn) {
 	t.Helper()
 	l, err := net.Listen("unix", t.TempDir()+"/s")
@@ -132,7 +132,7 @@ func TestRelayBreaksAsAWhole(t *testing.T) {
 	r := &relay{broken: func(err error) { broken <- err }}
 	r.join(qemuEnd1, peerEnd1)
 	r.join(qemuEnd2, peerEnd2)
-	_ = peer2.Close() // with nothing unread: an end, no fault
+	_ = peer2.Close() // with no unread data this is a clean EOF, not an error
 	_ = peerEnd1.SetReadDeadline(time.Unix(1, 0))
 	if err := <-broken; err == nil {
 		t.Error("broken without a reason")

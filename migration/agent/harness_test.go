@@ -48,7 +48,7 @@ type node struct {
 // targetQEMU can be kept from being killed, as if its whole node hung.
 type targetQEMU struct {
 	*vm.Machine
-	hung chan struct{} // nil: it does not hang; else until closed
+	hung chan struct{} // if not nil, the process hangs until this is closed
 }
 
 func (q *targetQEMU) Kill(ctx context.Context) error {
@@ -67,7 +67,7 @@ type lab struct {
 	tls      *tls.Config
 	log      *zap.Logger
 	moves    int
-	hangNext bool // the next target hangs when it is to be killed
+	hangNext bool // the next target hangs when it is killed
 }
 
 // common is the configuration that all processes of a lab share.
@@ -75,7 +75,7 @@ type common struct {
 	// Root is the shared storage. It holds the VM's directory, and the fake database: a file with the owner's
 	// name.
 	Root string
-	// Dirs are where the nodes keep what runs, Addrs where they listen.
+	// Dirs are the nodes' run directories, and Addrs their listen addresses.
 	Dirs, Addrs [2]string
 	Cert, Key   []byte
 }
@@ -117,7 +117,7 @@ func newLab(t *testing.T, o guest.Options) *lab {
 	return l
 }
 
-// join is the lab as a process sees it.
+// join returns the lab for use in a subprocess.
 func join(t *testing.T, c common) *lab {
 	t.Helper()
 	l := &lab{t: t, common: c, tls: testTLS(t, c), log: zaptest.NewLogger(t, zaptest.Level(zap.WarnLevel))}
@@ -195,7 +195,7 @@ func (l *lab) newServer(n *node) *agent.Server {
 			return migration.OwnerElse, nil
 		},
 		Renounce: func(_ context.Context, id string, _ *migrationpb.Offer) error {
-			_ = l.decide(id, ended) // or it was switched before
+			_ = l.decide(id, ended) // fails if the switch was already committed
 			return nil
 		},
 		Finished: func(_ *migrationpb.Offer, o migration.TargetOutcome, _ string) {
@@ -279,7 +279,7 @@ func (l *lab) decision(id string) string {
 // moveID is the name of the latest migration from here.
 func (l *lab) moveID() string { return fmt.Sprintf("m%d-%d", os.Getpid(), l.moves) }
 
-// commit is a switch that goes well, unless the migration was ended before.
+// commit commits the ownership switch, unless the migration was already aborted.
 func (l *lab) commit(to *node) func(context.Context) (migration.Answer, error) {
 	id := l.moveID()
 	return func(context.Context) (migration.Answer, error) {
@@ -395,7 +395,7 @@ func (l *lab) gone(n *node) {
 	until(l.t, "no process is left on "+n.name, func() bool {
 		m, err := n.host.Lookup(l.t.Context(), machine)
 		if errors.Is(err, vm.ErrBusy) {
-			return false // it was killed, and is about to end
+			return false // the process was killed, and is about to exit
 		}
 		if err != nil {
 			l.t.Fatal(err)
@@ -472,7 +472,7 @@ func until(t *testing.T, what string, cond func() bool, explain ...func()) {
 	}
 }
 
-// newCertificate makes one for both ends.
+// newCertificate creates a certificate for both ends.
 func newCertificate(t *testing.T) (cert, key []byte) {
 	t.Helper()
 	k, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

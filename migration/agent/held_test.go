@@ -16,8 +16,8 @@ import (
 type held struct {
 	files, goroutines int
 	heap              int      // bytes
-	children          int      // processes, ended ones that nobody asked for too
-	left              []string // in the run folders of both nodes
+	children          int      // child processes, including zombies
+	left              []string // files in the run directories of both nodes
 }
 
 func (h held) String() string {
@@ -27,7 +27,7 @@ func (h held) String() string {
 // slack is the tolerated growth, for connections that are closing and memory that is not collected yet.
 var slack = held{files: 4, goroutines: 8, heap: 16 << 20}
 
-// held counts once the machine runs on one node and nothing moves.
+// held counts the resources in use, once the VM runs on one node and no migration is in progress.
 func (l *lab) held() held {
 	l.t.Helper()
 	var m runtime.MemStats
@@ -76,7 +76,7 @@ func children(t *testing.T) (n int) {
 	for _, f := range stats {
 		text, err := os.ReadFile(f)
 		if errors.Is(err, os.ErrNotExist) || err != nil && strings.Contains(err.Error(), "no such process") {
-			continue // it has ended meanwhile
+			continue // the process has exited meanwhile
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -41,7 +41,7 @@ func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 	if err := allowStalls(kept); err != nil {
 		t.Fatal(err)
 	}
-	memory := make([]byte, 32<<20) // more than both ends' kernels take
+	memory := make([]byte, 32<<20) // more than the socket buffers of both ends hold
 	done := make(chan error, 1)
 	go func() {
 		_, err := kept.Write(memory)
@@ -67,7 +67,7 @@ func TestLittleWaitsInTheKernel(t *testing.T) {
 			t.Fatal(err)
 		}
 		memory := make([]byte, relayBuffer)
-		for { // until the kernel takes no more, for nobody reads
+		for { // until the socket buffer is full, because nothing reads it
 			if _, err := c.Write(memory); err != nil {
 				break
 			}

@@ -14,7 +14,7 @@ import (
 // observed pause is no longer than the reported one.
 func TestPauseIsWhatTheGuestShows(t *testing.T) {
 	skip.IfShort(t)
-	// What a tick waits on a busy machine until its thread and its reader run.
+	// The scheduling delay of a tick's thread and its reader on a busy host.
 	const tolerance = 250 * time.Millisecond
 	l := newLab(t, guest.Options{Pulse: true})
 	l.start(l.s1)

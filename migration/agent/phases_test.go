@@ -76,11 +76,11 @@ func reaching(p migration.Phase, do func()) func(migration.Progress) {
 	}
 }
 
-// settling is the moment at which what remains fits the allowed pause.
+// settling is the moment at which the remaining memory can be sent within the allowed downtime.
 func settling(_ *lab, c *agent.SourceConfig, do func()) {
 	c.TrustQEMU = true
 	c.Options.PauseLimit, c.Options.MaxPause = 15*time.Millisecond, 15*time.Millisecond
-	c.Switch = refused // what QEMU lost of the copy is never used
+	c.Switch = refused // so a copy in which QEMU lost writes is never used
 	c.Progress = reaching(migration.PhaseSettle, do)
 }
 
@@ -95,7 +95,7 @@ func (l *lab) trying(p phase, edit func(*agent.SourceConfig), do func(), run fun
 			p.at(l, c, func() { fired = true; do() })
 		})
 		r := run(s, mc)
-		_ = mc.Close() // it may have ended
+		_ = mc.Close() // the process may have exited
 		if fired {
 			return r
 		}
@@ -121,15 +121,15 @@ func (l *lab) hung() {
 type moving struct {
 	source *agent.Source
 	pid    int                // of the source's QEMU
-	die    context.CancelFunc // ends the source's agent
-	peer   *apart             // the target's agent, where it is a process of its own
-	disk   string             // a folder on the target's disk, which has little room
+	die    context.CancelFunc // stops the source's agent
+	peer   *apart             // the target's agent, if it runs as a separate process
+	disk   string             // a directory on the target's small disk
 
 	mu    sync.Mutex
 	conns []net.Conn
 }
 
-// dialled keeps the move's connections, to cut them.
+// dialled records the migration's connections, so that they can be cut.
 func (m *moving) dialled(c *agent.SourceConfig) {
 	dial := c.Dial
 	c.Dial = func(ctx context.Context) (net.Conn, error) {
@@ -147,7 +147,7 @@ func (m *moving) cut() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.conns {
-		_ = c.Close() // whatever becomes of it
+		_ = c.Close() // errors do not matter
 	}
 }
 
@@ -155,7 +155,7 @@ func (m *moving) cut() {
 func (m *moving) fill() {
 	f, err := os.Create(m.filler())
 	if err != nil {
-		return // it is full, which is looked at later
+		return // the disk is full, which is checked later
 	}
 	defer f.Close()
 	for err == nil {
@@ -168,7 +168,7 @@ func (m *moving) filler() string { return filepath.Join(m.disk, "someones") }
 // hangQEMU has the source's QEMU hang, and wake.
 func (m *moving) hangQEMU() {
 	_ = syscall.Kill(m.pid, syscall.SIGSTOP)
-	time.AfterFunc(hang, func() { _ = syscall.Kill(m.pid, syscall.SIGCONT) }) // it may have been ended
+	time.AfterFunc(hang, func() { _ = syscall.Kill(m.pid, syscall.SIGCONT) }) // the process may have been killed
 }
 
 // breakage is a fault that can be injected into a migration.
@@ -180,9 +180,9 @@ type breakage struct {
 	// apart means that the target's agent is a subprocess. killed means that it is killed instead of being
 	// resumed.
 	apart, killed bool
-	// sender: it is the source's agent that hangs.
+	// sender means that the source's agent hangs.
 	sender bool
-	// fills: the target's disk is filled, and has room again afterwards.
+	// fills means that the target's disk is filled, and freed again afterwards.
 	fills bool
 	// often lists the phases that are tested even without -moves; nil means all.
 	often []string
@@ -261,7 +261,7 @@ func (l *lab) broken(b breakage, p phase) (restarted bool) {
 		l.gone(l.s2)
 		l.runs(l.s1, 5)
 	}
-	for _, n := range []*node{l.s1, l.s2} { // how each ended was seen by what is there
+	for _, n := range []*node{l.s1, l.s2} { // the outcomes were already checked through the remaining processes
 		for len(n.outcome) > 0 {
 			<-n.outcome
 		}
@@ -343,13 +343,13 @@ func (l *lab) tidy(n *node) {
 	}
 }
 
-// left reports whether a process of the machine is left on a node.
+// left reports whether a process of the VM remains on a node.
 func (l *lab) left(on *node) bool {
 	l.t.Helper()
 	m := l.found(on)
 	if m == nil {
 		return false
 	}
-	_ = m.Close() // it was only looked for
+	_ = m.Close() // the handle was only needed for the check
 	return true
 }

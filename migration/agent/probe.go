@@ -58,7 +58,7 @@ func probe(ctx context.Context, dial func(context.Context) (net.Conn, error), n 
 		return 0, 0, err
 	}
 	defer conn.Close()
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // ends what is waiting
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() }) // unblocks pending I/O
 	defer stop()
 	hello := &migrationpb.Hello{Role: &migrationpb.Hello_Probe{Probe: &migrationpb.Probe{Bytes: uint32(n)}}}
 	if err := writeFrame(conn, hello); err != nil {
@@ -121,7 +121,7 @@ func (s *Server) receiveProbe(conn net.Conn, n uint32) error {
 	return writeFrame(conn, &migrationpb.ToSource{Body: &migrationpb.ToSource_Probed{Probed: &migrationpb.Probed{Idle: idle}}})
 }
 
-// statFile has the times that processors spent, in hundredths of a second (proc_stat(5)).
+// statFile has the CPU times, in hundredths of a second (proc_stat(5)).
 const statFile = "/proc/stat"
 
 // IdleProcessors briefly measures how many of this host's CPUs are idle.

@@ -111,7 +111,7 @@ type report struct {
 // watcher polls QEMU's state periodically, and immediately after an event.
 type watcher struct {
 	q    QEMU
-	kick chan struct{} // capacity 1: ask now
+	kick chan struct{} // capacity 1; requests an immediate poll
 	// generation counts the commands to QEMU. A report has the number at the time of its request,
 	// so that older reports can be recognised.
 	generation atomic.Int64
@@ -135,7 +135,8 @@ func (w *watcher) nudge() {
 	}
 }
 
-// run reports the state until the context ends. Without an answer of QEMU there is no report.
+// run polls and reports QEMU's state until the context is done. It reports nothing while QEMU does not
+// respond.
 func (w *watcher) run(ctx context.Context, tell func(report)) {
 	soon := 0
 	timer := time.NewTimer(0)

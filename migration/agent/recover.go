@@ -54,8 +54,8 @@ func Recover(ctx context.Context, q QEMU, incoming bool, owner func(context.Cont
 	}
 }
 
-// decide checks once. An unknown owner is not an error. A process that does not answer and does not
-// belong to this node is ended.
+// decide makes one recovery attempt. An unknown owner is not an error. An unresponsive process that does not
+// belong to this node is killed.
 func decide(ctx context.Context, w *watcher, q QEMU, incoming bool, owner func(context.Context) (migration.Owner, error)) (migration.Action, error) {
 	who, err := owner(ctx)
 	if err != nil {

@@ -30,27 +30,27 @@ type relay struct {
 	}
 }
 
-// own registers an end that the relay must close. If the relay is already closed, it closes the end
-// and returns false.
+// own registers a connection that the relay must close. If the relay is already closed, own closes the
+// connection and returns false.
 func (r *relay) own(c io.Closer) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.mu.closed {
-		_ = c.Close() // nothing was sent on it
+		_ = c.Close() // nothing was sent on this connection
 		return false
 	}
 	r.mu.ends = append(r.mu.ends, c)
 	return true
 }
 
-// close closes all connections. It does not wait: QEMU's ends are closed when it returns, and the
-// goroutines end soon after.
+// close closes all connections without waiting. QEMU's sockets are closed when it returns, and the goroutines
+// exit soon after.
 func (r *relay) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.closed = true
 	for _, c := range r.mu.ends {
-		_ = c.Close() // it is closed on purpose
+		_ = c.Close() // the relay is shutting down, so errors do not matter
 	}
 	r.mu.ends = nil
 }
@@ -76,7 +76,7 @@ func (r *relay) join(qemu, peer net.Conn) {
 	r.wg.Go(func() { r.pump(qemu, peer, nil, "the other node to QEMU") })
 }
 
-// pump forwards one direction, including its end.
+// pump forwards one direction, including EOF.
 func (r *relay) pump(dst, src net.Conn, count *atomic.Int64, what string) {
 	buf := make([]byte, relayBuffer)
 	for {
@@ -95,7 +95,7 @@ func (r *relay) pump(dst, src net.Conn, count *atomic.Int64, what string) {
 		switch {
 		case errors.Is(err, io.EOF):
 			if cw, ok := dst.(interface{ CloseWrite() error }); ok {
-				_ = cw.CloseWrite() // the other direction reports it if it is broken
+				_ = cw.CloseWrite() // the other direction reports a broken connection
 			}
 			return
 		case err != nil:

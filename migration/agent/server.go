@@ -18,10 +18,10 @@ import (
 // helloTimeout is how long a new connection may take to identify itself.
 const helloTimeout = 5 * time.Second
 
-// ErrServerClosed is why migrations ended when a Server was closed.
+// ErrServerClosed is the error of migrations that were aborted because the Server was closed.
 var ErrServerClosed = errors.New("agent: the migration server was closed")
 
-// ServerConfig is what a Server needs from its node.
+// ServerConfig holds a Server's dependencies on its node.
 type ServerConfig struct {
 	// Prepare starts the process that receives a VM: paused, with -incoming defer. It must refuse VMs that
 	// this node may not run.
@@ -29,8 +29,8 @@ type ServerConfig struct {
 	// Owner returns the VM's owner for the migration id, according to committed data. It returns OwnerSelf
 	// only if this migration's switch was committed.
 	Owner func(ctx context.Context, id string, o *migrationpb.Offer) (migration.Owner, error)
-	// Renounce ends the migration id in the database. When it returns nil, its switch is committed
-	// or can no longer be, and Owner never answers OwnerPeer again.
+	// Renounce aborts the migration id in the database. When it returns nil, the ownership switch either is
+	// committed or can no longer be committed, and Owner never returns OwnerPeer again.
 	Renounce func(ctx context.Context, id string, o *migrationpb.Offer) error
 	// Finished is called with the result of each migration to this node; may be nil.
 	Finished func(o *migrationpb.Offer, outcome migration.TargetOutcome, reason string)
@@ -92,11 +92,11 @@ func (s *Server) Accept(conn net.Conn) {
 	var hello migrationpb.Hello
 	switch err := readFrame(conn, helloTimeout, &hello); {
 	case errors.Is(err, io.EOF):
-		_ = conn.Close() // somebody tested whether this node can be reached
+		_ = conn.Close() // this was only a reachability probe
 		return
 	case err != nil:
 		s.c.Log.Warn("a connection for a migration did not identify itself", zap.Error(err))
-		_ = conn.Close() // it is useless
+		_ = conn.Close() // the connection is unusable
 		return
 	}
 	switch role := hello.GetRole().(type) {
@@ -106,18 +106,18 @@ func (s *Server) Accept(conn net.Conn) {
 	case *migrationpb.Hello_Stream:
 		if err := s.stream(conn, hello.GetMigration()); err != nil {
 			s.c.Log.Warn("a stream of a migration was refused", zap.String("migration", hello.GetMigration()), zap.Error(err))
-			_ = writeFrame(conn, sayFailed(err.Error())) // it is closed in any case
+			_ = writeFrame(conn, sayFailed(err.Error())) // the connection is closed anyway
 			_ = conn.Close()
 		}
 	case *migrationpb.Hello_Probe:
 		defer conn.Close()
 		if err := s.receiveProbe(conn, role.Probe.GetBytes()); err != nil {
 			s.c.Log.Warn("measuring a connection failed", zap.Error(err))
-			_ = writeFrame(conn, sayFailed(err.Error())) // it is closed in any case
+			_ = writeFrame(conn, sayFailed(err.Error())) // the connection is closed anyway
 		}
 	default:
 		s.c.Log.Warn("a connection for a migration has an unknown purpose")
-		_ = conn.Close() // it is useless
+		_ = conn.Close() // the connection is unusable
 	}
 }
 
@@ -131,7 +131,7 @@ func (s *Server) receive(conn net.Conn, id string, o *migrationpb.Offer) {
 	}
 	s.mu.Unlock()
 	if twice {
-		_ = t.control.send(sayFailed("a migration with this ID is already running")) // it is closed in any case
+		_ = t.control.send(sayFailed("a migration with this ID is already running")) // the connection is closed anyway
 		return
 	}
 	defer func() {
@@ -173,7 +173,7 @@ func (s *Server) track(c net.Conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
-		_ = c.Close() // nothing was read from it
+		_ = c.Close() // nothing was read from this connection
 		return false
 	}
 	s.wg.Add(1)
@@ -187,13 +187,13 @@ func (s *Server) untrack(c net.Conn) {
 	delete(s.mu.conns, c)
 }
 
-// Close ends all migrations and waits for that. Processes stay as they are, for Recover.
+// Close aborts all migrations and waits for them to return. QEMU processes are left as they are, for Recover.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.mu.closed = true
 	s.cancel(ErrServerClosed)
 	for c := range s.mu.conns {
-		_ = c.Close() // their readers end
+		_ = c.Close() // stops the connections' readers
 	}
 	s.mu.Unlock()
 	s.wg.Wait()

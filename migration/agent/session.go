@@ -40,7 +40,7 @@ type session struct {
 
 	mu struct {
 		sync.Mutex
-		qemu QEMU // nil until it is created
+		qemu QEMU // nil until the process is created
 	}
 	outcome migration.TargetOutcome
 	reason  string
@@ -75,7 +75,7 @@ func (t *session) run(ctx context.Context) (migration.TargetOutcome, string) {
 	t.linger(ctx)
 	cancel()
 	t.relay.close()
-	_ = t.control.conn.Close() // ends listen
+	_ = t.control.conn.Close() // stops listen
 	t.relay.wg.Wait()
 	t.wg.Wait()
 	t.log.Info("the migration to this node has ended", zap.Stringer("outcome", t.outcome), zap.String("reason", t.reason))
@@ -257,7 +257,7 @@ func (t *session) resumeVM(ctx context.Context) error {
 	return nil
 }
 
-// queryOwner asks the database who owns the machine.
+// queryOwner queries the database for the VM's owner.
 func (t *session) queryOwner(ctx context.Context) {
 	owner, err := t.c.Owner(ctx, t.id, t.offer)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"go.uber.org/zap"
 )
 
-// tickEvery is how often the state machines get the time.
+// tickEvery is the interval at which the state machines receive the current time.
 const tickEvery = 50 * time.Millisecond
 
 // SourceConfig configures one migration on its source.
@@ -33,8 +33,8 @@ type SourceConfig struct {
 	// to AnswerUnknown. It is called again after that, and must then propose nothing new if the
 	// first proposal is committed. AnswerRefused must be final, as package migration says.
 	Switch func(ctx context.Context) (migration.Answer, error)
-	// Turn waits until the copy may begin, once the target is ready, however long that takes. An
-	// error ends the migration. Nil: the copy begins immediately.
+	// Turn blocks, without a timeout, until the copy may begin. It is called once the target is ready. An
+	// error aborts the migration. If Turn is nil, the copy begins immediately.
 	Turn func(ctx context.Context) error
 	// Progress is called with the progress ten times a second; may be nil.
 	Progress func(migration.Progress)
@@ -73,14 +73,14 @@ func (c SourceConfig) Validate() error {
 // Result is the result of a migration.
 type Result struct {
 	Outcome migration.Outcome
-	// Reason is why it failed.
+	// Reason explains why the migration failed.
 	Reason string
 	// Total is the time from beginning to end, without waiting for its turn.
 	Total time.Duration
 	// Pause is how long the VM was paused: from QEMU's STOP on the source until the source learned that it
 	// runs again; 0 if it never did.
 	Pause time.Duration
-	// QEMUPause is the part of it that QEMU reports.
+	// QEMUPause is the part of the downtime that QEMU reports.
 	QEMUPause time.Duration
 	// Bytes is the amount of data from the relay to the target.
 	Bytes int64
@@ -115,7 +115,7 @@ type Source struct {
 	unpaused error // the error of pausing a VM that must be paused during the copy
 	result   Result
 	began    time.Time
-	ready    time.Time // since when it has been waiting for its turn
+	ready    time.Time // when the migration began to wait for its turn
 	phase    migration.Phase
 	phased   time.Time
 }
@@ -178,7 +178,7 @@ func (s *Source) Run(ctx context.Context) Result {
 	return s.result
 }
 
-// loop feeds the state machine until the end.
+// loop feeds inputs to the state machine until the migration finishes.
 func (s *Source) loop(ctx context.Context) {
 	ticker := time.NewTicker(tickEvery)
 	defer ticker.Stop()
@@ -200,7 +200,7 @@ func (s *Source) loop(ctx context.Context) {
 		case in = <-s.inputs:
 		case r := <-s.looks:
 			if r.generation != s.watch.generation.Load() {
-				continue // it may be older than the latest command
+				continue // the report may predate the latest command
 			}
 			in = s.statusOf(r)
 		case <-ticker.C:
@@ -210,7 +210,7 @@ func (s *Source) loop(ctx context.Context) {
 			return
 		}
 		if _, ok := in.(migration.SourceStatus); ok && !started {
-			started = true // QEMU answers
+			started = true // QEMU responds
 			s.later = append(s.later, migration.Begin{PauseFirst: s.pauseFirst(ctx)})
 		}
 		if !started && time.Since(s.began) > qmp.DefaultTimeout {
@@ -227,7 +227,7 @@ func (s *Source) pauseFirst(ctx context.Context) bool {
 	}
 	mon, err := s.c.Machine.Monitor(ctx)
 	if err != nil {
-		return true // it answered a moment ago; be careful
+		return true // QEMU responded a moment ago, so assume the worst
 	}
 	kvm, err := mon.QueryKVM(ctx)
 	if err != nil || mon.Version().LosesChanges(kvm) {
@@ -247,7 +247,7 @@ func (s *Source) look(ctx context.Context, r report) {
 	}
 }
 
-// statusOf converts a report to an input, and stores what the result needs.
+// statusOf converts a report to an input, and records the statistics for the result.
 func (s *Source) statusOf(r report) migration.SourceStatus {
 	in := migration.SourceStatus{Run: r.run, Reason: r.reason}
 	if s.begun.Load() {

@@ -31,7 +31,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 		s.watch.noteCommand()
 	case migration.StartTransfer:
 		if s.unpaused != nil {
-			// If it ran during the copy, its memory would arrive corrupted.
+			// If the VM ran during the copy, its memory would arrive corrupted.
 			s.later = append(s.later, migration.TransferRefused{Reason: "the VM could not be paused: " + s.unpaused.Error()})
 			return
 		}
@@ -113,7 +113,7 @@ func (s *Source) connect(ctx context.Context) {
 	s.mu.control = c
 	s.mu.Unlock()
 	if ctx.Err() != nil {
-		s.hangUp() // Run has ended meanwhile
+		s.hangUp() // Run has returned meanwhile
 	}
 	stop := make(chan struct{})
 	defer close(stop)
@@ -181,7 +181,7 @@ func (s *Source) hangUp() {
 	s.mu.control = nil
 	s.mu.Unlock()
 	if c != nil {
-		_ = c.conn.Close() // the target notices it or has closed it itself
+		_ = c.conn.Close() // the target notices the close, or has already closed the connection
 	}
 }
 
@@ -213,7 +213,7 @@ func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
 		caps := map[string]bool{"pause-before-switchover": s.c.PauseBeforeSwitchover, "auto-converge": e.Throttle}
 		params := map[string]any{"max-bandwidth": bandwidth(e.Bandwidth), "downtime-limit": e.PauseLimit.Milliseconds()}
 		if e.Throttle {
-			// Almost nothing, until it is needed (SetThrottle).
+			// Throttle minimally until SetThrottle raises the level.
 			params["cpu-throttle-initial"], params["max-cpu-throttle"] = 1, 1
 		}
 		bitmaps, err := bitmapsToCarry(ctx, m)

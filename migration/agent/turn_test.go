@@ -54,7 +54,7 @@ func TestTurn(t *testing.T) {
 			began := time.Now()
 			r := l.turn(migration.Moved, func(context.Context) error {
 				from := time.Now()
-				l.runs(l.s1, 10) // it runs on while it waits
+				l.runs(l.s1, 10) // the VM keeps running while it waits
 				waited = time.Since(from)
 				return nil
 			})

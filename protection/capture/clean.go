@@ -40,7 +40,7 @@ func Clean(ctx context.Context, m Machine) error {
 	if err != nil {
 		return errors.Join(err, CleanFolder(ctx, m.Folder()))
 	}
-	// The guest comes first, and does not wait for a volume.
+	// Release the guest first, so that it does not wait for volume I/O.
 	if err := resumeIfPaused(ctx, q); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func Clean(ctx context.Context, m Machine) error {
 	return frozen
 }
 
-// resume ends the pause of a snapshot.
+// resume resumes a VM that was paused for a snapshot.
 func resume(ctx context.Context, q *qmp.Monitor) error {
 	if err := q.Cont(ctx); err != nil {
 		return err
@@ -99,7 +99,7 @@ func removeSnapshot(ctx context.Context, m Machine) error {
 }
 
 func removeNodes(ctx context.Context, q *qmp.Monitor) error {
-	// QEMU refuses these two if there is nothing to end. Stopping the server ends its exports.
+	// QEMU rejects these two commands if there is nothing to stop. Stopping the server removes its exports.
 	var refused *qmp.Error
 	for _, err := range []error{q.Execute(ctx, "nbd-server-stop", nil, nil), q.CloseDescriptor(ctx, serverSocket)} {
 		if err != nil && !errors.As(err, &refused) {

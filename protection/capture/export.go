@@ -20,11 +20,12 @@ import (
 
 // Limits of reading a disk.
 const (
-	// releaseEvery is after how many bytes QEMU is told that it need not preserve them any more.
+	// releaseEvery is the number of bytes read after which QEMU is allowed to stop preserving them.
 	releaseEvery = 64 << 20
 	// maxExtents limits the memory for the extents of a disk to 64 MiB. After so many, all the rest is read.
 	maxExtents = 4 << 20
-	// statusSize is for how many bytes QEMU looks for holes at once. It serves no disk meanwhile.
+	// statusSize is the number of bytes that QEMU scans for holes in one request. It serves no disk I/O
+	// meanwhile.
 	statusSize = 128 << 20
 )
 
@@ -53,7 +54,7 @@ type disk struct {
 	verifyJobs func(context.Context) error
 
 	conn, scratchConn, topConn net.Conn
-	// preserved reads the export of scratch, and live that of top.
+	// preserved reads the export of the scratch file, and live reads the export of the top node.
 	client, preserved, live *nbd.Client
 	released                int64 // all before this offset
 	last                    int64 // the end of the last extent
@@ -62,9 +63,9 @@ type disk struct {
 // filtered reports whether the disk is read through the copy-before-write filter.
 func (d *disk) filtered() bool { return d.scratch != "" && d.verifyJobs == nil }
 
-// needsScratchMap reports whether the disk's extents come from the block status of the guest's present disk and of the
-// scratch file. That of the snapshot would have no holes below an overlay: it looks only at the top layer
-// (cbw_co_snapshot_block_status in block/copy-before-write.c).
+// needsScratchMap reports whether the disk's extents come from the block status of the guest's current disk
+// and of the scratch file. The snapshot's own block status would show no holes below an overlay, because it
+// considers only the top layer (cbw_co_snapshot_block_status in block/copy-before-write.c).
 func (d *disk) needsScratchMap() bool { return d.filtered() && d.changesOn == "" }
 
 // privateSocket is a listening socket that only root can reach, until remove takes its name away.
@@ -87,7 +88,8 @@ func privateSocket() (f *os.File, path string, remove func(), err error) {
 	return f, path, func() { _, _ = f.Close(), os.RemoveAll(dir) }, nil
 }
 
-// startServer connects the disks to a socket before QEMU gets it. By then nobody else can connect.
+// startServer connects the disks' clients to a socket before passing it to QEMU. By then no other process can
+// connect.
 func startServer(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 	f, path, remove, err := privateSocket()
 	if err != nil {
@@ -121,7 +123,7 @@ func export(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 	ctx, cancel := context.WithTimeout(ctx, commandsTimeout)
 	defer cancel()
 	for _, d := range disks {
-		// A snapshot refuses writes, but only a writable export takes a trim.
+		// A snapshot rejects writes, but only a writable export accepts a trim.
 		options, status := map[string]any{"type": "nbd", "id": d.node, "node-name": d.node, "writable": d.filtered()}, nbd.Allocation
 		if d.changesOn != "" {
 			options["bitmaps"], status = []any{map[string]string{"node": d.changesOn, "name": changesBitmap}}, nbd.Bitmap+changesBitmap
@@ -153,7 +155,7 @@ func exportAllocation(ctx context.Context, q *qmp.Monitor, conn net.Conn, node s
 	return nbd.Open(ctx, conn, node, nbd.Allocation)
 }
 
-// hangUp ends the connections, and so all reads.
+// hangUp closes the connections, which aborts all reads.
 func hangUp(disks []*disk) {
 	for _, d := range disks {
 		for _, c := range []net.Conn{d.conn, d.scratchConn, d.topConn} {
@@ -177,10 +179,10 @@ func (d *disk) Name() string { return d.name }
 // Size implements protection.Disk.
 func (d *disk) Size() int64 { return d.size }
 
-// If a request to a snapshot begins with preserved blocks and goes on with others, QEMU 7.2 answers
-// from the guest's present disk (fixed by "hbitmap: fix hbitmap_status() return value for first dirty
-// bit case"). So each read has one block. The block status is that of the present disk: it reports
-// zeros where the guest has trimmed meanwhile, but then the scratch file has data there.
+// If a request to a snapshot begins with preserved blocks and continues with others, QEMU 7.2 returns data
+// from the guest's current disk (fixed by "hbitmap: fix hbitmap_status() return value for first dirty bit
+// case"). So each read covers one block. The block status comes from the current disk: it reports zeros where
+// the guest has trimmed meanwhile, but then the scratch file has data there.
 
 // appendBlocks adds a range to a list, in whole blocks up to the size of a disk.
 func appendBlocks(list []protection.Extent, from, to, size int64) []protection.Extent {
@@ -201,7 +203,7 @@ func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed b
 	case d.needsScratchMap():
 		list, err = withPreserved(ctx, list, d.preserved)
 	case d.verifyJobs != nil && !changed:
-		// A block that the guest trims while QEMU looks at it may be reported as a hole. By then it is in the
+		// A block that the guest trims during QEMU's scan may be reported as a hole. By then it is in the
 		// scratch file, where a second scan finds it.
 		var again []protection.Extent
 		again, err = d.scan(ctx, changed)
@@ -248,7 +250,7 @@ func (d *disk) nextData(at int64) int64 {
 	next, err := d.raw.Seek(at, unix.SEEK_DATA) // QEMU shares the file's offset, but does not use it
 	if errors.Is(err, unix.ENXIO) {
 		return d.size
-	} else if err != nil { // QEMU is asked instead
+	} else if err != nil { // fall back to querying QEMU
 		return at
 	}
 	return max(at, next/protection.BlockSize*protection.BlockSize)
@@ -272,7 +274,7 @@ func (d *disk) release(ctx context.Context, until int64) error {
 	until = until / protection.BlockSize * protection.BlockSize // QEMU 7.2 aborts on a part of a cluster
 	for d.filtered() && d.released < until {
 		n := min(nbd.MaxRequest, until-d.released)
-		// A refusal only means that QEMU goes on preserving these blocks.
+		// If the trim fails, QEMU merely continues to preserve these blocks.
 		if err, refusal := d.client.Trim(ctx, d.released, n), (*nbd.Refusal)(nil); err != nil && !errors.As(err, &refusal) {
 			return err
 		}

@@ -10,9 +10,9 @@ import (
 	"quorate/internal/qmp"
 )
 
-// How long the guest's agent may take.
+// Timeouts for the guest agent.
 const (
-	// answerTimeout is for the first answer, before anything is frozen.
+	// answerTimeout is the timeout for the first response, before anything is frozen.
 	answerTimeout = 5 * time.Second
 	// freezeTimeout is long because the guest flushes its caches first, and Windows asks its applications.
 	freezeTimeout = time.Minute
@@ -21,7 +21,7 @@ const (
 	thawAgain = 200 * time.Millisecond
 )
 
-// ErrFrozen means that a guest may still be frozen, because its agent does not answer.
+// ErrFrozen means that a guest may still be frozen, because its agent does not respond.
 var ErrFrozen = errors.New("the guest's file systems may still be frozen: check its guest agent, or restart the VM")
 
 // freezer talks to a guest's agent.
@@ -63,7 +63,7 @@ func (f *freezer) isFrozen(ctx context.Context, within time.Duration) (is bool, 
 	return is, err
 }
 
-// hasAgent spares a guest without an agent the wait for its answer.
+// hasAgent reports whether the guest has an agent, which avoids waiting for a response that will never come.
 func (f *freezer) hasAgent(ctx context.Context) bool {
 	if f.machine.AgentPath() == "" {
 		return false
@@ -128,7 +128,7 @@ func (f *freezer) thawIfFrozen(ctx context.Context) (err error) {
 	return f.thaw(ctx)
 }
 
-// thaw tries until the agent says that the guest is thawed.
+// thaw retries until the agent reports that the guest is thawed.
 func (f *freezer) thaw(ctx context.Context) error {
 	if !f.asked {
 		return nil
@@ -136,7 +136,7 @@ func (f *freezer) thaw(ctx context.Context) error {
 	within, cancel := context.WithTimeout(ctx, thawTimeout)
 	defer cancel()
 	for {
-		// An agent that is still freezing answers later; so one attempt may take all the time.
+		// An agent that is still freezing responds late, so one attempt may use the whole timeout.
 		err := f.ask(within, thawTimeout, func(ctx context.Context) error { return f.agent.Thaw(ctx) })
 		if refused := (*qga.Error)(nil); errors.As(err, &refused) {
 			if f.frozen {

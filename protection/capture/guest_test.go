@@ -150,7 +150,7 @@ func TestRealGuest(t *testing.T) {
 	}
 	l.writesOn()
 
-	// Somebody else has the agent's port.
+	// Another client holds the guest agent's port.
 	c, err := qga.Dial(t.Context(), l.m.AgentPath())
 	must(t, err)
 	must(t, c.Ping(t.Context()))

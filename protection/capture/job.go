@@ -24,14 +24,14 @@ const (
 	jobPrefix = "backup-job-"
 	// jobsNote exists while a job may have paused the VM.
 	jobsNote = "backup-jobs"
-	// jobPollInterval is how often the end of cancelled jobs is polled.
+	// jobPollInterval is how often cancelled jobs are polled until they finish.
 	jobPollInterval = 5 * time.Millisecond
 )
 
 // allowsFilter asks QEMU whether it allows snapshot-access, which only works with copy-before-write. QEMU's
 // schema lists drivers that the build forbids, so the only way to ask is to open one (bdrv_open_common in block.c).
 func allowsFilter(ctx context.Context, q *qmp.Monitor) (bool, error) {
-	const node = snapshotPrefix + "probe" // Clean removes it after a crash
+	const node = snapshotPrefix + "probe" // Clean removes this node after a crash
 	err := q.BlockdevAdd(ctx, map[string]any{"driver": "snapshot-access", "node-name": node, "file": map[string]any{"driver": "null-co"}})
 	if refused := (*qmp.Error)(nil); errors.As(err, &refused) {
 		return false, nil

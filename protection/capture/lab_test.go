@@ -75,11 +75,12 @@ type proxied struct {
 }
 
 func (p proxied) Monitor(ctx context.Context) (*qmp.Monitor, error) {
-	_, err := p.Machine.Monitor(ctx) // fails if QEMU has ended
+	_, err := p.Machine.Monitor(ctx) // fails if QEMU has exited
 	return p.q, err
 }
 
-// newLab makes a machine in root with one disk of 64 MiB. Without a system in it, it only runs its firmware.
+// newLab creates a VM in root with one disk of 64 MiB. Without an operating system, the VM only runs its
+// firmware.
 func newLab(t *testing.T, root string, h vm.Hardware) *lab {
 	t.Helper()
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
@@ -156,7 +157,7 @@ func (l *lab) backUp(source protection.Source, want protection.Method) protectio
 	return p
 }
 
-// restore returns the folder with the disks of a point.
+// restore restores a restore point and returns the directory with its disks.
 func (l *lab) restore(p protection.Point) string {
 	l.t.Helper()
 	dir, paths := l.t.TempDir(), map[string]string{}
@@ -167,7 +168,7 @@ func (l *lab) restore(p protection.Point) string {
 	return dir
 }
 
-// now copies the disks of a machine that does not write.
+// now copies the disks of an idle VM.
 func (l *lab) now() string {
 	dir := l.t.TempDir()
 	for i, d := range l.settings.Disks {

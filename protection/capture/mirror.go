@@ -8,12 +8,14 @@ import (
 	"quorate/internal/qmp"
 )
 
-// During a storage move, QEMU has put the filter node of the mirror job between a disk's device and its top node. query-block hides
-// that node, but the job copies a write only if it passes there (bdrv_mirror_top_do_write in block/mirror.c). So the filter of a
-// snapshot goes above it, and the device gets it back afterwards.
+// During a storage move, QEMU inserts the mirror job's filter node between a disk's device and its top node.
+// query-block hides that node, but the job copies only writes that pass through it (bdrv_mirror_top_do_write
+// in block/mirror.c). So a snapshot's filter goes above the mirror's node, and the device is reattached to
+// that node afterwards.
 //
-// A raw node of our own stands between the two, and its name has the number of the job's node for Clean. The snapshot's filter keeps a
-// bitmap on the node below it, and QEMU 7.2 aborts if a mirror that fails removes a node with a bitmap (bdrv_close in block.c).
+// An extra raw node sits between the two filters, and its name contains the number of the job's node, for
+// Clean. It is needed because the snapshot's filter keeps a bitmap on the node below it, and QEMU 7.2 aborts
+// if a failing mirror removes a node with a bitmap (bdrv_close in block.c).
 const (
 	// generatedPrefix begins the names that QEMU gives to such nodes (id_generate in util/id.c).
 	generatedPrefix = "#block"
@@ -43,7 +45,8 @@ func nodeToFilter(ctx context.Context, q *qmp.Monitor, top qmp.TrackedNode) (str
 	return via, q.BlockdevAdd(ctx, map[string]any{"driver": "raw", "node-name": via, "file": root, "discard": "unmap"})
 }
 
-// rootAfterFilter returns the node that a disk's device writes to after a snapshot: that of its mirror, unless that has ended.
+// rootAfterFilter returns the node that a disk's device writes to after a snapshot. That is the mirror's
+// node, unless the mirror has finished.
 func rootAfterFilter(nodes []qmp.TrackedNode, top string) string {
 	for _, n := range nodes {
 		number, is := strings.CutPrefix(n.Name, viaName(top))

@@ -28,7 +28,7 @@ type Layer struct {
 
 // OffDisk is a disk of a stopped VM.
 type OffDisk struct {
-	// Name is its path in the machine's settings.
+	// Name is the disk's path in the VM's settings.
 	Name string
 	// Layers are its images, the lowest first.
 	Layers []Layer
@@ -122,7 +122,8 @@ func (s *off) open(ctx context.Context, disks []OffDisk) error {
 	return export(ctx, s.q, s.disks)
 }
 
-// unmodifiedCheck returns a check that nobody has written to a file since now, or may do so.
+// unmodifiedCheck returns a function that fails if the file has been modified since this call, or if a
+// process may still write to it.
 func unmodifiedCheck(f *os.File) (check func(error) error, err error) {
 	before, err := f.Stat()
 	if err != nil {
@@ -166,7 +167,7 @@ func addLayer(ctx context.Context, q *qmp.Monitor, node, below string, l Layer) 
 	return q.BlockdevAdd(ctx, options)
 }
 
-// start runs a QEMU that ends with this process.
+// start runs a QEMU that is killed when this process exits.
 func (s *off) start(ctx context.Context) error {
 	monitor, path, remove, err := privateSocket()
 	if err != nil {
@@ -185,20 +186,20 @@ func (s *off) start(ctx context.Context) error {
 	s.ended = make(chan struct{})
 	go func() {
 		defer close(s.ended)
-		runtime.LockOSThread() // the signal comes when the thread ends that started it (prctl(2))
+		runtime.LockOSThread() // the parent-death signal is sent when the starting thread exits (prctl(2))
 		defer runtime.UnlockOSThread()
 		err := child.Start(cmd)
 		if started <- err; err == nil {
-			_ = cmd.Wait() // it is killed
+			_ = cmd.Wait() // the process was killed, so an error is expected
 		}
 	}()
 	if err := <-started; err != nil {
 		return fmt.Errorf("start QEMU as user %d: %w", user, err)
 	}
-	_ = monitor.Close() // so that nobody waits for a QEMU that has ended
+	_ = monitor.Close() // unblocks callers that wait for a QEMU that has exited
 	if s.q, err = qmp.Dial(ctx, path, qmp.Options{Timeout: commandsTimeout}); err != nil {
 		s.kill()
-		<-s.ended // it has no file yet on which it could hang
+		<-s.ended // QEMU has no open file yet on which it could hang
 		return fmt.Errorf("QEMU does not answer: %w: %s", err, bytes.TrimSpace(said.text))
 	}
 	return nil

@@ -18,17 +18,17 @@ import (
 
 // Machine is a running VM. resources/vm's Machine implements it.
 type Machine interface {
-	// Monitor is a connection to its QEMU, which belongs to the machine.
+	// Monitor returns the QMP connection, which the Machine owns.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
 	// Folder returns the VM's directory on its volume.
 	Folder() string
-	// AgentPath is the socket of its guest agent; empty: it has none.
+	// AgentPath returns the socket of the VM's guest agent, or "" if it has none.
 	AgentPath() string
 }
 
 // Disk is a disk of a running VM.
 type Disk struct {
-	// Name is its path in the machine's settings.
+	// Name is the disk's path in the VM's settings.
 	Name string
 	// Number is the number in the names of its block nodes.
 	Number int
@@ -286,7 +286,7 @@ func setDrive(ctx context.Context, q *qmp.Monitor, device, node string) error {
 	return q.Execute(ctx, "qom-set", map[string]any{"path": device, "property": "drive", "value": node}, nil)
 }
 
-// explain says why a snapshot cannot be read.
+// explain adds the reason why a snapshot cannot be read to an error.
 func (s *running) explain(err error) error {
 	var refusal *nbd.Refusal
 	switch {

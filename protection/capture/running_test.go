@@ -64,7 +64,7 @@ func pointHasItsMoment(t *testing.T, restricted bool) {
 	other := l.options()
 	other.Series = "another target"
 	check(capture.Running(l.machine(), other), protection.Compare)
-	check(l.source(), protection.Compare) // its bitmap is not that of the newest point
+	check(l.source(), protection.Compare) // the VM's bitmap does not match the newest restore point
 	must(t, capture.Forget(t.Context(), l.m, other.Series))
 	check(l.source(), protection.Bitmap)
 	if status, err := l.m.Status(t.Context()); err != nil || status.Running || l.bitmaps() != len(l.settings.Disks) {
@@ -142,7 +142,7 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 		l.equal(l.backUp(l.source(), protection.Bitmap), l.now())
 	}
 
-	// An overlay as the top node, as a checkpoint makes it.
+	// The top node is an overlay, as after a checkpoint.
 	q, overlay := l.monitor(), filepath.Join(l.folder, "overlay.qcow2")
 	run(t, "qemu-img", "create", "-u", "-f", "qcow2", "-b", l.settings.Disks[0].Path, "-F", "raw", overlay, "64M")
 	f, err := os.OpenFile(overlay, os.O_RDWR, 0)

@@ -22,28 +22,28 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// scratchFile is the beginning of the names of the scratch files in a machine's folder. Each is a
-// qcow2 image, which grows at its end. In a sparse raw image, a guest's write to a new place would
-// wait until the file system has allocated space there: on a volume, for the coordinator's journal.
+// scratchFile is the name prefix of the scratch files in a VM's directory. Each is a qcow2 image, which grows
+// at its end. With a sparse raw image, a guest's write to a new offset would wait for the file system to
+// allocate space, which on a volume means waiting for the coordinator's journal.
 const scratchFile = ".backup-scratch-"
 
 // Limits of the space of scratch files. On a full volume, a guest is paused when its own disk grows.
 const (
-	// lowSpace is the free space of a volume, in bytes, below which the scratch files may not be
-	// larger than what is free.
+	// lowSpace is a threshold for a volume's free space, in bytes. Below it, the scratch files must not be
+	// larger than the remaining free space.
 	lowSpace   = 2 << 30
 	spaceEvery = 250 * time.Millisecond
 )
 
-// ErrNoSpace means that a snapshot was ended to leave the guest the rest of its volume.
+// ErrNoSpace means that a snapshot was aborted to leave the volume's remaining space to the guest.
 var ErrNoSpace = errors.New("the VM's volume is almost full, and a backup needs space there for the blocks that the guest overwrites meanwhile")
 
 func scratchPath(folder string, i int) string {
 	return filepath.Join(folder, fmt.Sprint(scratchFile, i))
 }
 
-// withVolumeTimeout waits for an access to a volume, which may hang, until ctx ends or for commandsTimeout.
-// A file that is opened after that is closed.
+// withVolumeTimeout waits for a volume access, which may hang, until ctx is done or commandsTimeout has
+// passed. A file that is opened after that is closed.
 func withVolumeTimeout(ctx context.Context, do func() (*os.File, error)) (*os.File, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandsTimeout)
 	defer cancel()
@@ -89,8 +89,8 @@ func addScratch(ctx context.Context, q *qmp.Monitor, folder string, i int, size 
 	if err != nil {
 		return err
 	}
-	// Nobody needs it after a crash, so it is never flushed. It ignores discards, for which QEMU would
-	// allocate the tables of the whole disk (discard_in_l2_slice in block/qcow2-cluster.c).
+	// The scratch file is not needed after a crash, so it is never flushed. It ignores discards, for which
+	// QEMU would allocate the tables of the whole disk (discard_in_l2_slice in block/qcow2-cluster.c).
 	return q.BlockdevAdd(ctx, map[string]any{
 		"driver": "qcow2", "node-name": fmt.Sprint(scratchPrefix, i), "backing": backing, "discard": "ignore",
 		"cache": map[string]bool{"direct": true, "no-flush": true},
@@ -160,7 +160,7 @@ func CleanFolder(ctx context.Context, folder string) error {
 	_, err := withVolumeTimeout(ctx, func() (*os.File, error) {
 		entries, err := os.ReadDir(folder)
 		for _, e := range entries {
-			if strings.HasPrefix(e.Name(), scratchFile) && ctx.Err() == nil { // later it may be that of a new snapshot
+			if strings.HasPrefix(e.Name(), scratchFile) && ctx.Err() == nil { // after ctx is done, the file may belong to a new snapshot
 				err = errors.Join(err, os.Remove(filepath.Join(folder, e.Name())))
 			}
 		}
@@ -172,7 +172,7 @@ func CleanFolder(ctx context.Context, folder string) error {
 	return err
 }
 
-// guardSpace ends the snapshot before its scratch files fill the volume, and when a job has paused the VM.
+// guardSpace aborts the snapshot before its scratch files fill the volume, or when a job has paused the VM.
 func (s *running) guardSpace() {
 	look := time.NewTicker(spaceEvery)
 	defer look.Stop()
@@ -189,11 +189,11 @@ func (s *running) guardSpace() {
 	if !s.closed {
 		ctx, cancel := context.WithTimeout(context.Background(), commandsTimeout)
 		defer cancel()
-		_ = removeSnapshot(ctx, s.machine) // Close tries again, and reports it
+		_ = removeSnapshot(ctx, s.machine) // Close retries, and reports any error
 	}
 }
 
-// endIfHarmful ends a snapshot that harms the guest, and reports whether it did.
+// endIfHarmful aborts a snapshot that harms the guest, and reports whether it did.
 func (s *running) endIfHarmful() bool {
 	switch folder := s.machine.Folder(); {
 	case s.scratchFillsVolume():

@@ -13,7 +13,8 @@ import (
 	"quorate/protection"
 )
 
-// runAt reports whether an offset is within a list of extents, and where that ends; at most at size.
+// runAt reports whether an offset is within a list of extents, and where that run of data or holes ends, at
+// most at size.
 func runAt(list []protection.Extent, offset, size int64) (within bool, end int64) {
 	i := sort.Search(len(list), func(i int) bool { return list[i].End() > offset })
 	switch {

@@ -104,7 +104,7 @@ func TestNBD(t *testing.T) {
 	}
 }
 
-// FuzzNBD: whatever a client sends, the server ends the connection when the client does.
+// FuzzNBD checks that, for any input, the server closes the connection when the client does.
 func FuzzNBD(f *testing.F) {
 	const chosen = "\x00\x00\x00\x03IHAVEOPT\x00\x00\x00\x08\x00\x00\x00\x00" +
 		"IHAVEOPT\x00\x00\x00\x0a\x00\x00\x00\x1b\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x0fbase:allocation" +

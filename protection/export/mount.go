@@ -26,7 +26,7 @@ func Mount(folder string, images []protection.Image) (unmount func() error, err 
 	}
 	root := &fs.Inode{}
 	server, err := fs.Mount(folder, root, &fs.Options{
-		// Other users get in only by a descriptor that this one has opened, as machines do.
+		// Other users, such as VMs, have access only through a descriptor that this user has opened.
 		MountOptions: fuse.MountOptions{
 			FsName: "point", Name: "quorate-backup", DirectMount: true, AllowOther: os.Geteuid() == 0,
 			Options: []string{"ro", "default_permissions"}, MaxWrite: 1 << 20,
@@ -43,14 +43,14 @@ func Mount(folder string, images []protection.Image) (unmount func() error, err 
 	}
 	return func() error {
 		err := server.Unmount()
-		if err != nil && unix.Unmount(folder, unix.MNT_DETACH) == nil { // it is in use
+		if err != nil && unix.Unmount(folder, unix.MNT_DETACH) == nil { // the mount is busy
 			return nil
 		}
 		return err
 	}, nil
 }
 
-// file is an image in the folder.
+// file is a disk image in the mounted directory.
 type file struct {
 	fs.Inode
 	image protection.Image

@@ -50,8 +50,8 @@ var (
 	errProtocol = errors.New("the client breaks the protocol")
 )
 
-// ServeNBD serves images by their names until ctx ends, and then closes the listener and returns nil.
-// The empty name is the first image.
+// ServeNBD serves images by name until ctx is done, and then closes the listener and returns nil. The empty
+// name selects the first image.
 func ServeNBD(ctx context.Context, l net.Listener, images []protection.Image) error {
 	serving, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -71,13 +71,13 @@ func ServeNBD(ctx context.Context, l net.Listener, images []protection.Image) er
 			_ = conn.Close()
 			continue
 		}
-		// Nobody waits for it, because it may hang in a read from the target.
+		// This goroutine is not awaited, because it may hang in a read from the target.
 		go func() {
 			end := sync.OnceFunc(func() { _ = conn.Close() })
 			defer func() { end(); <-places }()
 			defer context.AfterFunc(serving, end)()
 			c := &client{in: bufio.NewReader(conn), out: bufio.NewWriter(conn), images: images}
-			// An error is the client's, and ends only its connection.
+			// An error affects only this client's connection.
 			if conn.SetDeadline(time.Now().Add(handshakeTimeout)) == nil && c.handshake() == nil && conn.SetDeadline(time.Time{}) == nil {
 				_ = c.serve()
 			}
@@ -85,7 +85,7 @@ func ServeNBD(ctx context.Context, l net.Listener, images []protection.Image) er
 	}
 }
 
-// client is one connection. The errors of out show when it is flushed.
+// client is one NBD connection. Write errors of out are reported when it is flushed.
 type client struct {
 	in     io.Reader
 	out    *bufio.Writer
@@ -98,7 +98,7 @@ type client struct {
 	image      *protection.Image
 }
 
-// next sends what is waiting, and reads.
+// next flushes pending output, and then reads from the client.
 func (c *client) next(n uint32) ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, err
@@ -187,7 +187,7 @@ func (c *client) option(option uint32, data []byte) error {
 	return nil
 }
 
-// cutText takes a text with its length from the beginning of data.
+// cutText splits a length-prefixed string off the beginning of data.
 func cutText(data []byte) (text string, rest []byte, ok bool) {
 	if len(data) < 4 || int64(be.Uint32(data)) > int64(len(data)-4) {
 		return "", nil, false

@@ -26,12 +26,12 @@ const (
 const (
 	// maxRead is in bytes ("Size constraints").
 	maxRead = 32 << 20
-	// maxDescriptors is how many extents one answer has.
+	// maxDescriptors is the maximum number of extents in one response.
 	maxDescriptors = 1 << 16
 	maxErrorText   = 4096
 )
 
-// serve answers one request after the other.
+// serve handles requests sequentially.
 func (c *client) serve() error {
 	for {
 		head, err := c.next(28)

@@ -50,7 +50,7 @@ func (r Remote) Validate() error {
 	return nil
 }
 
-// lastWords keeps the end of a program's output.
+// lastWords keeps the tail of a program's output.
 type lastWords struct{ text []byte }
 
 // Write implements io.Writer.

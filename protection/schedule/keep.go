@@ -22,7 +22,7 @@ type rule struct {
 	count *int
 	// words are its units; the first is written.
 	words string
-	// period names the period in which a time lies; nil: each point has its own.
+	// period identifies the period that contains a time. If it is nil, each restore point is its own period.
 	period func(time.Time) [3]int
 }
 
@@ -30,7 +30,7 @@ func (k *Keep) rules() []rule {
 	return []rule{
 		{&k.Last, "last latest point points", nil},
 		{&k.Hours, "h hr hrs hour hours hourly ч час часа часов", func(t time.Time) [3]int {
-			_, offset := t.Zone() // an hour comes twice when clocks are put back
+			_, offset := t.Zone() // an hour repeats when daylight saving time ends
 			return [3]int{t.Year()*1000 + t.YearDay(), t.Hour(), offset}
 		}},
 		{&k.Days, "d day days daily д дн день дня дней", func(t time.Time) [3]int { return [3]int{t.Year(), t.YearDay()} }},
@@ -43,7 +43,7 @@ func (k *Keep) rules() []rule {
 	}
 }
 
-// All reports whether all points stay.
+// All reports whether all restore points are kept.
 func (k Keep) All() bool { return k == Keep{} }
 
 // String returns the rules as ParseKeep reads them.

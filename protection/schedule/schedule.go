@@ -55,20 +55,20 @@ func EveryText(d time.Duration) string {
 	return fmt.Sprintf("%dmin", d/time.Minute)
 }
 
-// Plan says when backups begin.
+// Plan defines when backups start.
 type Plan struct {
 	Every  time.Duration
 	Window Window
 	// Since is when the plan was created. The first slot is the one that contains this time, or the next.
 	Since time.Time
-	// Zone is that of the window and of days; nil: UTC.
+	// Zone is the time zone of the window and of days; nil means UTC.
 	Zone *time.Location
 }
 
-// Slot is a time in which one backup is to begin: from From on, and before Until.
+// Slot is the interval in which one backup should start, from From (inclusive) to Until (exclusive).
 type Slot struct{ From, Until time.Time }
 
-// Check returns what is wrong with a plan. The other methods need a plan that passes.
+// Check returns an error if the plan is invalid. The other methods require a valid plan.
 func (p Plan) Check() error {
 	if err := checkEvery(p.Every); err != nil {
 		return err
@@ -126,7 +126,7 @@ func (p Plan) slotsOn(d, step int) []Slot {
 		h, m, _ := p.Since.In(orUTC(p.Zone)).Clock()
 		from := at(d, h*60+m, p.Zone)
 		if d == p.firstDay() {
-			from = p.Since // which may lie in the second of two hours with the same name
+			from = p.Since // Since may be in the repeated hour at the end of daylight saving time
 		}
 		return []Slot{{from, at(d+step, h*60+m, p.Zone)}}
 	}
@@ -148,14 +148,14 @@ type Verdict int
 const (
 	// Wait: the latest slot was dealt with, or there is none yet.
 	Wait Verdict = iota
-	// Due: a backup is to begin now.
+	// Due means that a backup should start now.
 	Due
 	// Missed: a slot has passed, and was not dealt with.
 	Missed
 )
 
-// Judge says what is to be done now, and for which slot. done is the beginning of the last slot that was
-// dealt with, or the zero time. Of several slots that have passed, only the last is reported as missed.
+// Judge returns the action required now, and its slot. done is the start of the last handled slot, or the
+// zero time. If several slots have passed, only the last is reported as missed.
 func (p Plan) Judge(now, done time.Time) (Verdict, Slot) {
 	s, there, _ := p.Around(now)
 	if !there || !s.From.After(done) {
@@ -187,7 +187,7 @@ func orUTC(z *time.Location) *time.Location {
 	return z
 }
 
-// dayOf returns the day of the calendar on which a time lies, counted from 1 January 1970.
+// dayOf returns the calendar day of a time, counted from 1 January 1970.
 func dayOf(t time.Time, z *time.Location) int {
 	y, m, d := t.In(orUTC(z)).Date()
 	return int(time.Date(y, m, d, 0, 0, 0, 0, time.UTC).Unix() / int64(day/time.Second))

@@ -174,7 +174,7 @@ func TestAYearOfNightlyPoints(t *testing.T) {
 	}
 }
 
-// Points are removed after each backup. That must leave what one removal at the end would.
+// Restore points are pruned after each backup. The result must equal that of pruning once at the end.
 func TestRemovingEarlyLosesNothing(t *testing.T) {
 	berlin := zone(t, "Europe/Berlin")
 	prune := func(k Keep, points []time.Time) (out []time.Time) {

@@ -20,7 +20,7 @@ type Window struct{ From, Until int }
 // Always reports whether the window is the whole day.
 func (w Window) Always() bool { return w.From == w.Until }
 
-// String returns the window as ParseWindow reads it.
+// String formats the window in the syntax of ParseWindow.
 func (w Window) String() string {
 	if w.Always() {
 		return "always"
@@ -83,7 +83,7 @@ func ParseWindow(text string) (Window, error) {
 	return Window{from % minutesOfDay, until % minutesOfDay}, nil
 }
 
-// minuteOf returns the minute of a day. 24:00 is its end.
+// minuteOf returns the minute of the day. 24:00 is the end of the day.
 func minuteOf(hour, minute, half string) (int, bool) {
 	h, _ := strconv.Atoi(hour)   // digits, by clockForm
 	m, _ := strconv.Atoi(minute) // or empty

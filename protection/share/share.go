@@ -27,7 +27,7 @@ import (
 // Share is an export of an NFS server.
 type Share struct{ Host, Port, Path string }
 
-// usualPort is that of NFS (RFC 7530, 3.1).
+// usualPort is the default NFS port (RFC 7530, 3.1).
 const usualPort = "2049"
 
 // Parse parses nfs://SERVER[:PORT]/PATH. It also accepts the fstab-like nfs://SERVER:/PATH.
@@ -102,7 +102,7 @@ func (s Share) Mount(ctx context.Context, folder string) error {
 }
 
 func (s Share) mount(folder string, server, own net.IP) error {
-	if source, err := mountedAt(folder); err != nil || source == s.source() { // by a call that has just ended
+	if source, err := mountedAt(folder); err != nil || source == s.source() { // a call that has just returned may have mounted it
 		return err
 	}
 	if err := os.MkdirAll(folder, 0o700); err != nil {

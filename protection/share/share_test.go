@@ -27,7 +27,7 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-// TestServerThatIsAway: test/nfs has the cases with a real one.
+// TestServerThatIsAway checks an unreachable server. test/nfs has the cases with a real server.
 func TestServerThatIsAway(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -44,7 +44,7 @@ const transferTime = 30 * 24 * time.Hour
 // the archive, and nothing there is removed.
 func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]string, error) {
 	return runInVMDir(ctx, s, machine, Pace{}, func(j *job, d dir) (copied []string, err error) {
-		lock, err := d.lock(lockFile, os.O_CREATE) // no merge may change a point meanwhile
+		lock, err := d.lock(lockFile, os.O_CREATE) // no merge may change a restore point meanwhile
 		if err != nil {
 			return nil, err
 		}
@@ -137,7 +137,7 @@ func (d dir) put(j *job, p protection.Point, to Archive) error {
 	files := filesOf(p)
 	if gone, err := d.removed(p.ID); err != nil {
 		return err
-	} else if gone { // a merge may have begun to change it
+	} else if gone { // a merge may have begun to change the restore point
 		if _, err := d.Lstat(path.Join(p.ID, files[0])); err != nil { // markRemoved has renamed its small files
 			files = files[1:]
 		}

@@ -20,7 +20,7 @@ import (
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
 
-// bucket is a server of S3 that lets nobody delete.
+// bucket is an S3 server that rejects deletions.
 func bucket(t *testing.T) rclone.Remote {
 	if _, err := exec.LookPath("rclone"); err != nil {
 		t.Skip("rclone is not here; install Debian's rclone")

@@ -103,13 +103,13 @@ func (c *chains) sums(links []link) (all sums, err error) {
 	return all, nil
 }
 
-// layer is the image of a disk in one point.
+// layer is the image of a disk in one restore point.
 type layer struct {
 	*qcow2.Image
 	name string
 }
 
-// explain names the image in an error of reading it.
+// explain adds the image's name to a read error.
 func (l layer) explain(err error) error {
 	if errors.Is(err, qcow2.ErrFormat) {
 		return damaged(l.name, err)
@@ -133,7 +133,7 @@ func (c *chains) image(id, file string) (l layer, err error) {
 	return l, l.explain(err)
 }
 
-// backingName is how an image names that of its parent.
+// backingName returns the name by which an image refers to its parent's image.
 func backingName(parent, file string) string {
 	if parent == "" {
 		return ""

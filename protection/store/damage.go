@@ -45,7 +45,7 @@ func (d dir) describeDamaged(j *job, e *entry) (certain bool) {
 	disks, _ := fs.Glob(d.FS(), path.Join(e.ID, "disk*"+sumsSuffix)) // its only error is a bad pattern
 	for _, name := range disks {
 		image, err := c.image(e.ID, strings.TrimSuffix(path.Base(name), sumsSuffix))
-		if err != nil { // it is encrypted, or damaged too
+		if err != nil { // the image is encrypted, or also damaged
 			return false
 		}
 		if image.Backing != "" {
@@ -79,7 +79,7 @@ func (d dir) insertDamaged(j *job, all []entry, e entry) []entry {
 
 // markDependents sets Damage on restore points that depend on one that is missing or has a damaged index.
 func markDependents(all []entry) {
-	cause := map[string]string{} // for each point so far: the missing or damaged point that it is or needs, or ""
+	cause := map[string]string{} // for each restore point so far: the missing or damaged restore point that it is or depends on, or ""
 	present := map[string]bool{}
 	for _, e := range all {
 		present[e.ID] = true

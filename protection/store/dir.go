@@ -24,7 +24,7 @@ const (
 const (
 	unfinishedPrefix = ".unfinished-"
 	trashPrefix      = ".trash-"
-	// newSuffix is that of a file that will replace another.
+	// newSuffix is the suffix of a temporary file that will replace another file.
 	newSuffix = ".new"
 )
 
@@ -86,7 +86,8 @@ func (d dir) move(j *job, from, to string) error {
 	return d.sync(path.Dir(to))
 }
 
-// replace gives a file the content that fill writes. After a crash it has the old or the new one.
+// replace atomically replaces a file with the content that fill writes. After a crash the file has either the
+// old or the new content.
 func (d dir) replace(j *job, name string, fill func(*output) error) error {
 	temporary := name + "." + rand.Text() + newSuffix
 	out, err := d.create(j, temporary)

@@ -49,7 +49,7 @@ func CheckRecipients(recipients []string) error {
 	return err
 }
 
-// byteOrderMark is what editors of Windows put before a text.
+// byteOrderMark is the prefix that Windows editors add to text files.
 const byteOrderMark = "\ufeff"
 
 func newEncryption(recipients []string) (e encryption, err error) {
@@ -97,7 +97,7 @@ func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 	return identities, nil
 }
 
-// maxSmallFiles limits the archive of a point's small files, in bytes.
+// maxSmallFiles limits the archive of a restore point's small files, in bytes.
 const maxSmallFiles = 128 << 20
 
 // smallFile reads, verifies and, if necessary, decrypts an immutable file of a restore point.
@@ -119,7 +119,7 @@ func (c *chains) smallFile(p protection.Point, file string) ([]byte, error) {
 		return text, nil
 	}
 	plain, err := age.Decrypt(bytes.NewReader(text), c.identities...)
-	if err != nil { // the file is as it was written
+	if err != nil { // the file is unchanged since it was written
 		return nil, fmt.Errorf("%w: the given key is not one of those of %s", ErrNeedsKey, p.ID)
 	}
 	return io.ReadAll(plain)

@@ -39,7 +39,7 @@ func (g *target) fill() {
 	}
 }
 
-// removeFrees removes a point from a full target.
+// removeFrees removes a restore point from a full target.
 func (g *target) removeFrees(id string, blocks int64) {
 	g.t.Helper()
 	g.fill()

@@ -26,7 +26,7 @@ const ownerFile = ".machine.json"
 // settingsFile is the small file with the settings of the VM.
 const settingsFile = "settings.yaml"
 
-// Identity describes a VM whose points are to be stored.
+// Identity describes a VM whose restore points will be stored.
 type Identity struct {
 	UUID string `json:"uuid"`
 	Name string `json:"name"`
@@ -37,7 +37,7 @@ type Identity struct {
 
 type owner struct {
 	Identity
-	// Directory differs from the name of the directory if somebody has copied or renamed that.
+	// Directory differs from the directory's actual name if a user has copied or renamed the directory.
 	Directory string `json:"directory"`
 }
 
@@ -60,7 +60,8 @@ func uuidIn(settings []byte) string {
 	return strings.ToLower(s.UUID)
 }
 
-// uuidOf returns the UUID of a point's VM, or an empty string. An old point has it only in its settings.
+// uuidOf returns the UUID of a restore point's VM, or an empty string. Old restore points have the UUID only
+// in their settings.
 func (d dir) uuidOf(p protection.Point) string {
 	if p.UUID != "" {
 		return p.UUID
@@ -89,11 +90,11 @@ type Listed struct {
 	protection.Point
 	// LastName is the latest name of the VM that the target knows.
 	LastName string
-	// SetAside means that somebody has copied or renamed the directory. LastName is then the directory's name.
+	// SetAside means that a user has copied or renamed the directory. LastName is then the directory's name.
 	SetAside bool
 }
 
-// listed returns the points in the directory of a VM, the oldest first.
+// listed returns the restore points in a VM's directory, oldest first.
 func (d dir) listed(j *job) (out []Listed, err error) {
 	all, err := d.entries(j)
 	if err != nil {
@@ -134,7 +135,8 @@ func (d dir) wasMoved(o owner, newest string) bool {
 	return written != "" && written != path.Base(d.Name())
 }
 
-// inDirectory calls do with the open directory of a VM. It skips what cannot be one, such as lost+found on a share.
+// inDirectory calls do with the open directory of a VM. It skips entries that cannot be VM directories, such
+// as lost+found on a share.
 func (d dir) inDirectory(name string, do func(dir) error) error {
 	if protection.CheckMachine(name) != nil {
 		return nil
@@ -187,7 +189,7 @@ func (s *Store) Locate(ctx context.Context, vm Identity) (string, error) {
 			return "", err
 		}
 		if name != "" {
-			_ = target.setOwner(j, name, vm) // on a full target the directory is still needed, to remove points
+			_ = target.setOwner(j, name, vm) // on a full target the directory is still needed, to remove restore points
 			return name, nil
 		}
 		for _, name := range []string{vm.Name, fmt.Sprintf("%s~%.8s", vm.Name, vm.UUID), vm.UUID} {
@@ -226,7 +228,7 @@ func (d dir) findDirectory(j *job, vm Identity) (found string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if i := slices.Index(all, vm.Name); i > 0 { // usually the search ends there
+	if i := slices.Index(all, vm.Name); i > 0 { // the directory named after the VM is usually the match
 		all[0], all[i] = all[i], all[0]
 	}
 	var unowned []string
@@ -280,7 +282,7 @@ func (d dir) isVacant(j *job, name string) (bool, error) {
 		}
 		points, err := machine.entries(j)
 		_, owned := machine.readOwner()
-		vacant = len(points) == 0 && (!owned || len(folders) == 0) // the owner may be writing its first point
+		vacant = len(points) == 0 && (!owned || len(folders) == 0) // the owner may be writing its first restore point
 		return err
 	})
 	return vacant, err

@@ -25,7 +25,8 @@ func (g *target) sourceOf(uuid, id string) protection.Source {
 	}
 }
 
-// backUpAs does what a backup job does, and checks the directory of the point and whether it is an increment.
+// backUpAs backs up a VM as a backup job does, and checks the restore point's directory and whether it is
+// incremental.
 func (g *target) backUpAs(vm store.Identity, id, directory string, incremental bool) {
 	g.t.Helper()
 	found, err := g.Locate(g.t.Context(), vm)

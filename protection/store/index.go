@@ -26,10 +26,10 @@ const (
 	sumsSuffix  = ".sums"
 )
 
-// maxIndex limits an index, in bytes. One with 40 disks has 10 KiB.
+// maxIndex limits the size of an index, in bytes. An index with 40 disks takes 10 KiB.
 const maxIndex = 1 << 20
 
-// diskFile is what PointDisk.File may be.
+// diskFile matches valid values of PointDisk.File.
 var diskFile = regexp.MustCompile(`^disk\d{1,4}$`)
 
 // damaged marks an error of a file that should be there.
@@ -99,9 +99,10 @@ func (d dir) point(id string) (protection.Point, error) {
 type entry struct {
 	protection.Point
 	removed bool
-	// damage is why the index cannot be read. Point then has only the ID and what describeDamaged finds.
+	// damage is the reason why the index cannot be read. Point then has only the ID and the fields that
+	// describeDamaged recovers.
 	damage error
-	// parents are the IDs of the points that a damaged point may need.
+	// parents are the IDs of the restore points that a damaged restore point may depend on.
 	parents []string
 }
 
@@ -169,7 +170,7 @@ func (s *Store) openMachine(name string) (dir, error) {
 	return d, err
 }
 
-// runInVMDir is watch for work in the folder of a machine that keeps nothing open.
+// runInVMDir runs a job in a VM's directory, for work that leaves no file open.
 func runInVMDir[T any](ctx context.Context, s *Store, machine string, pace Pace, do func(*job, dir) (T, error)) (T, error) {
 	return runJob(ctx, s, pace, func(j *job) (zero T, err error) {
 		d, err := s.openMachine(machine)

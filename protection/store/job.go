@@ -22,7 +22,7 @@ var errSourceStalled = errors.New("the VM's disks do not answer")
 
 type none = struct{}
 
-// job is the work of one call.
+// job tracks the work of one Store call.
 type job struct {
 	ctx    context.Context
 	pace   Pace
@@ -43,8 +43,8 @@ type job struct {
 	}
 }
 
-// runJob runs do, and waits until it returns, ctx ends, or it stalls. A result that comes after that
-// goes to late, which may be nil.
+// runJob runs do, and waits until do returns or stalls, or ctx is done. A result that arrives later is passed
+// to late, which may be nil.
 func runJob[T any](ctx context.Context, s *Store, pace Pace, do func(*job) (T, error), late func(T)) (zero T, err error) {
 	if n := s.abandoned.Load(); n >= maxAbandoned {
 		return zero, fmt.Errorf("%w: %d earlier requests still wait for %s", ErrStalled, n, s.o.Dir)
@@ -107,7 +107,7 @@ func runInTarget[T any](ctx context.Context, s *Store, pace Pace, do func(*job, 
 	}, nil)
 }
 
-// step records progress. Its error means that the job must end.
+// step records progress. If it returns an error, the job must stop.
 func (j *job) step() error {
 	if j.onStep != nil {
 		j.onStep()

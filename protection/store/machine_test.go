@@ -64,12 +64,13 @@ type machine struct {
 	disks  []*memoryDisk
 	mark   string
 	marks  int
-	// points has the disks as they were, by the ID of a point.
+	// points holds the disk contents, by restore point ID.
 	points map[string][]*memoryDisk
 	closed []bool
 }
 
-// newMachine has a disk with several tables, and one that ends within a block.
+// newMachine returns a VM with one disk that needs several tables, and one whose size is not a multiple of
+// the block size.
 func newMachine(seed byte) *machine {
 	m := &machine{random: rand.NewChaCha8([32]byte{seed}), points: map[string][]*memoryDisk{}}
 	m.add(system, 2<<30)
@@ -139,7 +140,7 @@ func (m *machine) source(id string) protection.Source {
 	}
 }
 
-// target is a store with a machine.
+// target is a store together with a fake VM.
 type target struct {
 	*store.Store
 	*machine
@@ -180,7 +181,7 @@ func run(t *testing.T, command ...string) string {
 	return string(out)
 }
 
-// copied is the target as a crash would leave it now.
+// copied returns a copy of the target, as a crash would leave it now.
 func (g *target) copied() *target {
 	c := *g
 	c.dir = filepath.Join(g.t.TempDir(), "copy")
@@ -238,7 +239,7 @@ func (g *target) ids() (ids []string) {
 	return ids
 }
 
-// folders are all folders of the machine, also the hidden ones.
+// folders returns all of the VM's subdirectories, including hidden ones.
 func (g *target) folders() (names []string) {
 	entries, _ := os.ReadDir(g.path())
 	for _, e := range entries {

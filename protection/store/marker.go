@@ -18,7 +18,7 @@ type marker struct {
 	ID     string `json:"id,omitempty"`
 }
 
-// Init makes an existing directory a target, unless it is one.
+// Init makes an existing directory a backup target, unless it already is a target.
 func (s *Store) Init(ctx context.Context) error {
 	_, _, err := s.Identify(ctx)
 	return err
@@ -60,7 +60,7 @@ func (s *Store) Unmark(ctx context.Context) error {
 	return err
 }
 
-// open opens the target. No link in it leads outside.
+// open opens the target. Symbolic links cannot escape from it.
 func (s *Store) open() (dir, error) {
 	root, err := os.OpenRoot(s.o.Dir)
 	if err == nil {

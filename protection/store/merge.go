@@ -47,8 +47,8 @@ func (d dir) merge(j *job, parent protection.Point, child *protection.Point, las
 	return nil
 }
 
-// mergeDisk returns the new size of the upper image. It closes each file before it replaces it: a
-// client of NFS would otherwise rename it away first, and a crash could leave no file of that name.
+// mergeDisk returns the new size of the upper image. It closes each file before replacing it. Otherwise an
+// NFS client would first rename the open file, and a crash could leave no file of that name.
 func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
 	sums, images := chains{job: j, dir: d}, chains{job: j, dir: d}
 	defer sums.Close()

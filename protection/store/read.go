@@ -23,7 +23,7 @@ type Reading struct {
 	Pace
 }
 
-// reader is an open point.
+// reader is an open restore point.
 type reader struct {
 	chains
 	point protection.Point
@@ -135,7 +135,7 @@ func (p *reader) files() (map[string][]byte, error) {
 	}
 }
 
-// Files returns the small files of a point.
+// Files returns the small files of a restore point.
 func (s *Store) Files(ctx context.Context, r Reading) (map[string][]byte, error) {
 	return runInVMDir(ctx, s, r.Machine, Pace{}, func(j *job, d dir) (map[string][]byte, error) {
 		p, err := openPoint(j, d, r, func(string) bool { return false })
@@ -167,7 +167,7 @@ func (s *Store) Restore(ctx context.Context, r Reading, paths map[string]string)
 	return err
 }
 
-// diskMode is that of a machine's disk.
+// diskMode is the file mode of a VM's disk.
 const diskMode = 0o640
 
 func (p *reader) restore(paths map[string]string) (err error) {
@@ -299,8 +299,8 @@ func (p *reader) changed(d *disk, since string) ([]protection.Extent, error) {
 	return d.sums.differences(p.job, known, d.Size)
 }
 
-// Overlay creates an empty qcow2 image of a size in bytes over a raw file, whose name may be relative
-// to the image's folder. A machine can run on it without writing to that file.
+// Overlay creates an empty qcow2 image of the given size in bytes, backed by a raw file whose name may be
+// relative to the image's directory. A VM can run on the image without writing to the raw file.
 func Overlay(path, backing string, size int64) error {
 	var body bytes.Buffer
 	head, err := writeBody(&body, qcow2.Header{Size: size, Backing: backing, BackingFormat: "raw"}, func(*qcow2.Writer) error { return nil })

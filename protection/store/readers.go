@@ -17,7 +17,7 @@ import (
 // lockRetry is how often a reader tries to get the lock.
 const lockRetry = 50 * time.Millisecond
 
-// openSmallFiles returns nil if the point has no such archive: nobody can read it then.
+// openSmallFiles returns nil if the restore point has no such archive, because there is then nothing to read.
 func (d dir) openSmallFiles(id string, flags int) (*os.File, error) {
 	for _, name := range []string{smallFiles, smallFiles + ageSuffix} {
 		if f, err := d.OpenFile(path.Join(id, name), flags, 0); !errors.Is(err, fs.ErrNotExist) {

@@ -14,7 +14,7 @@ import (
 	"quorate/protection/store"
 )
 
-// chain writes four points; the disk grows before the last one.
+// chain writes four restore points; the disk grows before the last one.
 func (g *target) chain() {
 	g.backUp("a")
 	g.write(0, 1, 500, 30000)
@@ -195,7 +195,7 @@ func TestHeldPointIsNeitherRemovedNorChanged(t *testing.T) {
 	g.allRestore()
 }
 
-// TestServerCanMakePointsImmutable does what docs/backup-format.md tells a file server to do.
+// TestServerCanMakePointsImmutable checks the file server procedure that docs/backup-format.md describes.
 func TestServerCanMakePointsImmutable(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("a")

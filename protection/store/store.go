@@ -20,15 +20,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Errors that callers tell apart.
+// Errors that callers can distinguish.
 var (
 	// ErrNoStore means that Init was not called for the directory, or that its share is not mounted.
 	ErrNoStore = errors.New("the directory is not a backup target")
 	// ErrNotFound means that a restore point was never written, or was removed.
 	ErrNotFound = errors.New("there is no such restore point")
-	// ErrExists means that a point with that ID was written before.
+	// ErrExists means that a restore point with that ID already exists.
 	ErrExists = errors.New("the restore point exists already")
-	// ErrDamaged means that a file is missing, or differs from what was written.
+	// ErrDamaged means that a file is missing, or has changed since it was written.
 	ErrDamaged = errors.New("the restore point is damaged")
 	// ErrHeld means that a point is held for a time, or that the target is append-only.
 	ErrHeld = errors.New("the restore point must be kept")
@@ -55,7 +55,7 @@ type Options struct {
 	Dir string
 	// ID is the one that Identify returned. A directory with another marker is then not the target. Empty: any is accepted.
 	ID string
-	// AppendOnly refuses to remove points.
+	// AppendOnly makes the store refuse to remove restore points.
 	AppendOnly bool
 	// Stall is how long a call may make no progress until it fails with ErrStalled; 0: two minutes.
 	Stall time.Duration

@@ -24,7 +24,7 @@ const (
 	recordSize = 8 + sha256.Size
 )
 
-// sum is the checksum of a block. That of a block of zeros is zeroSum.
+// sum is the checksum of a block. An all-zero block has zeroSum.
 type sum [sha256.Size]byte
 
 var (
@@ -69,7 +69,7 @@ func (w *sumsWriter) finish() error {
 	return err
 }
 
-// sumsFile is the checksums of the blocks that one point has stored.
+// sumsFile holds the checksums of the blocks that one restore point has stored.
 type sumsFile struct {
 	file io.ReaderAt
 	// windows has where the records of each window are in the file.

@@ -41,9 +41,9 @@ func (s *Store) Verify(ctx context.Context, r Reading) error {
 	return err
 }
 
-// verdict is the result of the last Verify of a point.
+// verdict is the result of the last Verify of a restore point.
 type verdict struct {
-	// Point is the point's Time, because a later one may get its ID.
+	// Point is the restore point's Time, because a later restore point may reuse its ID.
 	Point    time.Time `json:"point"`
 	Verified time.Time `json:"verified"`
 	Damage   string    `json:"damage,omitempty"`
@@ -51,7 +51,7 @@ type verdict struct {
 
 func verdictFile(id string) string { return ".verified-" + id + ".json" }
 
-// verdict is empty if there is none, or it cannot be read.
+// verdict returns the last result of Verify, which is empty if it is missing or unreadable.
 func (d dir) verdict(p protection.Point) (v verdict) {
 	text, err := d.read(verdictFile(p.ID), maxIndex)
 	if err != nil || json.Unmarshal(text, &v) != nil || !v.Point.Equal(p.Time) {

@@ -45,7 +45,7 @@ type Request struct {
 	Pace
 }
 
-// closeTimeout is how long a snapshot may take to end.
+// closeTimeout is the timeout for closing a snapshot.
 const closeTimeout = time.Minute
 
 // Write stores a restore point atomically. It is based on the VM's newest restore point, as far as that is
@@ -85,7 +85,7 @@ func (s *Store) Write(ctx context.Context, r Request, source protection.Source) 
 	return point, errors.Join(err, closeErr)
 }
 
-// existing adds the point to ErrExists.
+// existing returns the existing restore point along with ErrExists.
 func (s *Store) existing(ctx context.Context, r Request, err error) (p protection.Point, _ error) {
 	if errors.Is(err, ErrExists) {
 		p, _ = runInVMDir(ctx, s, r.Machine, Pace{}, func(_ *job, d dir) (protection.Point, error) { return d.index(r.ID) })
@@ -119,7 +119,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 		Format: format, Machine: r.Machine, ID: r.ID, UUID: r.UUID, Name: r.Name, Sequence: 1, Key: encrypt.id(),
 		HoldUntil: r.HoldUntil.UTC(), Labels: maps.Clone(r.Labels), Checksums: map[string]string{},
 	}
-	earlier, err := machine.folders() // not those that come later, or two writers could both lose
+	earlier, err := machine.folders() // list only earlier drafts, or two writers could discard each other's
 	if err == nil && slices.Contains(earlier, r.ID) {
 		err = d.errExists()
 	}
@@ -127,7 +127,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 		err = machine.Mkdir(d.folder, dirMode)
 	}
 	if err == nil {
-		if lock, err := machine.OpenFile(lockFile, os.O_CREATE, fileMode); err == nil { // a full target may refuse it later
+		if lock, err := machine.OpenFile(lockFile, os.O_CREATE, fileMode); err == nil { // a full target may refuse to create the lock file later
 			_ = lock.Close()
 		}
 		err = machine.sweep(j, earlier)
@@ -258,7 +258,7 @@ func (d *draft) write(snapshot protection.Snapshot, approve func(context.Context
 		err = approve(d.job.ctx)
 	}
 	if err == nil {
-		// A folder cannot replace one that has files (rename(2)), so an ID is written once.
+		// A rename cannot replace a non-empty directory (rename(2)), so each ID is written only once.
 		if err = d.dir.move(d.job, d.folder, d.point.ID); err == nil {
 			return d.point, nil
 		}

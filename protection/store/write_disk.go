@@ -31,7 +31,7 @@ const (
 type diskPlan struct {
 	protection.PointDisk
 	from protection.Disk
-	// extents are what is read, in whole blocks up to the disk's end.
+	// extents are the ranges to read, in whole blocks up to the end of the disk.
 	extents []protection.Extent
 	known   sums
 }
@@ -204,7 +204,7 @@ type copier struct {
 	next   int64 // the first block that was not looked at
 }
 
-// chunk is what one read returned, filled up with zeros to whole blocks.
+// chunk is the data of one read, padded with zeros to whole blocks.
 type chunk struct {
 	protection.Extent
 	data []byte
@@ -237,7 +237,7 @@ func (c *copier) run(image *qcow2.Writer) error {
 	}
 }
 
-// read needs a free buffer for each chunk, so sending one never waits.
+// read needs a free buffer for each chunk, so sending a chunk never blocks.
 func (c *copier) read(ctx context.Context, free <-chan []byte, chunks chan<- chunk) {
 	defer close(chunks)
 	for _, e := range c.plan.extents {
@@ -287,7 +287,7 @@ func (c *copier) skipTo(block int64) error {
 	return nil
 }
 
-// put stores the next block if it differs.
+// put stores the next block if it has changed.
 func (c *copier) put(s sum, data []byte) (err error) {
 	block := c.next
 	c.next++

@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// maxHanging limits how many calls to a file server that does not answer may hang, because each
-// blocks a thread until it returns.
+// maxHanging limits the number of hung calls to an unresponsive file server, because each blocks a thread
+// until it returns.
 const maxHanging = 16
 
-// calls makes system calls that hang while a file server does not answer. They can be abandoned
-// with their context, and may still take effect later.
+// calls runs system calls that hang while a file server is unresponsive. A call can be abandoned through its
+// context, and may still take effect later.
 type calls struct{ slots chan struct{} }
 
 func newCalls() calls { return calls{make(chan struct{}, maxHanging)} }
@@ -63,7 +63,7 @@ func (calls) close(f io.Closer) error {
 	case err := <-done:
 		return err
 	case <-wait.C:
-		return nil // it continues in the background
+		return nil // the call continues in the background
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Clock is what a host needs besides its LUN: time, and ways to wait. A simulator replaces it.
+// Clock provides a host with the time and with timers. The simulator replaces it.
 type Clock interface {
 	Now() time.Time
 	// Sleep returns after d, when ctx ends, or when wake is closed.

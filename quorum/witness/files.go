@@ -12,17 +12,16 @@ import (
 type Files interface {
 	// Mkdir creates a new directory. It returns ErrUnguarded unless the parent is suitable for a witness.
 	Mkdir(ctx context.Context, dir string) error
-	// Create creates a file with data. When it returns, the file and its folder are durable, with
-	// their names.
+	// Create creates a file with data. When it returns, the file, its directory and their names are durable.
 	Create(ctx context.Context, path string, data []byte) error
-	// OpenHead opens a file whose lock protects what is written through it.
+	// OpenHead opens a file whose lock protects the writes made through it.
 	OpenHead(ctx context.Context, path string) (Head, error)
 	// OpenLog opens a file as a disk. With a size in bytes it is created again, and replaces one of
 	// that name.
 	OpenLog(ctx context.Context, path string, size int64) (LogFile, error)
-	// Logs returns the paths of the logs in a folder.
+	// Logs returns the paths of the logs in a directory.
 	Logs(ctx context.Context, folder string) ([]string, error)
-	// Remove removes a file or an empty folder.
+	// Remove removes a file or an empty directory.
 	Remove(ctx context.Context, path string) error
 }
 
@@ -43,7 +42,7 @@ type Head interface {
 	// session has it.
 	Lock(ctx context.Context) error
 	Unlock(ctx context.Context) error
-	// Close releases the lock. It does not wait for a server that does not answer: the lock is
-	// released when the server returns, or the server breaks it.
+	// Close releases the lock. It does not wait for an unresponsive server: the lock is released when the
+	// server returns, or the server breaks it.
 	Close() error
 }

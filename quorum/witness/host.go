@@ -16,14 +16,14 @@ import (
 
 // Instance is the voter that runs while this node hosts the witness.
 type Instance interface {
-	// Done is closed when it has ended by itself; Err then returns the reason.
+	// Done is closed when the voter has stopped by itself; Err then returns the reason.
 	Done() <-chan struct{}
 	Err() error
-	// Stop ends it and waits until it no longer accesses its place.
+	// Stop stops the voter and waits until it no longer accesses the witness's storage.
 	Stop()
 }
 
-// Hosted is what a voter needs to start.
+// Hosted holds the parameters that a voter needs to start.
 type Hosted struct {
 	Device     disk.Device
 	Journal    journal.Options
@@ -40,8 +40,8 @@ type Hosted struct {
 // Options are the options of a host.
 type Options struct {
 	ClusterID string
-	// Incarnation is the cluster's incarnation: a LUN of an earlier one is taken from its host, one
-	// of a later one is left alone.
+	// Incarnation is the cluster's incarnation. A LUN of an earlier incarnation is taken from its host, and a
+	// LUN of a later incarnation is left alone.
 	Incarnation uint64
 	Voter       uint64
 	Node        uint64
@@ -114,7 +114,7 @@ func NewHost(opt Options) *Host {
 	return h
 }
 
-// Stop ends the voter, if it runs here, and releases the witness.
+// Stop stops the voter, if it runs here, and releases the witness.
 func (h *Host) Stop() {
 	h.cancel()
 	<-h.done
@@ -308,12 +308,12 @@ func take(ctx context.Context, place Place, opt Options, seen quorum.Beat, d quo
 		return nil, err
 	}
 	t := &tenure{held: held, challenged: d.Challenged, clock: opt.Clock, mu: opt.Clock.NewLock(), beat: next}
-	// After the fence: the former host can no longer change what is there now.
+	// The former host is now fenced, so it can no longer change the stored data.
 	last, old, err := readHead(ctx, place, opt.ClusterID, opt.Incarnation)
 	if err != nil {
 		return nil, err
 	}
-	if old { // from here on no node of an earlier incarnation takes it back
+	if old { // from now on, no node of an earlier incarnation takes the witness back
 		if err := retryOnAttention(func() error { return held.WriteHead(ctx, encodeLabel(opt.ClusterID, opt.Incarnation), labelOffset) }); err != nil {
 			return nil, fmt.Errorf("write a new label: %w", err)
 		}

@@ -21,7 +21,7 @@ const cluster = "c1"
 
 var timing = quorum.Timing{Window: 1200 * time.Millisecond, MaxGap: 600 * time.Millisecond}
 
-// voter stands for the raft voter.
+// voter is a fake raft voter.
 type voter struct {
 	Hosted
 	done    chan struct{}
@@ -35,7 +35,7 @@ func (v *voter) Stop()                 { v.stopped.Store(true) }
 type rig struct {
 	t   *testing.T
 	mem *disk.Memory
-	// leader is who leads, as all nodes see it.
+	// leader is the leader that all nodes see.
 	leader atomic.Uint64
 	// incarnation is the cluster's, for nodes started from now on.
 	incarnation uint64
@@ -86,11 +86,11 @@ func TestLeaderHostsAndIsFollowed(t *testing.T) {
 		defer h1.Stop()
 		defer h2.Stop()
 		first := <-r.voters
-		synctest.Wait() // it says that it hosts when the voter has begun
+		synctest.Wait() // the host reports that it is hosting only after the voter has started
 		if first.Generation != 1 || h1.Status().State != "hosting" {
 			t.Fatalf("generation %d, node 1 is %+v", first.Generation, h1.Status())
 		}
-		// Leadership moves, and the witness after it, without a challenge.
+		// Leadership moves, and the witness follows without a challenge.
 		r.leader.Store(2)
 		second := <-r.voters
 		if second.Generation != 2 || second.Challenged || !first.stopped.Load() {
@@ -182,7 +182,7 @@ func TestEarlierWitnessNeverTakesThePlace(t *testing.T) {
 			t.Fatalf("node 1 is %+v", st)
 		}
 		stale.Stop()
-		// Where quorum was forced on a copy that did not know the later one, it goes on.
+		// If quorum was forced on a replica that did not know the later witness, the host proceeds.
 		r.voter, r.incarnation = 1<<32, 1
 		forced := r.node(1)
 		defer forced.Stop()
@@ -221,7 +221,7 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 		}
 		begin(1)
 		again(1)
-		// However far a takeover came that ended before its first heartbeat.
+		// This holds for a takeover that was interrupted at any step before its first heartbeat.
 		of, ended := uint64(1), false
 		for writes := 0; !ended; writes++ {
 			of++
@@ -352,7 +352,7 @@ func TestTakeoverAbortsWritesInFlight(t *testing.T) {
 		if r.mem.Resets() != 1 {
 			t.Fatalf("a free LUN: %d resets", r.mem.Resets())
 		}
-		r.broken[1].Store(true) // so that it does not let the reservation go
+		r.broken[1].Store(true) // so that the host does not release the reservation
 		h.Stop()
 		r.broken[1].Store(false)
 		h = r.node(1)

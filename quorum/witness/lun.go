@@ -67,7 +67,7 @@ func (p lunPlace) Take(ctx context.Context, next quorum.Beat) (Held, error) {
 			return nil, fmt.Errorf("fence the former host: %w", err)
 		}
 	} else if err := p.lun.ResetUnit(ctx); err != nil {
-		// The former host was this node, or nobody: its commands may be in progress.
+		// The former host was this node, or there was none. Its commands may still be in flight.
 		return nil, fmt.Errorf("reset the LUN: %w", err)
 	}
 	if err := read(); err != nil {

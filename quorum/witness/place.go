@@ -18,7 +18,7 @@ type Place interface {
 	// Take makes this node the holder: from here on WriteHead of a former holder fails. It fails
 	// with disk.ErrConflict if the former holder cannot be excluded (yet).
 	Take(ctx context.Context, next quorum.Beat) (Held, error)
-	// Close ends the use of the place, and releases it.
+	// Close releases the place and closes it.
 	Close() error
 }
 
@@ -29,8 +29,8 @@ type Held interface {
 	WriteHead(ctx context.Context, p []byte, off int64) error
 	// Flush makes data of the head durable.
 	Flush(ctx context.Context) error
-	// Log returns the voter's log for the tenure that begins with next, with everything that the
-	// voter stored in the one that ended with last; see anew.
+	// Log returns the voter's log for the tenure that begins with next, including everything that the voter
+	// stored in the tenure that ended with last; see needsNewLog.
 	Log(ctx context.Context, voter uint64, last, next quorum.Beat) (Log, error)
 	// Release releases the place.
 	Release(ctx context.Context) error

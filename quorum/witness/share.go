@@ -32,7 +32,7 @@ const (
 
 // ShareOptions are the options of a Share.
 type ShareOptions struct {
-	// Folder is the witness's own folder; see NewFolder.
+	// Folder is the witness's own directory; see NewFolder.
 	Folder    string
 	ClusterID string
 	// Guarded refuses unsuitable file systems; nil: the function Guarded. Tests with their own file
@@ -65,7 +65,7 @@ func NewFolder(dir, clusterID, unique string) string {
 
 func (s *Share) head() string { return filepath.Join(s.folder, headName) }
 
-// Format creates the folder, which must not exist yet.
+// Format creates the directory, which must not exist yet.
 func (s *Share) Format(ctx context.Context, incarnation uint64) error {
 	if err := s.files.Mkdir(ctx, s.folder); err != nil {
 		return err
@@ -73,7 +73,7 @@ func (s *Share) Format(ctx context.Context, incarnation uint64) error {
 	return s.files.Create(ctx, s.head(), append(encodeLabel(s.cluster, incarnation), encodeBeat(quorum.Beat{})...))
 }
 
-// Remove removes the folder of a former witness. Nobody may host it.
+// Remove removes the directory of a former witness. No node may be hosting that witness.
 func (s *Share) Remove(ctx context.Context) error {
 	names, err := s.files.Logs(ctx, s.folder)
 	for _, n := range append(names, s.head(), s.folder) {
@@ -129,8 +129,8 @@ func (p *sharePlace) ReadHead(ctx context.Context, b []byte) error {
 	return p.head.Read(ctx, b[:headSize])
 }
 
-// Take implements Place: it takes the lock. If a former host still has it, the file server has not
-// broken the lock yet; it does so when that host's lease is over.
+// Take implements Place by acquiring the lock. If a former host still holds the lock, the file server breaks
+// it when that host's lease expires.
 func (p *sharePlace) Take(ctx context.Context, _ quorum.Beat) (Held, error) {
 	if mutant.On("witness without its lock") {
 		return p, nil
@@ -186,7 +186,7 @@ func (p *sharePlace) Log(ctx context.Context, voter uint64, last, next quorum.Be
 	return Log{p.log, opt}, s.removeLogs(ctx, last)
 }
 
-// copyLog copies what the voter stored in the previous tenure.
+// copyLog copies the voter's log from the previous tenure.
 func (s *Share) copyLog(ctx context.Context, last quorum.Beat, to disk.Device, opt journal.Options) error {
 	old, err := s.files.OpenLog(ctx, s.logOf(last), 0)
 	if err != nil {
@@ -225,8 +225,8 @@ func (s *Share) removeLogs(ctx context.Context, last quorum.Beat) error {
 // Release implements Held.
 func (p *sharePlace) Release(ctx context.Context) error { return p.head.Unlock(ctx) }
 
-// Close implements Place. It does not wait: if a call hangs, it closes the file, and releases the
-// lock, when it returns.
+// Close implements Place. It does not wait: if a call hangs, the file is closed and the lock released when
+// that call returns.
 func (p *sharePlace) Close() error {
 	var err error
 	if p.log != nil {

@@ -30,16 +30,16 @@ type export struct {
 	unsafe bool // its locks do not hold between clients
 
 	mu     sync.Mutex
-	holder *handle // of the lock on the one file that is locked
+	holder *handle // the holder of the lock; only one file is ever locked
 }
 
-// client is one mount of it.
+// client is one mount of the fake file server.
 type client struct {
 	e   *export
 	dir string
 
 	mu      sync.Mutex
-	cut     chan struct{} // while the client does not reach the server; closed when it does
+	cut     chan struct{} // set while the client cannot reach the server; closed on reconnection
 	expired bool          // its lease is over
 }
 

@@ -54,14 +54,14 @@ var ErrForeign = errors.New("it contains other data")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// JournalOptions say where on a LUN a voter's log is.
+// JournalOptions returns the location of a voter's log on a LUN.
 func JournalOptions(info disk.Info, clusterID string, voter uint64) journal.Options {
 	size := min(info.Size-logOffset, maxLogSize) / blockSize * blockSize
 	return journal.Options{Offset: logOffset, Size: size, Owner: owner(clusterID, voter)}
 }
 
 // owner identifies a voter's log. Two incarnations of a cluster may each have a voter with the same
-// number; see anew.
+// number; see needsNewLog.
 func owner(clusterID string, voter uint64) string { return fmt.Sprintf("%s/%d", clusterID, voter) }
 
 // nobody is the owner of a log that belongs to no voter.
@@ -88,8 +88,8 @@ func Format(ctx context.Context, lun disk.LUN, clusterID string, incarnation uin
 	return retryOnAttention(func() error { return lun.Flush(ctx) })
 }
 
-// Free returns ErrForeign if a LUN contains anything but an old witness of this cluster; was tells
-// whether it contains one.
+// Free returns ErrForeign if a LUN contains anything but an old witness of this cluster. was reports whether
+// it contains such a witness.
 func Free(ctx context.Context, lun disk.LUN, clusterID string) (was bool, err error) {
 	head := make([]byte, logOffset)
 	if err := retryOnAttention(func() error { return lun.ReadAt(ctx, head, 0) }); err != nil {
@@ -188,8 +188,8 @@ func retryOnAttention(do func() error) error {
 	return err
 }
 
-// readHead reads label and heartbeat, and refuses a place that does not belong to clusterID, or
-// belongs to a later incarnation. old tells that it belongs to an earlier one.
+// readHead reads label and heartbeat, and rejects a place that does not belong to clusterID, or belongs to a
+// later incarnation. old reports that the place belongs to an earlier incarnation.
 func readHead(ctx context.Context, place Place, clusterID string, incarnation uint64) (beat quorum.Beat, old bool, err error) {
 	b := make([]byte, 2*blockSize)
 	if err := place.ReadHead(ctx, b); err != nil {

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 
 // ssh runs a command on a server of the lab. Ansible names both at the end, after the options.
 func ssh(dir string, args []string) int {
-	if len(args) == 2 && args[1] == "ControlPersist" { // it asks whether ssh has this option
+	if len(args) == 2 && args[1] == "ControlPersist" { // Ansible probes whether ssh supports this option
 		return 0
 	}
 	l, err := lab.Open(dir)
@@ -81,7 +81,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// on runs a command on a server, and returns what it printed.
+// on runs a command on a server, and returns its output.
 func (p *play) on(node string, argv ...string) string {
 	p.t.Helper()
 	var out, errs strings.Builder
@@ -91,7 +91,7 @@ func (p *play) on(node string, argv ...string) string {
 	return out.String()
 }
 
-// run runs the example playbook for some servers, and returns what Ansible printed.
+// run runs the example playbook for the given servers, and returns Ansible's output.
 func (p *play) run(hosts []string, args ...string) (string, error) {
 	p.t.Helper()
 	exe, err := os.Executable()

@@ -23,7 +23,7 @@ const (
 	commandTimeout = "40s"
 )
 
-// rawText matches what a user must not be shown.
+// rawText matches internal error text that must never be shown to a user.
 var rawText = regexp.MustCompile(`panic|nil pointer|goroutine \d+|%!\w\(|<nil>|context (canceled|deadline exceeded)|rpc error|GenericError`)
 
 // admin issues random commands, one after the other.

@@ -52,7 +52,7 @@ func (r *run) awaitNodes(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// workInProgress names what the cluster has not finished.
+// workInProgress lists the cluster's unfinished operations.
 func (r *run) workInProgress(ctx context.Context) error {
 	vms, err := r.listVMs(ctx)
 	errs := []error{err}
@@ -87,8 +87,8 @@ func (r *run) workInProgress(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// resumeMerge deletes another checkpoint, which ends the hour that a cancelled merge waits (docs/tasks.md). It ignores
-// errors, because settle calls it again.
+// resumeMerge deletes another checkpoint, which cuts short the one-hour delay after a cancelled merge
+// (docs/tasks.md). It ignores errors, because settle calls it again.
 func (r *run) resumeMerge(ctx context.Context, vm string) {
 	const name = "resume-merge"
 	_ = r.tell(ctx, "checkpoint", "create", vm, "--name", name)
@@ -161,7 +161,7 @@ func (r *run) checkProcesses(ctx context.Context) error {
 		errs = append(errs, err)
 		openTaps := 0
 		for _, pid := range pids {
-			argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty if it has ended
+			argv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // empty if the process has exited
 			program, _, _ := bytes.Cut(argv, []byte{0})
 			if m := guestName.FindSubmatch(argv); m != nil {
 				got, openTaps = append(got, string(m[1])+" on "+node), openTaps+countTaps(pid)

@@ -11,7 +11,7 @@ import (
 
 const (
 	storageRoot = "/ClusterStorage/"
-	// present is the value of a fact that says that a VM has something.
+	// present is the value of a fact that only records that something exists, such as a NIC.
 	present = "present"
 )
 

@@ -38,7 +38,7 @@ type disks struct {
 	judged    map[string]int // by VM: the number of sightings
 	// jumps are the commands with a moment, and unconfirmed those that were not judged yet.
 	jumps, unconfirmed []*command
-	complaints         map[string]violation // by VM: the first one since the last judgement
+	complaints         map[string]violation // by VM: the first violation since the last check
 	writes             int
 }
 
@@ -81,7 +81,7 @@ func (d *disks) leadsTo(from states, r rig.Record) bool {
 	return from[r] || known && from[parent]
 }
 
-// collect adds the states that a disk may have had at a moment. visited ends the recursion.
+// collect adds the states that a disk may have had at a moment. visited stops the recursion.
 func (d *disks) collect(m moment, into states, visited map[*command]bool) {
 	var previous sighting
 	for _, s := range d.sightings[m.vm] {
@@ -114,7 +114,8 @@ func (d *disks) jumpedTo(vm string, since instant, s sighting) bool {
 	return d.leadsTo(targets, s.found())
 }
 
-// judge returns what is wrong with the sightings and commands since its last call. No command may be in progress.
+// judge returns the violations in the sightings and commands since its last call. No command may be in
+// progress.
 func (d *disks) judge() []violation {
 	var found []violation
 	for _, vm := range slices.Sorted(maps.Keys(d.sightings)) {
@@ -162,7 +163,7 @@ func (d *disks) judgeJump(c *command) []violation {
 				c.text, c.end, s.found(), slices.Collect(maps.Keys(wanted)))}}
 		}
 	}
-	return nil // it was deleted before it ran again
+	return nil // the VM was deleted before it ran again
 }
 
 // forget drops a VM's unjudged history.

@@ -1,17 +1,17 @@
-// Package chaos runs the real daemons under the random commands of several administrators at once, with
-// Ctrl-C and faults, and checks after each round that nothing was lost, left behind or stuck. `make chaos`
-// runs it, and `make test` has a short run.
+// Package chaos runs the real daemons under random commands from several concurrent administrators, with
+// Ctrl-C and faults. After each round it checks that nothing was lost, leaked or stuck. `make chaos` runs it,
+// and `make test` includes a short run.
 //
-// It is called by its own tests, and knows the product only by its command line and its files. A seed fixes
-// the random choices, but not the timing, so a failure is repeated in kind and not step by step.
+// Only its own tests call it, and it accesses the product only through the command line and files. A seed
+// fixes the random choices but not the timing, so a failure does not replay step by step.
 //
 // The parts:
-//   - operations.go has a row for each command, with what it promises; faults.go has a row for each fault.
-//   - admin.go draws them. It prefers a VM on which a slow operation is in progress.
-//   - lead.go has one administrator arrange that slow operations begin, and are met by few others.
-//   - effects.go judges whether the cluster's state follows from the commands and their exit statuses.
-//   - disks.go judges whether what the guests found on their disks follows from their writes and the commands.
-//   - checks.go looks for processes, files and work that should not be there.
+//   - operations.go has a row for each command, with its guarantees; faults.go has a row for each fault.
+//   - admin.go picks commands at random. It prefers a VM on which a slow operation is in progress.
+//   - lead.go has one administrator start slow operations, and limits how many other commands overlap them.
+//   - effects.go checks that the cluster's state follows from the commands and their exit statuses.
+//   - disks.go checks that the guests' disk contents follow from their writes and the commands.
+//   - checks.go looks for leftover processes, files and unfinished work.
 //
-// A VM is identified by the start of its name: m3 is renamed to m3-17. No name is used twice.
+// A VM is identified by the prefix of its name: m3 is renamed to m3-17. No name is used twice.
 package chaos

@@ -12,18 +12,18 @@ import (
 // instant is a time in nanoseconds since 1970.
 type instant int64
 
-// never is the end of a command that may still take effect.
+// never is the end time of a command that may still take effect.
 const never = instant(math.MaxInt64)
 
 func (t instant) String() string { return time.Unix(0, int64(t)).Format("15:04:05.000") }
 
-// outcome is what a command's exit status promises.
+// outcome is the guarantee that a command's exit status gives.
 type outcome int
 
 const (
-	unknown outcome = iota // it may take effect, also after it has ended
+	unknown outcome = iota // the command may take effect, even after it has exited
 	done
-	refused // it has no effect
+	refused // the command has no effect
 )
 
 // outcomeOf follows docs/scripting.md. Without quorum, a proposal that was already sent may still be committed.
@@ -62,7 +62,7 @@ func (c *command) until() instant {
 // effect sets a fact of a VM. A key that ends in * stands for all keys with that prefix.
 type effect struct{ key, value string }
 
-// allVMs is the VM of a command that may concern every one.
+// allVMs is the VM name of a command that may affect any VM.
 const allVMs = "*"
 
 // anyValue is the value of an effect whose result cannot be predicted.
@@ -79,7 +79,7 @@ func (c *command) sets(vm, key string) (string, bool) {
 	return "", false
 }
 
-// facts describe a VM by keys such as "volume" or "nic:MAC". What it does not have is empty.
+// facts describe a VM by keys such as "volume" or "nic:MAC". Absent properties are empty.
 type facts map[string]string
 
 // violation is a broken invariant.

@@ -99,7 +99,7 @@ func (r *run) injectFaults(ctx context.Context, random *rand.Rand, until time.Ti
 	}
 }
 
-// restartDaemons starts the daemons that have ended, as systemd would.
+// restartDaemons restarts the daemons that have exited, as systemd would.
 func (r *run) restartDaemons(ctx context.Context) error {
 	status, err := r.rig.Lab.Status(ctx)
 	for _, node := range status.Nodes {

@@ -36,7 +36,7 @@ func (h *history) nextNumber() int {
 	return h.serial
 }
 
-// now reads what the guests have reported, and returns a later instant.
+// now reads the guests' pending reports, and returns a later instant.
 func (h *history) now() instant {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -74,7 +74,7 @@ func (h *history) end(c *command, o outcome) {
 	c.end, c.outcome = h.nowLocked(), o
 }
 
-// imageVM stands for the image from which VMs are imported.
+// imageVM is the pseudo-VM for the image from which VMs are imported.
 const imageVM = "image"
 
 // created records a VM with a new disk.
@@ -92,7 +92,7 @@ func (h *history) captured(name string, m moment) {
 	h.captures[m.vm+"@"+name] = m
 }
 
-// momentOf returns what captured has recorded, or nil.
+// momentOf returns the moment that captured recorded, or nil.
 func (h *history) momentOf(vm, name string) *moment {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -110,7 +110,8 @@ func (h *history) wroteSince(vm string, since instant) bool {
 	return len(all) > 0 && all[len(all)-1].Kind == rig.Written && all[len(all)-1].at > since
 }
 
-// forked returns the VMs of which a restore may have made a second one: it names the VM as it was before a rename.
+// forked returns the VMs that a restore may have duplicated, because a restore uses the name that the VM had
+// before a rename.
 func (h *history) forked() map[string]bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()

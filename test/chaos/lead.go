@@ -31,7 +31,7 @@ func (r *run) reserve(vm string, meetings int) {
 	r.reserved = reservation{vm, meetings}
 }
 
-// meet returns the reserved VM, and whether the caller is to issue a command for it.
+// meet returns the reserved VM, and whether the caller should issue a command for it.
 func (r *run) meet() (vm string, mayMeet bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -41,7 +41,7 @@ func (r *run) meet() (vm string, mayMeet bool) {
 	return r.reserved.vm, mayMeet
 }
 
-// lead performs one slow operation on a VM that suits it.
+// lead performs one slow operation on a suitable VM.
 func (a *admin) lead() {
 	var lots []*operation
 	for _, op := range a.operations {
@@ -102,7 +102,7 @@ func (a *admin) ensurePoint() {
 	}
 }
 
-// prepareRestore removes what would make a restore be refused at once.
+// prepareRestore removes anything that would cause a restore to be refused immediately.
 func (a *admin) prepareRestore() {
 	a.ensurePoint()
 	if _, m := a.pickCheckpoint(); m != nil {

@@ -96,7 +96,7 @@ func (a *admin) quickMigrate() {
 	a.issue(&command{effects: []effect{{"owner", to}, {"desired", anyValue}}}, "quick-migrate", a.vm.Name, "--to", to)
 }
 
-// moveStorage is slow if it comes first, and fast if it can end within another operation.
+// moveStorage is slow as the first operation, and fast if it can finish during another operation.
 func (a *admin) moveStorage() {
 	to, slowShare := volumes[1-max(slices.Index(volumes, a.vm.Volume), 0)], 0.8
 	if a.isBusy(a.vm.id()) {

@@ -241,7 +241,7 @@ func (r *run) deleteVMs(ctx context.Context, ids map[string]bool) error {
 	errs := []error{err}
 	for _, file := range files {
 		if volume, name, _ := strings.Cut(file, "/"); ids[vmID(name)] && !strings.Contains(name, "/") {
-			_ = r.tell(ctx, "vm", "stop", name, "--hard") // it may be off already
+			_ = r.tell(ctx, "vm", "stop", name, "--hard") // the VM may already be off
 			errs = append(errs, r.tell(ctx, "vm", "delete", name, "--volume", volume, "--yes"))
 		}
 	}
@@ -303,7 +303,7 @@ func (r *run) count(name string, status int) {
 	r.statuses[name][status]++
 }
 
-// summary shows what was tried. An operation that never succeeds tests little.
+// summary lists the attempted operations. An operation that never succeeds tests little.
 func (r *run) summary() string {
 	r.history.mu.Lock()
 	defer r.history.mu.Unlock()

@@ -32,7 +32,8 @@ func follow(l *lab.Lab) *consoles {
 	for _, node := range l.Nodes() {
 		c.mu.said[node] = &bytes.Buffer{}
 		c.done.Go(func() {
-			// The command waits for the file, and ends with the node or with ctx. Neither is an error.
+			// The command waits for the file, and exits when the node stops or ctx is done. Neither is an
+			// error.
 			_, _ = l.Exec(ctx, node, []string{"tail", "-s", "0.1", "-c", "+1", "-F", consoleLog}, box.Stdio{Out: saying{c, node}})
 		})
 	}

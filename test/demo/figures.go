@@ -22,7 +22,7 @@ type failover struct {
 
 func (f failover) total() time.Duration { return f.detect + f.fence + f.place + f.start }
 
-// event is what the demo reads of `clusterctl events -o json`.
+// event holds the fields of `clusterctl events -o json` that the demo reads.
 type event struct {
 	AtMs    int64  `json:"at_ms"`
 	Kind    string `json:"kind"`
@@ -69,7 +69,7 @@ func breakDown(cut time.Time, lines []byte) (failover, error) {
 
 func ms(d time.Duration) string { return fmt.Sprintf("%5d ms", d.Milliseconds()) }
 
-// figures prints what was measured.
+// figures prints the measurements.
 func (d *demo) figures(m moved, f failover, w writes) {
 	arbitrate := "no time: " + first + " hosted the witness already"
 	if f.arbitrate > 0 {

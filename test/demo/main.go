@@ -110,7 +110,7 @@ func (d *demo) inLab(ctx context.Context, o lab.Options) (err error) {
 	return d.steps(ctx)
 }
 
-// showLogs prints the ends of the daemons' logs.
+// showLogs prints the tails of the daemons' logs.
 func (d *demo) showLogs() {
 	for _, node := range d.lab.Nodes() {
 		for _, daemon := range []string{"clusterd", "noded"} {

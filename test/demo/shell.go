@@ -12,7 +12,7 @@ import (
 	"quorate/test/lab/box"
 )
 
-// demo is one run.
+// demo holds the state of one run of the demo.
 type demo struct {
 	out      io.Writer
 	lab      *lab.Lab
@@ -26,7 +26,7 @@ func (d *demo) title(text string) {
 	fmt.Fprintf(d.out, "\n== %s  [%.0f s]\n", text, time.Since(d.begin).Seconds())
 }
 
-// say prints a remark of the demo's own.
+// say prints a line of the demo's commentary.
 func (d *demo) say(format string, a ...any) { fmt.Fprintf(d.out, "   "+format+"\n", a...) }
 
 // typed prints a command as it would be typed at a prompt.
@@ -58,7 +58,7 @@ func (d *demo) ask(ctx context.Context, args ...string) ([]byte, error) {
 	return d.askOn(ctx, first, args...)
 }
 
-// askOn is ask on any node.
+// askOn is like ask, but runs on the given node.
 func (d *demo) askOn(ctx context.Context, node string, args ...string) ([]byte, error) {
 	var out, complaint bytes.Buffer
 	argv := append([]string{"clusterctl"}, args...)

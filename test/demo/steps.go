@@ -214,7 +214,7 @@ func (d *demo) cut(ctx context.Context) (failover, error) {
 	err := until(ctx, failoverLimit, what, func(ctx context.Context) (string, error) {
 		s, err := d.status(ctx)
 		if err != nil {
-			return err.Error(), nil // it may be electing a leader
+			return err.Error(), nil // the cluster may be electing a leader
 		}
 		state, owner := s.group(machine)
 		if state == "online" && owner == first && !s.Stale {
@@ -289,7 +289,7 @@ func (d *demo) fetch(ctx context.Context, from, to string) error {
 	return err
 }
 
-// status is what the demo reads of `clusterctl status -o json`.
+// status holds the fields of `clusterctl status -o json` that the demo reads.
 type status struct {
 	Stale  bool
 	Quorum struct {

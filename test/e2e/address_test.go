@@ -66,7 +66,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 	owner := ""
 	atHome := func(what, not string) {
 		t.Helper()
-		s.Eventually("the cluster answers: "+what, func() (err error) {
+		s.Eventually("the cluster responds: "+what, func() (err error) {
 			if owner, err = clusterAt(s); err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 			}
 			return nil
 		})
-		s.Tell("%s: %s answers at %s", what, owner, stage.Address)
+		s.Tell("%s: %s responds at %s", what, owner, stage.Address)
 	}
 	atHome("from the beginning", "")
 	first := owner
@@ -177,12 +177,12 @@ func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
 	s.Create()
 	equip(s)
 	var first string
-	s.Eventually("the cluster answers", func() (err error) {
+	s.Eventually("the cluster responds", func() (err error) {
 		first, err = clusterAt(s)
 		return err
 	})
 	s.Cut(first, lab.Clients)
-	s.Eventually("another node answers", func() error {
+	s.Eventually("another node responds", func() error {
 		owner, err := clusterAt(s)
 		if err == nil && owner == first {
 			err = fmt.Errorf("%s does", owner)

@@ -19,7 +19,8 @@ func (c webConsole) hasMark(machine, word string) {
 	}
 }
 
-// pressBeside presses a button of one checkpoint. The row of another one may be there for a moment after it was deleted.
+// pressBeside presses a button in one checkpoint's row. The row of a deleted checkpoint may still be shown
+// briefly.
 func (c webConsole) pressBeside(checkpoint, button string) {
 	c.b.Until("press "+button+" beside "+checkpoint, `(() => {
   const row = [...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.querySelector("strong")?.textContent === "`+checkpoint+`")
@@ -95,7 +96,7 @@ func (c webConsole) backups(machine, target string) {
 	c.s.Tell("%s was backed up, verified, and restored beside itself and in place", machine)
 }
 
-// confirm presses a button that leads straight to the question of a wizard, and answers it.
+// confirm presses a button that opens a wizard's confirmation directly, and confirms.
 func (c webConsole) confirm(button, asks, ends string) {
 	c.b.Press(button)
 	c.b.Sees(asks)

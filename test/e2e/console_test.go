@@ -116,13 +116,13 @@ func (c webConsole) buttons() {
 	c.b.Press("Storage")
 	c.b.Press("Move the coordinator to")
 	c.b.Sees("Volume1 got another coordinator.")
-	c.s.Tell("a machine was started, saved and switched off, a service moved, and a volume got another coordinator")
+	c.s.Tell("a VM was started, saved and powered off, a service moved, and a volume got another coordinator")
 }
 
 // everyPage opens the pages that the wizards do not visit.
 func (c webConsole) everyPage() {
 	c.b.Press("Summary")
-	c.b.Until("see that the machine writes", `/written [1-9]/.test(document.body.innerText)`)
+	c.b.Until("see that the VM writes", `/written [1-9]/.test(document.body.innerText)`)
 	for _, page := range []struct{ press, shot, says string }{
 		{"Summary", "summary", "of them may still fail"},
 		{"VMs", "machines", "2 VMs"},
@@ -250,7 +250,7 @@ func (c webConsole) powerCut() {
 	s.Kill(owner)
 	b.Sees(owner + " is down")
 	b.Sees("2 of 3 votes are present")
-	b.Until("see the machine run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
+	b.Until("see the VM run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
 	s.Tell("the page shows the loss of %s, which served it, and web1 on %s", owner, s.Other(owner))
 	b.Shots("summary-node-down")
 	b.Open("https://" + stage.Address + ":7443/events?level=error&subject=" + owner)
@@ -260,12 +260,12 @@ func (c webConsole) powerCut() {
 	b.Press("Nodes")
 	b.Press(s.Other(owner))
 	b.Sees(s.Other(owner) + " is up.")
-	if os.Getenv("SHOTS") != "" { // which takes up to two minutes
+	if os.Getenv("SHOTS") != "" { // the screenshots take up to two minutes
 		b.Sees("Last hour")
 		b.Shots("node-load")
 	}
 
-	// The node that is away learns later that the session has ended.
+	// The node that is down learns later that the session has ended.
 	b.Press("root@s1")
 	b.Press("Sign out everywhere")
 	b.Sees("clusterctl console login")

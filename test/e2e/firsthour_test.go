@@ -44,7 +44,7 @@ func TestFirstHourGoesAsTheManualSays(t *testing.T) {
 					t.Fatalf("%q is no command with its prompt", command)
 				}
 				if ran++; strings.HasPrefix(m[2], "read ") {
-					continue // what it reads is known
+					continue // its input is already known
 				}
 				out, code := s.Sh(m[1], fmt.Sprintf("cd /run && LINE='%s' && %s", line, m[2]))
 				if code != 0 {

@@ -46,7 +46,7 @@ func countsWithItsMemory(s *stage.Stage) {
 		sh(s, fmt.Sprintf("sed -i 's/memory_mib: %d/memory_mib: %d/' %scopy/copy.yaml", from, to, volumeDir))
 	}
 	change(128, 192)
-	hasMemory(s, 192, 0) // while it is off
+	hasMemory(s, 192, 0) // while the VM is off
 	change(192, 160)
 	s.Must("s1", "vm", "start", "copy")
 	hasMemory(s, 160, 0)

@@ -40,7 +40,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	counts := func() {
 		t.Helper()
 		before := console(s, machine)
-		s.Eventually("the machine counts", func() error {
+		s.Eventually("the VM counts", func() error {
 			if now := console(s, machine); now == "" || now == before {
 				return fmt.Errorf("its console says %q", now)
 			}
@@ -59,7 +59,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	s.Must("s1", "group", "create", "Магазин")
 	s.Must("s1", "resource", "add", "МАГАЗИН", "Адрес", "--type", "address", "ip=192.168.100.60")
 	s.Must("s1", "group", "start", "магазин")
-	s.Eventually("the group's address answers", func() error {
+	s.Eventually("the group's address responds", func() error {
 		if out, _, code := exec(s, "admin", "busybox", "ping", "-c", "1", "-W", "1", "192.168.100.60"); code != 0 {
 			return fmt.Errorf("%s", out)
 		}

@@ -17,7 +17,7 @@ import (
 // decides the content of its disk.
 func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir() // all nodes see it
+	dir := t.TempDir() // visible to all nodes
 	target, settings := filepath.Join(dir, "nas"), filepath.Join(dir, "settings.backup")
 	a := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
 	b, _ := a.Beside(1)

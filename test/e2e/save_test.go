@@ -66,7 +66,7 @@ func refusesHarmedStates(s *stage.Stage) {
 			s.Fatalf("%s: exit status %d: %s", what, code, errs)
 		}
 		s.Tell("%s: %s", what, strings.TrimSpace(errs))
-		s.Eventually("it is off and saved", func() error {
+		s.Eventually("the VM is off and saved", func() error {
 			if m := show(s); m.Group.State != "saved" || m.Group.SavedFault == "" || s.Processes("s1") != 0 {
 				return fmt.Errorf("%+v", m)
 			}

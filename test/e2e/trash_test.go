@@ -197,11 +197,11 @@ func deletedDirectory(v smallVolume) {
 	v.sh(fmt.Sprintf(`mkdir m; fd=$(ls -l /proc/%[1]s/fd | awk '/m\/disk0.raw/ { print $9; exit }')
 cp --sparse=always /proc/%[1]s/fd/$fd m/disk0.raw
 sed -n '/^settings:/,/^[a-z]/s/^    //p' /run/quorate/machines/m/machine.yaml > m/m.yaml`, v.pid("m")))
-	v.awaitOutput("status", "replaced: "+smallRoot+"m/disk0.raw") // it still writes to the deleted file
+	v.awaitOutput("status", "replaced: "+smallRoot+"m/disk0.raw") // the VM still writes to the deleted file
 	v.ctl("vm stop m --hard")
 	v.ctl("vm start m")
 	v.sh("cmp /guest.raw m/disk0.raw")
-	v.Eventually("the warning ends", func() error {
+	v.Eventually("the warning clears", func() error {
 		if out, _, _ := v.Ctl("s1", "status"); strings.Contains(out, "deleted") {
 			return errors.New(out)
 		}

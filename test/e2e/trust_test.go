@@ -99,7 +99,7 @@ func TestAccessControl(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()
-	s.Eventually("two nodes have the authority's key", func() error {
+	s.Eventually("two nodes have the CA's key", func() error {
 		for node, want := range map[string]bool{"s1": true, "s2": true, "s3": false} {
 			if hasKey(s, node) != want {
 				return fmt.Errorf("%s has it: %v", node, !want)
@@ -256,5 +256,5 @@ func rotates(s *stage.Stage, before string) {
 	if shown.Everywhere {
 		s.Fatalf("the old authority still counts")
 	}
-	s.Tell("the authority was replaced")
+	s.Tell("the CA was replaced")
 }

@@ -49,7 +49,7 @@ func roll(t *testing.T, from string) {
 	administrator := export(s, "anna")
 	s.Upgrade("s2")
 	s.Healthy()
-	s.Eventually("s2 says what it can", func() error {
+	s.Eventually("s2 reports its capabilities", func() error {
 		if f := formatOf(s, "s2"); f.Format < cluster.Format && len(f.FormatWaits) == 0 {
 			return fmt.Errorf("%+v", f)
 		}
@@ -71,7 +71,7 @@ func roll(t *testing.T, from string) {
 	s.Home("s2")
 	s.Upgrade("s1")
 	s.Healthy()
-	s.Eventually("both nodes say what they can", func() error {
+	s.Eventually("both nodes report their capabilities", func() error {
 		if f := formatOf(s, "s1"); f.FormatReachable != cluster.Format || len(f.FormatWaits) > 0 {
 			return fmt.Errorf("%+v", f)
 		}

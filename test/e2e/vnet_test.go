@@ -62,7 +62,7 @@ func TestMachineMovesBetweenBridges(t *testing.T) {
 	if out, code := s.Sh("s1", "ip link set br0 down"); code != 0 {
 		t.Fatalf("taking br0 down failed: %s", out)
 	}
-	s.Eventually("it is told that s1's bridge is down", func() error {
+	s.Eventually("the cluster reports that s1's bridge is down", func() error {
 		if out := s.Must("s2", "vnet", "list"); !strings.Contains(out, "problem on s1") {
 			return fmt.Errorf("%s", out)
 		}
@@ -97,7 +97,7 @@ func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
 	for _, to := range []string{"s2", "s1", "s2"} {
 		s.Home(to)
 		from := heard.count()
-		s.Eventually("the client hears the machine on "+to, func() error {
+		s.Eventually("the client gets replies from the VM on "+to, func() error {
 			if n := heard.count(); n < from+10 {
 				return fmt.Errorf("%d answers, %d when it came", n, from)
 			}
@@ -108,7 +108,7 @@ func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
 		t.Fatalf("the machine's tap is not on its bridge: %s", out)
 	}
 	gap := heard.longest()
-	s.Tell("the client heard the machine %d times, with %v of silence at most", heard.count(), gap)
+	s.Tell("the client got %d replies from the VM, with gaps of at most %v", heard.count(), gap)
 	if gap > 5*time.Second {
 		t.Errorf("the client heard nothing for %v", gap)
 	}
@@ -164,7 +164,7 @@ func ping(t *testing.T, s *stage.Stage) *pings {
 		_, _ = s.Lab.Exec(ctx, lab.Admin, []string{"busybox", "ping", "-i", "0.1", guestHost}, box.Stdio{Out: p, Err: p})
 	}()
 	t.Cleanup(func() { stop(); <-done })
-	s.Eventually("the client hears the machine", func() error {
+	s.Eventually("the client gets replies from the VM", func() error {
 		if p.count() < 3 {
 			return fmt.Errorf("%d answers", p.count())
 		}

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-// output runs a program, and returns what it writes to its standard output.
+// output runs a program, and returns its standard output.
 func output(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), name, args...)

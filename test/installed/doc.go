@@ -1,5 +1,5 @@
-// Package installed checks the packages that `make package` builds: what is in them, what they depend on,
-// and that the settings and man pages in them are complete.
+// Package installed checks the packages that `make package` builds: their contents, their dependencies, and
+// that their settings and man pages are complete.
 //
-// It has tests only. They build the packages first.
+// It has only tests, which build the packages first.
 package installed

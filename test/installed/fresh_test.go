@@ -11,8 +11,8 @@ import (
 
 const freshEnv = "QUORATE_FRESH"
 
-// install installs the package in the tree $1, from where this machine gets its packages. Nothing that is
-// installed there may start services.
+// install installs the package in the tree $1, using the host's package mirror. The installation must not
+// start any services.
 const install = `set -e
 cp -a /etc/apt/. "$1/etc/apt/"
 cp -a /usr/share/keyrings/. "$1/usr/share/keyrings/"

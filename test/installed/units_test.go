@@ -40,7 +40,7 @@ func TestStorageStopsAfterTheDrain(t *testing.T) {
 	}
 }
 
-// fakeProgram logs its arguments, and answers as the environment says.
+// fakeProgram logs its arguments, and responds as environment variables specify.
 const fakeProgram = `#!/bin/sh
 case "$*" in
 is-system-running) echo "${SYSTEM:-running}" ;;

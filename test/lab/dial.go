@@ -12,7 +12,7 @@ import (
 // Dial connects to an address from the administrator's workstation, for programs that run outside the lab.
 func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = l.asAdmin(func() (err error) {
-		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // with one address it starts no goroutines
+		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address) // with a single address, the dialer starts no goroutines
 		return err
 	})
 	return conn, err
@@ -40,8 +40,8 @@ func (l *Lab) asAdmin(do func() error) error {
 	defer there.Close()
 	done := make(chan error, 1)
 	go func() {
-		// A socket belongs to the namespace of the thread that makes it. The thread is not unlocked, so that it
-		// ends with this goroutine and nothing else runs there.
+		// A socket belongs to the namespace of the thread that creates it. The thread stays locked, so that
+		// it exits with this goroutine and never runs other goroutines.
 		runtime.LockOSThread()
 		if err := netns.Set(there); err != nil {
 			done <- err

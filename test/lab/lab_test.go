@@ -169,7 +169,7 @@ func TestKillHangStart(t *testing.T) {
 	must(t, l.Wake(ctx, "s1"))
 	sh(t, l, "s1", "true")
 	must(t, l.Hang(ctx, "s1"))
-	must(t, l.Kill(ctx, "s1")) // also while it hangs
+	must(t, l.Kill(ctx, "s1")) // Kill also works on a frozen node
 	if reaches(t, l, "s2", "s1") {
 		t.Error("a node without power answers")
 	}

@@ -16,7 +16,7 @@ import (
 	"quorate/test/lab/box"
 )
 
-const helperEnv = "QUORATE_LAB_HELPER" // makes the test binary one of the helpers, in a node
+const helperEnv = "QUORATE_LAB_HELPER" // makes the test binary act as a helper inside a node
 
 var helpers = map[string]func(context.Context) error{"fence": lioFence, "after": lioAfterRestart, "ride": ride}
 

@@ -53,7 +53,7 @@ func (l *Lab) boot(ctx context.Context, node string) error {
 	return nil
 }
 
-// connect gives a node its networks.
+// connect attaches a node to its networks.
 func (l *Lab) connect(node string, i, pid int) error {
 	for k, n := range l.networks() {
 		mac := net.HardwareAddr{0x52, 0x54, 0x00, 0x1a, byte(k), byte(i)}
@@ -73,7 +73,7 @@ func (l *Lab) connect(node string, i, pid int) error {
 	if err != nil {
 		return err
 	}
-	// With an address of its own the bridge keeps it when taps join.
+	// An explicit MAC address keeps the bridge's address from changing when taps are added.
 	br := &netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: guestBridge, HardwareAddr: uplink.Attrs().HardwareAddr}}
 	if err := h.LinkAdd(br); err != nil {
 		return fmt.Errorf("make %s: %w", guestBridge, err)

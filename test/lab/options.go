@@ -81,7 +81,7 @@ func DefaultDir(name string) string {
 	return "/var/tmp/quorate-lab-" + name
 }
 
-// EnsureDefaults fills in what was left out.
+// EnsureDefaults sets unset options to their defaults.
 func (o *Options) EnsureDefaults() {
 	if o.Dir == "" {
 		o.Dir = DefaultDir(o.Name)

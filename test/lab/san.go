@@ -88,9 +88,9 @@ func (l *Lab) startSAN(ctx context.Context) error {
 	return l.startTarget(ctx)
 }
 
-const targetLimit = 20 * time.Second // for tgtd to answer
+const targetLimit = 20 * time.Second // for tgtd to respond
 
-// startTarget starts the target's process and waits until it serves.
+// startTarget starts the iSCSI target's process and waits until it is ready.
 func (l *Lab) startTarget(ctx context.Context) error {
 	if l.o.SAN == SANLIO {
 		return l.startLIO(ctx)
@@ -134,7 +134,7 @@ func run(ctx context.Context, b box.Box, argv, env []string) error {
 // TakeLUN removes a LUN from all nodes until GiveLUN. Only tgt supports this.
 func (l *Lab) TakeLUN(ctx context.Context, name string) error { return l.setLUN(ctx, name, false) }
 
-// GiveLUN gives back a LUN that was taken away.
+// GiveLUN restores a LUN that was removed from the target.
 func (l *Lab) GiveLUN(ctx context.Context, name string) error { return l.setLUN(ctx, name, true) }
 
 func (l *Lab) setLUN(ctx context.Context, name string, there bool) error {

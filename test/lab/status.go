@@ -47,7 +47,7 @@ type SANStatus struct {
 	Cut    bool   `json:"cut"`
 }
 
-const askLimit = 2 * time.Second // for process 1 to answer
+const askLimit = 2 * time.Second // for process 1 to respond
 
 // Status returns the status of all nodes and of the SAN.
 func (l *Lab) Status(ctx context.Context) (Status, error) {

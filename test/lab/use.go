@@ -59,7 +59,7 @@ func (l *Lab) StopDaemon(ctx context.Context, node, daemon string) error {
 	return l.SignalDaemon(ctx, node, daemon, syscall.SIGTERM)
 }
 
-// SignalDaemon is StopDaemon with a signal that ends it, such as SIGKILL.
+// SignalDaemon is like StopDaemon, but sends the given fatal signal, such as SIGKILL.
 func (l *Lab) SignalDaemon(ctx context.Context, node, daemon string, sig syscall.Signal) error {
 	b, err := l.find(node)
 	if err := errors.Join(err, known(daemon)); err != nil {

@@ -15,7 +15,7 @@ import (
 	"quorate/protection/store"
 )
 
-// oneDisk is a snapshot of a machine with this disk.
+// oneDisk is a snapshot of a VM with a single disk.
 type oneDisk []byte
 
 func (d oneDisk) Moment() protection.Moment         { return protection.Moment{Time: time.Now()} }
@@ -83,7 +83,7 @@ func backups(t *testing.T, a, b *client) {
 	restores("5")
 	must(t, onB.Verify(ctx, store.Reading{Machine: "m", ID: "5"}))
 
-	// b has just seen that the point is not hidden.
+	// Client b has just seen that the restore point is not hidden.
 	adds(onB, "6", "5")
 	must(t, onB.Verify(ctx, store.Reading{Machine: "m", ID: "6"}))
 	must(t, os.WriteFile(filepath.Join(a.dir, "share", "копии 1", "m", "6", "removed"), nil, 0o600))

@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// client is a client of the server: a network namespace with a cable to it, and a host
-// name, as the kernel tells the server of it.
+// client is an NFS client: a network namespace with a link to the server, and the host name that the kernel
+// reports to the server.
 type client struct {
 	number      int
-	cable       string // the server's end
+	cable       string // the server's end of the link
 	server, own string // addresses
 	dir         string // where its mounts are
 	jobs        chan func()
@@ -95,7 +95,7 @@ func (c *client) inside(f func() error) error {
 	return <-done
 }
 
-// pull pulls the client's cable, plug puts it back.
+// pull disconnects the client's link, and plug reconnects it.
 func (c *client) pull(t *testing.T) {
 	t.Helper()
 	l, err := netlink.LinkByName(c.cable)

@@ -41,7 +41,7 @@ func (c *client) start(t *testing.T, daemon string) {
 	})
 }
 
-// ctl asks a node.
+// ctl runs clusterctl against a node.
 func (c *client) ctl(args ...string) (string, error) {
 	cmd := c.as(append([]string{"clusterctl", "--socket", filepath.Join(c.dir, "run", "clusterd.sock")}, args...)...)
 	var out []byte

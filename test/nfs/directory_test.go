@@ -9,8 +9,7 @@ import (
 	"quorate/csv/directory"
 )
 
-// directoryIsTested: what `csv add --path` does before it takes a directory, by the
-// product's own code from two clients.
+// directoryIsTested runs the product's checks of `csv add --path` on a directory, from two clients.
 func directoryIsTested(t *testing.T, a, b *client) {
 	ctx := t.Context()
 	adopted := func(c *client, name string) *directory.Directory {

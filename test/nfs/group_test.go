@@ -19,19 +19,19 @@ import (
 	"quorate/resources/share"
 )
 
-// A group with a disk, a share on it and an address, as a node has it: its programs are started
-// in the namespaces of the node, and do there what clusterd has the product's packages do.
+// These tests run a group with a disk, a share on that disk, and an address. Its programs start in the node's
+// namespaces, and call the same product packages as clusterd does.
 
 const (
-	// stepEnv has the test's binary take one step with the group, on the node where it runs.
+	// stepEnv makes the test binary perform one step for the group, on the node where it runs.
 	stepEnv = "QUORATE_NFS_STEP"
-	// disksDir is what both nodes see, as they see a volume.
+	// disksDir is visible to both nodes, like a volume.
 	disksDir    = "/disks"
 	groupMount  = "/files"
 	groupExport = groupMount + "/pub"
 	groupIP     = "10.0.0.60"
 	subnet      = "10.0.0.0/24"
-	// stepLimit is shorter than what an NFS server takes to forget a client by itself.
+	// stepLimit is shorter than the time after which an NFS server expires a client.
 	stepLimit = time.Minute
 )
 
@@ -104,7 +104,7 @@ func (c *client) serves(t *testing.T) {
 	})
 }
 
-// takesStep takes a step with the group on this node.
+// takesStep performs one step for the group on this node.
 func (c *client) takesStep(t *testing.T, step string) time.Duration {
 	t.Helper()
 	cmd := exec.Command("/bin/nfs.test")

@@ -33,7 +33,7 @@ func lock(f *os.File, kind int16) error {
 	return unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: kind, Whence: io.SeekStart})
 }
 
-// block is what one side writes, again and again the same letter.
+// block returns the data that one side writes: a single letter, repeated.
 func block(letter string) []byte { return bytes.Repeat([]byte(letter), 4096) }
 
 func put(f *os.File, letter string) error {
@@ -90,7 +90,7 @@ func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 	if err := lock(fa, unix.F_WRLCK); !taken(err) {
 		t.Fatal("both have the lock: ", err)
 	}
-	must(t, fb.Close()) // as the kernel does for a process that ends
+	must(t, fb.Close()) // as the kernel does when a process exits
 	must(t, lock(fa, unix.F_WRLCK))
 }
 
@@ -155,8 +155,8 @@ func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 	}
 }
 
-// lostLockIsNotReclaimed: a client whose lock went to another does not get it back by a
-// restart of the server, in whose grace period it comes back (RFC 8881, 8.4.3).
+// lostLockIsNotReclaimed checks that a client that lost its lock to another client cannot reclaim it by
+// returning during the grace period after a server restart (RFC 8881, 8.4.3).
 func lostLockIsNotReclaimed(t *testing.T, s *server, a, b *client) {
 	fa, fb := a.head(t, "edge"), b.head(t, "edge")
 	takes(t, fa)

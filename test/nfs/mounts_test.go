@@ -68,7 +68,7 @@ func refused(t *testing.T, what, dir, why string) {
 	}
 }
 
-// mountLine is what the kernel says of the mount at dir.
+// mountLine returns the kernel's mount table entry for dir.
 func mountLine(t *testing.T, dir string) string {
 	t.Helper()
 	b, err := os.ReadFile("/proc/self/mountinfo")

@@ -36,8 +36,8 @@ const (
 	cldCommandAt, cldStatusAt, cldNameAt = 1, 2, 8
 )
 
-// serve answers the kernel. The pipe is there while the server runs, and it must be open
-// within a second of its start.
+// serve handles the kernel's upcalls. The pipe exists while the server runs, and must be opened within a
+// second of the server's start.
 func (r *recovery) serve() {
 	for ; ; time.Sleep(5 * time.Millisecond) {
 		f, err := os.OpenFile(cldPipe, os.O_RDWR|unix.O_NONBLOCK, 0)
@@ -109,7 +109,7 @@ func (r *recovery) answers(m []byte) (out [][]byte) {
 	return append(out, answered(m, status))
 }
 
-// answered is a message with the status of an answer.
+// answered returns a message with its response status set.
 func answered(m []byte, status unix.Errno) []byte {
 	out := append([]byte(nil), m...)
 	binary.LittleEndian.PutUint16(out[cldStatusAt:], uint16(-int16(status)))

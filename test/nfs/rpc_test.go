@@ -10,9 +10,9 @@ import (
 	"path/filepath"
 )
 
-// NFS 3 needs two servers of ONC RPC (RFC 5531) beside nfsd: rpcbind, with which the
-// kernel registers what it serves, on the clients too, and mountd, which gives out the handle of an export
-// (RFC 1813, appendix I). These answer what is asked here, and no more.
+// NFS 3 needs two ONC RPC servers (RFC 5531) besides nfsd: rpcbind, with which the kernel registers its
+// services, on the clients too, and mountd, which returns the handle of an export (RFC 1813, appendix I).
+// These fakes implement only the calls that the tests need.
 
 const (
 	rpcbindPort = 111
@@ -21,7 +21,7 @@ const (
 	maxCall = 1 << 16
 )
 
-// serveRPC answers each call with what reply returns.
+// serveRPC responds to each call with the result of reply.
 func serveRPC(port int, reply func(procedure uint32) ([]byte, error)) error {
 	l, err := net.Listen("tcp", fmt.Sprintf(":%d", port))
 	if err != nil {
@@ -44,7 +44,7 @@ func serveRPC(port int, reply func(procedure uint32) ([]byte, error)) error {
 	return nil
 }
 
-// answerCall reads a call of one fragment and answers it.
+// answerCall reads a single-fragment call and responds to it.
 func answerCall(c net.Conn, reply func(uint32) ([]byte, error)) error {
 	var mark [4]byte
 	if _, err := io.ReadFull(c, mark[:]); err != nil {
@@ -72,7 +72,7 @@ func answerCall(c net.Conn, reply func(uint32) ([]byte, error)) error {
 	return err
 }
 
-// registered is rpcbind's answer to everything: yes.
+// registered is rpcbind's response to every call: success.
 func registered(uint32) ([]byte, error) { return []byte{0, 0, 0, 1}, nil }
 
 // exported is mountd's: the handle of the export, which nfsd makes.

@@ -41,7 +41,7 @@ type server struct {
 
 func write(name, text string) error { return os.WriteFile(name, []byte(text+"\n"), 0o600) }
 
-// prepare mounts what is needed and answers the kernel's questions from then on.
+// prepare mounts the required file systems and starts handling the kernel's upcalls.
 func (s *server) prepare() (err error) {
 	for _, d := range []string{exportDir, "/var/lib/nfs/rpc_pipefs"} {
 		err = errors.Join(err, os.MkdirAll(d, 0o755))
@@ -82,7 +82,7 @@ func answerAll(cache string, f *os.File) {
 		}
 		n, _ := f.Read(line)
 		if a := answer(cache, strings.Fields(string(line[:max(n, 0)]))); a != "" {
-			_, _ = f.WriteString(a + "\n") // the kernel asks again
+			_, _ = f.WriteString(a + "\n") // the kernel retries
 		}
 	}
 }
@@ -111,12 +111,12 @@ func (s *server) start(t *testing.T) {
 	s.once.Do(func() { must(t, s.prepare()) })
 	for _, told := range []struct{ cache, key string }{{"auth.unix.ip", "nfsd 127.0.0.1"}, {"nfsd.export", clientsAre + " " + exportDir}} {
 		_, err := s.channels[told.cache].WriteString(answer(told.cache, strings.Fields(told.key)) + "\n")
-		must(t, err) // for mountd, whose question the kernel does not ask
+		must(t, err) // for mountd, for which the kernel makes no upcall
 	}
 	must(t, write(filepath.Join(nfsdDir, "threads"), "8"))
 }
 
-// stop ends the server, and with it all that it knew of its clients.
+// stop stops the server, which discards all client state.
 func (s *server) stop(t *testing.T) {
 	t.Helper()
 	must(t, write(filepath.Join(nfsdDir, "threads"), "0"))

@@ -27,7 +27,7 @@ func (c *client) share(unique string) *witness.Share {
 	return witness.NewShare(witness.ShareOptions{Folder: witness.NewFolder(filepath.Join(c.dir, "share"), clusterID, unique), ClusterID: clusterID})
 }
 
-// voter is one that only keeps a log.
+// voter is a fake voter that only keeps a log.
 type voter struct {
 	witness.Hosted
 	j       *journal.Journal
@@ -142,8 +142,8 @@ func shareChangesHands(t *testing.T, a, b *client) {
 	}
 }
 
-// shareOutlivesItsServer: while the server restarts nobody hosts the witness; afterwards
-// one node does, with all that was acknowledged.
+// shareOutlivesItsServer checks that no node hosts the witness while the file server restarts, and that
+// afterwards one node hosts it with all acknowledged records.
 func shareOutlivesItsServer(t *testing.T, s *server, a, b *client) {
 	must(t, a.share("server").Format(t.Context(), 0))
 	var leader atomic.Uint64
@@ -152,7 +152,7 @@ func shareOutlivesItsServer(t *testing.T, s *server, a, b *client) {
 	must(t, onA.hosts(t, "").says(t.Context(), "one"))
 	s.stop(t)
 	until(t, "the host has given up", func() bool { return onA.Status().State == "unreachable" })
-	for len(onB.begun) > 0 { // it may have been the first, before it gave way to the leader
+	for len(onB.begun) > 0 { // b may have hosted the witness first, before handing it to the leader
 		<-onB.begun
 	}
 	s.start(t)

@@ -93,7 +93,7 @@ func cluster(t *testing.T) {
 		must(t, os.MkdirAll(dir, 0o755))
 	}
 	set(t, "/etc/quorate/enroll.key", "MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n")
-	set(t, "/etc/quorate/clusterd.yaml", "profile: wan\n") // a machine that is emulated answers late
+	set(t, "/etc/quorate/clusterd.yaml", "profile: wan\n") // an emulated server responds slowly
 	must(t, netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "s1"}, PeerName: "s2"}))
 	a, b := boot(t, s, 1), boot(t, s, 2)
 	must(t, opened(t, a.path).Close())
@@ -117,7 +117,8 @@ func cluster(t *testing.T) {
 	says(t, disk.Signature(head), "swap space")
 }
 
-// validates expects these checks of the storage to pass, and none to fail. Others fail in this machine.
+// validates expects the given storage checks to pass, and no storage check to fail. Other checks fail in this
+// VM.
 func validates(t *testing.T, n *node, args []string, passed ...string) {
 	t.Helper()
 	out, _ := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock", "validate", "-o", "json"}, args...)...).Output()

@@ -22,7 +22,7 @@ const (
 	bootLimit  = 10 * time.Minute
 )
 
-// TestHosts has several hosts on one namespace.
+// TestHosts tests several hosts that share one NVMe namespace.
 func TestHosts(t *testing.T) {
 	if !inside(t, "nvme_core.multipath=N") {
 		return
@@ -34,7 +34,7 @@ func TestHosts(t *testing.T) {
 	t.Run("what is refused", refusals)
 }
 
-// TestPaths has one host with two paths.
+// TestPaths tests one host with two paths.
 func TestPaths(t *testing.T) {
 	if inside(t, "nvme_core.multipath=Y") {
 		pathIsLost(t)
@@ -89,7 +89,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// until waits until try succeeds, and tells how long that took.
+// until waits until try succeeds, and reports how long that took.
 func until(t *testing.T, what string, try func() error) time.Duration {
 	t.Helper()
 	began := time.Now()

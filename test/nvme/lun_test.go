@@ -236,7 +236,7 @@ func refusals(t *testing.T) {
 func pathIsLost(t *testing.T) {
 	ctx, s := t.Context(), newTarget(t)
 	file := s.add(t, 1<<20, 0, true)
-	first := s.connect(t, 1, "keep_alive_tmo=0") // the kernel takes its default instead
+	first := s.connect(t, 1, "keep_alive_tmo=0") // the kernel uses its default instead
 	says(t, run(t, "/bin/busybox", "cat", "/sys/class/nvme/"+first.controller+"/kato"), "5")
 	g := gate(t, first, 0xa)
 	s.connect(t, 1).live(t)

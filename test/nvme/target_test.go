@@ -89,7 +89,7 @@ func (s *target) add(t *testing.T, size int64, delay int, reservations bool) str
 	return file
 }
 
-// restart ends all connections, and forgets keys and reservations.
+// restart closes all connections, and discards keys and reservations.
 func (s *target) restart(t *testing.T) {
 	must(t, os.Remove(s.link()))
 	for n := 1; n <= s.spaces; n++ {
@@ -193,7 +193,7 @@ func (p *path) live(t *testing.T) {
 	})
 }
 
-// names makes udev's names for all namespaces in a folder.
+// names creates udev's links for all namespaces in a directory.
 func (p *path) names(t *testing.T, dir string) {
 	must(t, os.MkdirAll(dir, 0o755))
 	for n := 1; n <= p.target.spaces; n++ {

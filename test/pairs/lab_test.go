@@ -112,7 +112,7 @@ type reports struct {
 	byVM     map[string][]rig.Report
 }
 
-// of returns what a guest has reported. A VM that was renamed keeps the part of its name before the hyphen.
+// of returns a guest's reports. A renamed VM keeps the part of its name before the hyphen.
 func (r *reports) of(name string) []rig.Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// operation says how a test asks for an operation. tag is "a" for the first of a pair and "b" for the second, and goes into the names
-// of what it makes.
+// operation describes how a test requests an operation. tag is "a" for the first of a pair and "b" for the
+// second, and is part of the names of the objects that the operation creates.
 type operation struct {
 	// running and off are the states of the VM that it needs; neither: the VM must not exist.
 	running, off bool

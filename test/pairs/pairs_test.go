@@ -47,7 +47,7 @@ func fixtureFor(first operation, others ...operation) fixture {
 	return f
 }
 
-// fits reports whether a VM has what an operation needs.
+// fits reports whether a VM meets an operation's prerequisites.
 func (f fixture) fits(o operation) bool {
 	if !o.running && !o.off || f.absent {
 		return f.absent && !o.running && !o.off
@@ -97,7 +97,7 @@ func hold(t *testing.T, v *vm, op pb.Operation) *held {
 	return h
 }
 
-func (h *held) release() { _ = os.Remove(h.path + ".held") } // it may be released twice
+func (h *held) release() { _ = os.Remove(h.path + ".held") } // release may be called twice
 
 func (h *held) isOpen(t *testing.T, v *vm) bool {
 	return slices.ContainsFunc(openTasks(t, v.name), func(k task) bool { return k.ID == h.task })
@@ -107,7 +107,7 @@ func (h *held) isNamedIn(text string) bool {
 	return strings.Contains(text, fmt.Sprintf("(task %d, begun by root@s2, ", h.task))
 }
 
-// outcome is how the command of an operation has ended.
+// outcome is the result of an operation's command.
 type outcome struct {
 	op  pb.Operation
 	tag string
@@ -121,7 +121,7 @@ func TestEveryPair(t *testing.T) {
 			var refused []pb.Operation
 			for _, second := range allOperations(t) {
 				switch {
-				case second == opCleanup: // no command requests it
+				case second == opCleanup: // no command requests a cleanup
 				case cluster.OverlapOf(first, second) == cluster.Refused:
 					refused = append(refused, second)
 				default:
@@ -199,7 +199,7 @@ func testPair(t *testing.T, first, second pb.Operation) {
 		t.Errorf("the second operation has failed: %v", err)
 	}
 	if c.result.Status == 0 && (second == opRestore || second == pb.Operation_OPERATION_DELETE) {
-		outcomes = outcomes[1:] // it has undone the first one
+		outcomes = outcomes[1:] // the second operation has undone the first
 	}
 	checkOutcomes(t, v, outcomes)
 }
@@ -227,7 +227,8 @@ func checkOutcomes(t *testing.T, v *vm, outcomes []outcome) {
 	v.checkData(returns)
 }
 
-// sharesEffect reports whether the effect of an operation cannot be told from that of another, which has succeeded.
+// sharesEffect reports whether an operation's effect is indistinguishable from that of another, successful
+// operation.
 func sharesEffect(o outcome, all []outcome) bool {
 	return slices.ContainsFunc(all, func(other outcome) bool {
 		leaves := other.op == pb.Operation_OPERATION_DELETE || other.op == pb.Operation_OPERATION_TEMPLATE
@@ -249,7 +250,7 @@ func TestCancel(t *testing.T) {
 			began := time.Now()
 			must(t, "task", "cancel", fmt.Sprint(h.task))
 			t.Logf("task cancel took %v", time.Since(began).Round(time.Millisecond))
-			if op == opMerge { // it is postponed
+			if op == opMerge { // the merge is postponed
 				v.checkData(0)
 				return
 			}

@@ -13,7 +13,8 @@ import (
 
 // The tests of this file change limits of the whole cluster, so they do not run in parallel with others.
 
-// limit runs a command that sets a limit, and the one that lifts it when the test ends or lift is called.
+// limit runs a command that sets a limit. It runs the command that removes the limit when the test finishes
+// or lift is called.
 func limit(t *testing.T, set, unset string) (lift func()) {
 	must(t, strings.Fields(set)...)
 	lift = func() {

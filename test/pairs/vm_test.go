@@ -11,7 +11,7 @@ import (
 	"quorate/test/chaos/rig"
 )
 
-// fixture says how a VM is prepared.
+// fixture describes how a VM is prepared.
 type fixture struct{ absent, running, checkpoints, point, replica bool }
 
 // vm is the VM of one test. It is on s2 and Volume1 at first.
@@ -56,7 +56,7 @@ func newVM(t *testing.T, f fixture) *vm {
 		await(t, "the first replication has ended", func() bool {
 			return strings.Contains(ctl(t, "task", "list", v.name).Stdout, "replication") && len(openTasks(t, v.name)) == 0
 		})
-		if !f.running { // the next point needs something to send
+		if !f.running { // the next restore point needs changed blocks
 			v.boot(v.name)
 			must(t, "vm", "stop", v.name, "--hard")
 		} else {

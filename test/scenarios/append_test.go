@@ -14,9 +14,9 @@ import (
 // the lab: LOCK FILE NODE LINES.
 const appendEnv = "QUORATE_TEST_APPEND"
 
-// The kinds of lock under which it does.
+// The kinds of lock that the appending program uses.
 const (
-	lockOFD   = "ofd"   // the whole file, and written at the size that fstat tells
+	lockOFD   = "ofd"   // locks the whole file, and writes at the size that fstat reports
 	lockFlock = "flock" // and written with O_APPEND
 )
 

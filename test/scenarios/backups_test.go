@@ -25,7 +25,7 @@ import (
 func backups() []scenario {
 	return []scenario{{
 		name: "backups", nodes: 3, fresh: true, play: backedUp,
-		story: "the machine is backed up forty times through moves, restarts and power cuts of its node, the leader and the target; a new cluster restores every point",
+		story: "the VM is backed up forty times, across migrations, restarts and power cuts of its node, the leader and the target; a new cluster restores every restore point",
 	}}
 }
 
@@ -35,7 +35,7 @@ type backupDisk struct {
 	device string
 }
 
-// backupMount is where nodes have it.
+// backupMount is where the nodes mount the backup target.
 const backupMount = "/run/nas"
 
 func newBackupDisk(s *stage.Stage, dir string) (d backupDisk, detach func()) {
@@ -48,7 +48,7 @@ func newBackupDisk(s *stage.Stage, dir string) (d backupDisk, detach func()) {
 		s.Skip(fmt.Sprintf("there is no loop device for the target: %s", out))
 	}
 	d = backupDisk{s, strings.TrimSpace(string(out))}
-	return d, func() { _ = exec.Command("losetup", "--detach", d.device).Run() } // once the last node has ended
+	return d, func() { _ = exec.Command("losetup", "--detach", d.device).Run() } // after the last node has stopped
 }
 
 func (d backupDisk) on(nodes []string, line string) {
@@ -256,7 +256,8 @@ type storedPoint struct {
 	Disks  []struct{ Method string }
 }
 
-// restoreAll restores every point, and compares it with what the guest had acknowledged at its moment.
+// restoreAll restores every restore point, and compares it with the writes that the guest had acknowledged at
+// that time.
 func (p *backupPlay) restoreAll(count int, file string) {
 	var points []storedPoint
 	p.Check(json.Unmarshal([]byte(p.Must("s1", "backup", "list", "-o", "json")), &points))
@@ -274,7 +275,7 @@ func (p *backupPlay) restoreAll(count int, file string) {
 		p.Check(err)
 		then := guest.Console{Ticks: slices.DeleteFunc(slices.Clone(said.Ticks), func(t guest.Tick) bool { return t.Seq > disk.Last })}
 		least, most := p.around(time.UnixMilli(point.AtMS))
-		p.Tell("%s: %-7s %6d KiB, %4d new records; it ends at %d, between %d and %d: %s", point.ID, point.Disks[0].Method, point.Stored>>10, disk.Last-before, disk.Last, least, most, p.after[point.ID])
+		p.Tell("%s: %-7s %6d KiB, %4d new records; the last is %d, between %d and %d: %s", point.ID, point.Disks[0].Method, point.Stored>>10, disk.Last-before, disk.Last, least, most, p.after[point.ID])
 		if lost := guest.Lost(then, disk); len(lost) > 0 || disk.Last < least || disk.Last > most {
 			p.Fatalf("%s does not have the records of its moment: %v", point.ID, lost)
 		}
@@ -287,8 +288,8 @@ func (p *backupPlay) restoreAll(count int, file string) {
 	p.Must("s1", "backup", "verify", stage.Machine, "--boot")
 }
 
-// around returns between which numbers the last one on the disk was at a moment. The console is copied with
-// a delay, and one write may be on the disk before it is acknowledged. A power cut loses the console's last
+// around returns the bounds of the last number on the disk at a given time. The console is copied with a
+// delay, and one write may be on the disk before it is acknowledged. A power cut loses the console's last
 // lines, so only a number that appeared later is an upper bound.
 func (p *backupPlay) around(moment time.Time) (least, most uint64) {
 	const delay = 500 * time.Millisecond

@@ -15,10 +15,10 @@ import (
 
 func checkpoints() []scenario {
 	return []scenario{{
-		name: "checkpoints", story: "a machine that writes gets ten checkpoints while it moves, and they are merged while its node loses power", nodes: 2, fresh: true,
+		name: "checkpoints", story: "a writing VM gets ten checkpoints while it migrates, and they are merged while its node loses power", nodes: 2, fresh: true,
 		play: chainOfCheckpoints,
 	}, {
-		name: "checkpoint-revert", story: "a machine returns to a checkpoint with its memory on another node, and to one without", nodes: 2, fresh: true, quick: true,
+		name: "checkpoint-revert", story: "a VM reverts to a checkpoint with memory on another node, and to one without memory", nodes: 2, fresh: true, quick: true,
 		play: revertToCheckpoints,
 	}}
 }
@@ -33,7 +33,7 @@ func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
 	s.Counts()
 	m := moment{name: name, before: s.Console().Last()}
 	s.Must("s1", append([]string{"checkpoint", "create", stage.Machine, "--name", name}, more...)...)
-	s.Counts() // what was acknowledged before has reached the console by then
+	s.Counts() // by then, all earlier acknowledgements have reached the console
 	m.after = s.Console().Last()
 	return m
 }
@@ -166,7 +166,7 @@ func revertToCheckpoints(s *stage.Stage) {
 	// The guest repeats its numbers from here on, so the lines of its console are counted.
 	writes := func(boots int) {
 		lines := len(s.Console().Ticks) + len(s.Console().Faults)
-		s.Eventually("the machine writes", func() error {
+		s.Eventually("the VM writes", func() error {
 			if c := s.Console(); len(c.Ticks)+len(c.Faults) < lines+5 || len(c.Boots) != boots {
 				return fmt.Errorf("it has started %d times, want %d, or is silent", len(c.Boots), boots)
 			}

@@ -26,7 +26,7 @@ func daemons() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
-			name: "clusterd-killed-" + node, story: "the brain of the machine's node is killed and comes back; the machine notices nothing", nodes: 2, quick: true,
+			name: "clusterd-killed-" + node, story: "clusterd on the VM's node is killed and restarts; the VM is unaffected", nodes: 2, quick: true,
 			play: func(s *stage.Stage) {
 				stays(s, node, func() {
 					s.Signal(node, "clusterd", syscall.SIGKILL)
@@ -38,7 +38,7 @@ func daemons() []scenario {
 	}
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
-			name: "noded-killed-" + node, story: "the keeper of the machine's node is killed and comes back; the machine notices a stall", nodes: 2,
+			name: "noded-killed-" + node, story: "noded on the VM's node is killed and restarts; the VM's I/O stalls briefly", nodes: 2,
 			play: func(s *stage.Stage) {
 				stays(s, node, func() {
 					s.Signal(node, "noded", syscall.SIGKILL)
@@ -51,23 +51,23 @@ func daemons() []scenario {
 	out = append(out, hangs()...)
 	return append(out,
 		scenario{
-			name: "clusterd-hangs", story: "clusterd of the machine's node hangs for a while; its noded renews, and the machine stays", nodes: 2,
+			name: "clusterd-hangs", story: "clusterd on the VM's node hangs for a while; noded renews the lease, and the VM stays", nodes: 2,
 			play: clusterdHangs,
 		},
 		scenario{
-			name: "noded-upgraded", story: "the keeper of the machine's node is replaced by another; the machine notices a stall", nodes: 2,
+			name: "noded-upgraded", story: "noded on the VM's node is replaced by a new process; the VM's I/O stalls briefly", nodes: 2,
 			play: nodedUpgraded,
 		},
 		scenario{
-			name: "noded-away", story: "the keeper of the machine's node is gone for longer than its lease; the machine is ended there, and starts elsewhere", nodes: 2,
+			name: "noded-away", story: "noded on the VM's node is down for longer than its lease; the VM is killed there, and starts elsewhere", nodes: 2,
 			play: nodedAway,
 		},
 		scenario{
-			name: "noded-and-holder-killed", story: "the keeper of the machine's node dies, and who holds its mounts; the machine starts again", nodes: 2,
+			name: "noded-and-holder-killed", story: "noded and the mount holder on the VM's node die; the VM restarts", nodes: 2,
 			play: nodedAndHolderKilled,
 		},
 		scenario{
-			name: "machine-crashes", story: "the machine's process dies; it starts again where it was", nodes: 2,
+			name: "machine-crashes", story: "the VM's process dies; the VM restarts on the same node", nodes: 2,
 			play: machineCrashes,
 		},
 	)
@@ -104,7 +104,7 @@ func nodedAndHolderKilled(s *stage.Stage) {
 	s.KillHolder("s1")
 	s.Signal("s1", "noded", syscall.SIGKILL)
 	s.StartDaemon("s1", "noded")
-	s.Eventually("the machine started again", func() error { return booted(s, boots) })
+	s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 	s.Healthy()
 }
 
@@ -112,7 +112,7 @@ func machineCrashes(s *stage.Stage) {
 	s.Home("s2")
 	boots := len(s.Console().Boots)
 	s.Crash("s2")
-	s.Eventually("the machine started again", func() error { return booted(s, boots) })
+	s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 	if owner, _, _ := s.MustStatus("s1").Owner(); owner != "s2" {
 		s.Fatalf("the machine is %s's", owner)
 	}
@@ -122,7 +122,7 @@ func machineCrashes(s *stage.Stage) {
 func hangs() []scenario {
 	return []scenario{
 		{
-			name: "noded-hangs-briefly", story: "the keeper of the machine's node hangs for less than its lease; the machine notices a stall", nodes: 2,
+			name: "noded-hangs-briefly", story: "noded on the VM's node hangs for less than its lease; the VM's I/O stalls briefly", nodes: 2,
 			play: func(s *stage.Stage) {
 				stays(s, "s1", func() {
 					s.FreezeOne("s1", stage.Keeper)
@@ -133,7 +133,7 @@ func hangs() []scenario {
 			},
 		},
 		{
-			name: "noded-hangs", story: "the keeper of the machine's node hangs for longer than its lease; the holder ends the machine there, and it starts elsewhere", nodes: 2,
+			name: "noded-hangs", story: "noded on the VM's node hangs for longer than its lease; the mount holder kills the VM, which starts elsewhere", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				_, _, before := s.MustStatus("s2").Owner()
@@ -148,7 +148,7 @@ func hangs() []scenario {
 			},
 		},
 		{
-			name: "holder-hangs", story: "who holds the mounts of the machine's node hangs; the keeper sees to another, and can be killed after that as before", nodes: 2,
+			name: "holder-hangs", story: "the mount holder on the VM's node hangs; noded replaces it, and can then be killed as usual", nodes: 2,
 			play: func(s *stage.Stage) {
 				stays(s, "s1", func() {
 					hung := s.HolderOf("s1")

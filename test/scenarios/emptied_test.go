@@ -30,7 +30,7 @@ func emptied(s *stage.Stage) {
 	}
 	s.Must("s1", "network", "set", "192.168.101.0/24", "--migration-order", "1")
 	s.Check(s.Lab.LimitLink("s2", lab.Migration, leavingLink))
-	s.Tell("%d machines run on s1", leaving)
+	s.Tell("%d VMs run on s1", leaving)
 	leave(s)
 	s.Eventually("all run on s2", func() error {
 		st := s.MustStatus("s2")
@@ -77,7 +77,7 @@ func leave(s *stage.Stage) {
 	}
 	share := float64(bytes) / took.Seconds() / leavingLink
 	waited := <-idle
-	s.Tell("%d machines, %d MiB in %.1f s: %.1f %% of a link of %d Mbit/s, which was idle for %.1f s before the first one and %.1f s later",
+	s.Tell("%d VMs, %d MiB in %.1f s: %.1f %% of a link of %d Mbit/s, which was idle for %.1f s before the first VM and %.1f s later",
 		len(moves), bytes>>20, took.Seconds(), 100*share, leavingLink*8/1_000_000, waited[0].Seconds(), waited[1].Seconds())
 	if share < leavingShare {
 		s.Fatalf("%.1f %% of the link were used, and not %.0f", 100*share, 100*leavingShare)

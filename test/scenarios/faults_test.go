@@ -68,11 +68,11 @@ func splits() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
-			name: "split-" + node, story: "the nodes cannot hear each other, and both reach the SAN; the machine runs on " + node, nodes: 2, quick: true,
+			name: "split-" + node, story: "the nodes are partitioned, and both reach the SAN; the VM runs on " + node, nodes: 2, quick: true,
 			play: func(s *stage.Stage) {
 				s.Home(node)
 				s.Cut(node, lab.Clients, lab.Migration)
-				s.Eventually("one side has quorum and the machine", func() error {
+				s.Eventually("one side has quorum and the VM", func() error {
 					have, running := 0, 0
 					for _, n := range s.Lab.Nodes() {
 						st, err := s.StatusOf(n)
@@ -95,7 +95,7 @@ func splits() []scenario {
 		})
 	}
 	return append(out, scenario{
-		name: "flapping-cable", story: "the clients' cable of s1 comes and goes; nothing moves", nodes: 2,
+		name: "flapping-cable", story: "the client network link of s1 flaps; nothing moves", nodes: 2,
 		play: func(s *stage.Stage) {
 			owner, _, before := s.MustStatus("s1").Owner()
 			for range 6 {

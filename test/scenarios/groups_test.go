@@ -35,7 +35,7 @@ func openShop(s *stage.Stage) {
 
 // shopOn waits until the shop responds from a node, and has no process or address on any other.
 func shopOn(s *stage.Stage, node string) {
-	s.Eventually("the shop answers from "+node, func() error {
+	s.Eventually("the shop responds from "+node, func() error {
 		var out, errs bytes.Buffer
 		code, err := s.Lab.Exec(context.Background(), lab.Admin, []string{"sh", "-c", `printf 'GET /node HTTP/1.0\r\n\r\n' | busybox nc -w 1 ` + shopAddress + ` 80 | tail -n 1`}, box.Stdio{Out: &out, Err: &errs})
 		s.Check(err)
@@ -50,7 +50,7 @@ func shopOn(s *stage.Stage, node string) {
 		}
 		return nil
 	})
-	s.Tell("the shop answers from %s, and is there alone", node)
+	s.Tell("the shop responds from %s, and runs only there", node)
 }
 
 // shopsOn are the nodes with power that have a process or the address of the shop.
@@ -152,14 +152,14 @@ func serviceCrashes(s *stage.Stage) {
 	}
 	pid := func() string { out, _ := s.Sh("s1", "pgrep -f '[h]ttpd -p 192'"); return out }
 	s.Must("s1", "resource", "add", shop, "log", "--type", "service", "--on-failure", "stay", "start=sleep 1234 &")
-	s.Eventually("what is added to a group that runs starts", func() error {
+	s.Eventually("a resource added to a running group starts", func() error {
 		if out, code := s.Sh("s1", "pgrep -f '[s]leep 1234'"); code != 0 {
 			return fmt.Errorf("it does not: %s", out)
 		}
 		return nil
 	})
 	was := crash()
-	s.Eventually("it is started again on s1", func() error {
+	s.Eventually("the resource is restarted on s1", func() error {
 		if now := pid(); now == "" || now == was {
 			return fmt.Errorf("it is %q", now)
 		}
@@ -289,7 +289,7 @@ func lunFailsOver(s *stage.Stage) {
 	s.GrowLUN("R", 100<<20) // from 200 MiB
 	s.Tell("%s", strings.TrimSpace(s.Must("s1", "group", "move", "db", "--to", "s2")))
 	journal(s, "s2", saidOn(s, "s1"))
-	// resize2fs takes a capability that a lab may lack.
+	// resize2fs needs a capability that a lab may lack.
 	if out, _ := s.Sh("s2", "blockdev --getsize64 $(findmnt -n -o SOURCE /srv/db)"); out != fmt.Sprint(300<<20) {
 		s.Fatalf("the disk did not grow with its LUN: %s", out)
 	}
@@ -297,7 +297,7 @@ func lunFailsOver(s *stage.Stage) {
 	s.Must("s2", "group", "stop", "db")
 	s.Must("s2", "group", "remove", "db")
 	s.Must("s2", "csv", "enable")
-	s.Must("s2", "csv", "add", "LABR0003", "--force") // nothing of it is left there
+	s.Must("s2", "csv", "add", "LABR0003", "--force") // overwrites the LUN's previous contents
 }
 
 // takeLUNs adds a LUN as the group's disk. An empty LUN needs a file system type; a formatted one is used as
@@ -328,7 +328,7 @@ func hungOwnerWakes(s *stage.Stage) {
 		}
 		return nil
 	})
-	if now := saidOn(s, "s2"); now > said+1 { // one may have been answered before it hung
+	if now := saidOn(s, "s2"); now > said+1 { // one request may have been served before the hang
 		s.Fatalf("s2 had acknowledged %d when it hung, and then %d", said, now)
 	}
 	allUp(s, "s1")
@@ -340,7 +340,7 @@ func ownerLosesItsPath(s *stage.Stage) {
 	s.Cut("s2", lab.Storage)
 	cut := time.Now()
 	journal(s, "s1", saidOn(s, "s2"))
-	s.Tell("it runs on s1 %v after s2 lost its path", time.Since(cut).Round(time.Second))
+	s.Tell("the group runs on s1 %v after s2 lost its path", time.Since(cut).Round(time.Second))
 	events := s.Must("s1", "events")
 	if s.Tell("%s", events); strings.Contains(events, "failed on s2: it failed to start") {
 		s.Fatalf("it was started again where it has no path")

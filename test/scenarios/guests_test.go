@@ -49,13 +49,13 @@ func watch(s *stage.Stage, what, action string) {
 
 // awaitRestart waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
 func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
-	s.Eventually("the machine was ended", func() error {
+	s.Eventually("the VM was killed", func() error {
 		if resets(s) == before {
 			return fmt.Errorf("nothing was done about it: %s", s.Must("s1", "group", "show", stage.Machine))
 		}
 		return nil
 	})
-	s.Healthy() // it runs once
+	s.Healthy() // also checks that only one instance runs
 	if owner, _, _ := s.MustStatus("s1").Owner(); owner != on || pidOf(s, on) == pid || resets(s) != before+1 || len(s.Console().Boots) != boots+1 {
 		s.Fatalf("it was not ended once, to start on %s: %s", on, s.Must("s1", "events"))
 	}
@@ -78,7 +78,7 @@ func qemuHangs(s *stage.Stage) {
 	if resets(s) != before || pidOf(s, "s1") != pid {
 		s.Fatalf("a machine that hung for a moment, or waited for its disk, was ended: %s", s.Must("s1", "events"))
 	}
-	s.Tell("it hung for a moment, and then waited for its disk, and was let be")
+	s.Tell("QEMU hung briefly and then waited for its disk, and was left alone")
 
 	s.FreezeOne("s1", qemu)
 	awaitRestart(s, "s1", before, boots, pid)
@@ -90,7 +90,7 @@ func qemuHangs(s *stage.Stage) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "none")
 }
 
-// qemu is the machine's process, by its command line.
+// qemu matches the command line of the VM's process.
 const qemu = "qemu-system.*guest=" + stage.Machine
 
 // movesOn checks that a VM with a hung guest is moved.
@@ -100,19 +100,19 @@ func movesOn(s *stage.Stage) {
 	untilAgent(s, "s1", "well")
 	boots, before, restarts := len(s.Console().Boots), epochOf(s), len(eventsOf(s, "guest-restarted"))
 	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "/bin/busybox killall -STOP agent")
-	s.Eventually("the machine moves", func() error {
+	s.Eventually("the VM migrates", func() error {
 		if len(eventsOf(s, "guest-moved")) == 0 {
 			return fmt.Errorf("its agent is %s", agentOf(s, "s1"))
 		}
 		return nil
 	})
-	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "none") // else it is stopped again
+	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "none") // otherwise the VM would be stopped again
 	s.MovedTo("s2", before)
 	if n := len(s.Console().Boots); n != boots {
 		s.Fatalf("it moved, and has booted %d times since", n-boots)
 	}
-	s.Tell("it moved live, which did not help its agent")
-	s.Eventually("it is ended, to start on another node", func() error {
+	s.Tell("the VM was live-migrated, which did not revive its agent")
+	s.Eventually("the VM is killed, to start on another node", func() error {
 		if len(eventsOf(s, "guest-restarted")) == restarts {
 			return fmt.Errorf("it is left as it is: %s", s.Must("s1", "group", "show", stage.Machine))
 		}
@@ -135,13 +135,13 @@ func epochOf(s *stage.Stage) uint64 {
 // guests covers health monitoring through the guest agent.
 func guests() []scenario {
 	return []scenario{{
-		name: "qemu-hangs", story: "the machine's QEMU hangs for a moment, and waits for its disk: nobody minds; then it hangs for good: it is killed and restarts, there or on the other node", nodes: 2,
+		name: "qemu-hangs", story: "the VM's QEMU hangs briefly, and waits for its disk, which is tolerated; then it hangs permanently, is killed, and restarts on either node", nodes: 2,
 		play: qemuHangs,
 	}, {
-		name: "guest-moves", story: "the machine's guest agent stalls: the machine moves live; that does not help, and it is started on another node", nodes: 2,
+		name: "guest-moves", story: "the VM's guest agent stalls, so the VM is live-migrated; that does not help, so it is restarted on another node", nodes: 2,
 		play: movesOn,
 	}, {
-		name: "guest-silent", story: "a machine whose guest agent is watched moves, and is saved for longer than its agent may be silent: nobody minds; then the agent stalls: the machine is reset, and runs again", nodes: 2,
+		name: "guest-silent", story: "a VM with a monitored guest agent migrates, and stays saved for longer than the agent timeout, which is tolerated; then the agent stalls, and the VM is reset and runs again", nodes: 2,
 		play: func(s *stage.Stage) {
 			const after = 10 * time.Second
 			s.Home("s1")
@@ -152,7 +152,7 @@ func guests() []scenario {
 			untilAgent(s, "s1", "well")
 			s.Must("s1", "vm", "save", stage.Machine)
 			saved := time.Now()
-			s.Eventually("it has been saved for longer than its agent may be silent", func() error {
+			s.Eventually("the VM has been saved for longer than the agent timeout", func() error {
 				if left := after + after/2 - time.Since(saved); left > 0 {
 					return fmt.Errorf("that is so in %v", left)
 				}
@@ -164,12 +164,12 @@ func guests() []scenario {
 			if resets(s) != before || len(s.Console().Boots) != boots {
 				s.Fatalf("a guest that moved, or was saved, was taken for dead: %s", s.Must("s1", "events"))
 			}
-			s.Tell("it has moved and was saved, and the guest runs on")
+			s.Tell("the VM was migrated and saved, and the guest still runs")
 
 			_, _, epoch := s.MustStatus("s1").Owner()
 			pid := pidOf(s, "s2")
 			s.Must("s1", "group", "set", stage.Machine, "--watch-service", "/bin/busybox killall -STOP agent")
-			s.Eventually("the machine is reset", func() error {
+			s.Eventually("the VM is reset", func() error {
 				if resets(s) == before {
 					return fmt.Errorf("its agent is %s", agentOf(s, "s1"))
 				}

@@ -20,10 +20,10 @@ import (
 // contents.
 func hardware() []scenario {
 	return []scenario{{
-		name: "hardware", story: "a machine with UEFI, Secure Boot, TPM, SATA and two cards gets a disk and a card while it runs, moves ten times, is saved, and fails over; its TPM keeps what it has", nodes: 2, fresh: true,
+		name: "hardware", story: "a VM with UEFI, Secure Boot, TPM, SATA and two NICs gets a disk and a NIC while it runs, migrates ten times, is saved, and fails over; its TPM keeps its state", nodes: 2, fresh: true,
 		play: hardwareKept,
 	}, {
-		name: "change-cut", story: "clusterd dies while the machine gets disks and cards and loses them; no change is half made, and the machine notices nothing", nodes: 2,
+		name: "change-cut", story: "clusterd dies while disks and NICs are added to and removed from the VM; every change is atomic, and the VM is unaffected", nodes: 2,
 		play: func(s *stage.Stage) {
 			stays(s, "s1", func() { changesCut(s) })
 			s.Must("s2", "vm", "stop", stage.Machine) // for a change that was written but not yet made
@@ -31,7 +31,7 @@ func hardware() []scenario {
 			if out := said(s, "vm", "show", stage.Machine); strings.Contains(out, "After the next start") {
 				s.Fatalf("something still waits for the next start:\n%s", out)
 			}
-			s.Home("s2") // which compares the machine's devices with its settings
+			s.Home("s2") // the migration compares the VM's devices with its settings
 		},
 	}}
 }
@@ -52,22 +52,22 @@ func hardwareKept(s *stage.Stage) {
 	}
 	s.Must("s2", "vm", "disk", "add", server, "--size", "64MiB", "--bus", "scsi")
 	s.Must("s2", "vm", "nic", "add", server, "--network", "br0")
-	s.Tell("a disk and a card were plugged in")
+	s.Tell("a disk and a NIC were hot-plugged")
 	for i := range 10 {
 		to := []string{"s2", "s1"}[i%2]
 		s.Must("s1", "live-migrate", server, "--to", to)
 		keeps(s, to)
 	}
-	s.Tell("it moved ten times")
+	s.Tell("the VM migrated ten times")
 
 	s.Must("s1", "vm", "save", server)
 	s.Must("s1", "vm", "start", server)
 	keeps(s, "s1")
-	s.Tell("it was saved, and goes on")
+	s.Tell("the VM was saved and resumed")
 
 	hasAll(s, "s1")
 	s.Kill("s1")
-	s.Eventually("it starts on s2, and its TPM has what it had", func() error {
+	s.Eventually("the VM starts on s2, and its TPM has kept its state", func() error {
 		if out, code := s.Sh("s2", "grep -a 'it was there' "+consoleOf(server)); code != 0 {
 			return fmt.Errorf("its console says nothing of it: %s", out)
 		}
@@ -110,7 +110,7 @@ func keeps(s *stage.Stage, node string) {
 		return out
 	}
 	before := count()
-	s.Eventually("the TPM answers on "+node, func() error {
+	s.Eventually("the TPM responds on "+node, func() error {
 		if now := count(); now == before || strings.TrimSpace(now) == "0" {
 			return fmt.Errorf("it said so %s times, as before", strings.TrimSpace(now))
 		}
@@ -156,7 +156,7 @@ func changesCut(s *stage.Stage) {
 
 // said returns a command's output on s2, once s1 responds again.
 func said(s *stage.Stage, args ...string) (out string) {
-	s.Eventually("an answer to "+strings.Join(args, " "), func() error {
+	s.Eventually("a response to "+strings.Join(args, " "), func() error {
 		text, errs, code := s.Ctl("s2", args...)
 		if out = text; code != 0 {
 			return fmt.Errorf("exit status %d: %s", code, errs)

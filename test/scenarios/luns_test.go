@@ -12,7 +12,7 @@ import (
 func luns() []scenario {
 	return []scenario{
 		{
-			name: "lun-deleted", story: "the LUN of a second, empty volume is deleted at the SAN, and then the machine's node loses power: the machine starts on the other node, the lost one comes back, and the volume can be removed",
+			name: "lun-deleted", story: "the LUN of a second, empty volume is deleted at the SAN, and then the VM's node loses power: the VM starts on the other node, the failed node returns, and the volume can be removed",
 			nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Must("s1", "csv", "add", "Cluster Disk 4")
@@ -38,14 +38,14 @@ func luns() []scenario {
 			},
 		},
 		{
-			name: "lun-unmapped", story: "the LUN under the running machine is unmapped by mistake, and mapped again: the machine is paused once, and goes on without an error", nodes: 2,
+			name: "lun-unmapped", story: "the running VM's LUN is unmapped by mistake, and mapped again: the VM is paused once, and resumes without an error", nodes: 2,
 			play: func(s *stage.Stage) {
 				stays(s, "s2", func() {
 					paused := func() int { return strings.Count(s.Must("s1", "events"), "is paused on s2: it waits for Volume1") }
 					before := paused()
 					take(s, "V")
 					offline(s, "Volume1")
-					s.Eventually("the machine is paused", func() error {
+					s.Eventually("the VM is paused", func() error {
 						if n := paused() - before; n != 1 {
 							return fmt.Errorf("%d times", n)
 						}

@@ -10,7 +10,8 @@ import (
 	"quorate/test/stage"
 )
 
-// drainOf returns a node's drain status, as another node sees it: its state, and what will fail back to it.
+// drainOf returns a node's drain status as another node reports it: the state, and the groups that will fail
+// back.
 func drainOf(s *stage.Stage, at, node string) (state string, returning []string) {
 	var n struct {
 		State     string
@@ -63,7 +64,7 @@ func backHome(s *stage.Stage, at, node string) {
 func maintenance() []scenario {
 	return []scenario{
 		{
-			name: "node-drained", story: "the machine's node, which leads, is drained while the machine writes, and its clusterd dies in the middle; then it gets back what it had", nodes: 3,
+			name: "node-drained", story: "the VM's node, which is the leader, is drained while the VM writes, and its clusterd dies midway; then its groups fail back", nodes: 3,
 			play: func(s *stage.Stage) { drainedUnderWay(s, leaderOf(s)) },
 		},
 		{
@@ -79,19 +80,19 @@ func maintenance() []scenario {
 			nodes: 2, fresh: true, play: plannedActions,
 		},
 		{
-			name: "hung-node-is-switched-off", story: "the machine's node hangs for good: its power is cut, the machine starts elsewhere, and the node comes back by itself; then an administrator fences the node where the machine is", nodes: 3,
+			name: "hung-node-is-switched-off", story: "the VM's node hangs permanently: its power is cut, the VM starts elsewhere, and the node returns by itself; then an administrator fences the VM's new node", nodes: 3,
 			play: hungNodeIsSwitchedOff,
 		},
 		{
-			name: "node-quarantined", story: "the same node loses power three times: back again it gets nothing, not by hand either, until an administrator ends that", nodes: 3,
+			name: "node-quarantined", story: "the same node loses power three times: it is quarantined and gets no groups, even manually, until an administrator clears the quarantine", nodes: 3,
 			play: nodeQuarantined,
 		},
 		{
-			name: "drain-saves", story: "both nodes are drained: the machine has nowhere to go, and is saved; when its node is resumed it goes on from its memory", nodes: 2,
+			name: "drain-saves", story: "both nodes are drained: no node can take the VM, so it is saved; when its node is resumed, the VM resumes from its saved state", nodes: 2,
 			play: drainSaves,
 		},
 		{
-			name: "disarmed", story: "the cluster is disarmed when the machine's node loses power: nothing is started; when the time is over it fails over", nodes: 2,
+			name: "disarmed", story: "the VM's node loses power while the cluster is disarmed: nothing is started until the cluster is rearmed, and then the VM fails over", nodes: 2,
 			play: disarmed,
 		},
 	}
@@ -116,7 +117,7 @@ func drainedForShutdown(s *stage.Stage) {
 	s.Kill("s1")
 	s.Counts()
 	s.Start("s1")
-	untilDrained(s, "s2", "s1") // it is the same boot on the lab
+	untilDrained(s, "s2", "s1") // in the lab, the boot ID does not change
 	s.Tell("%s", s.Must("s2", "node", "resume", "s1", "--failback"))
 	backHome(s, "s2", "s1")
 	s.Counts()
@@ -132,7 +133,7 @@ func hungNodeIsSwitchedOff(s *stage.Stage) {
 		owner, _, epoch := s.MustStatus("s1").Owner()
 		other := s.Other(owner)
 		fence(owner, other)
-		s.Eventually("the machine runs on another node", func() error {
+		s.Eventually("the VM runs on another node", func() error {
 			st, err := s.StatusOf(other)
 			if now, state, at := st.Owner(); err == nil && (now == owner || state != "online" || at <= epoch) {
 				err = fmt.Errorf("it is %s at %s", state, now)
@@ -258,7 +259,7 @@ func drainedUnderWay(s *stage.Stage, node string) {
 	defer s.Must(at, "migration", "set", "--bandwidth", "0")
 	s.Tell("%s", s.Must(at, "node", "drain", node, "--check"))
 	s.Must(at, "node", "drain", node, "--no-wait", "--why", "new memory")
-	s.Eventually("the machine is on its way", func() error {
+	s.Eventually("the VM is migrating", func() error {
 		for _, n := range s.Lab.Nodes() {
 			if n != node && s.Processes(n) > 0 {
 				return nil

@@ -50,7 +50,7 @@ func members(s *stage.Stage, by string, want ...string) {
 func membership() []scenario {
 	return []scenario{
 		{
-			name: "leave-and-return", story: "s3 leaves the cluster, which goes on with two nodes; then it is added again, as a new node", nodes: 3,
+			name: "leave-and-return", story: "s3 leaves the cluster, which continues with two nodes; then it is added again as a new node", nodes: 3,
 			play: leaveAndReturn,
 		},
 		{

@@ -20,7 +20,7 @@ func during(s *stage.Stage, at string, do func()) {
 	wg.Go(func() {
 		close(began)
 		out, errs, code := s.Ctl(at, "live-migrate", stage.Machine, "--to", "s2")
-		s.Tell("the move ended with exit status %d: %s%s", code, last(out), last(errs))
+		s.Tell("the migration ended with exit status %d: %s%s", code, last(out), last(errs))
 	})
 	<-began
 	s.Eventually("the migration is in progress", func() error {
@@ -53,23 +53,23 @@ func alone() []scenario {
 		event       string // the expected event
 	}{
 		{
-			name: "move-source-clusterd-hangs", story: "clusterd of the source hangs while the machine moves, until the target has given up; then it wakes",
+			name: "move-source-clusterd-hangs", story: "clusterd on the source hangs during a migration until the target times out; then it resumes",
 			asked: "s2", do: func(s *stage.Stage) { s.Freeze("s1", "clusterd"); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.Thaw("s1", "clusterd") }, event: "migration-ended",
 		},
 		{
-			name: "move-source-clusterd-dies", story: "clusterd of the source is killed while the machine moves, and comes back; it restarts the migration",
+			name: "move-source-clusterd-dies", story: "clusterd on the source is killed during a migration, restarts, and begins the migration again",
 			asked: "s2", do: func(s *stage.Stage) { s.Signal("s1", "clusterd", syscall.SIGKILL); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.StartDaemon("s1", "clusterd"); nothingOn(s, "s1") }, event: "migration-switched",
 		},
 		{
-			name: "move-target-clusterd-hangs", story: "clusterd of the target hangs while the machine comes, until the source has given up; then it wakes",
+			name: "move-target-clusterd-hangs", story: "clusterd on the target hangs during a migration until the source times out; then it resumes",
 			asked: "s1", do: func(s *stage.Stage) { s.Freeze("s2", "clusterd") }, after: func(s *stage.Stage) { s.Thaw("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
 		},
 		{
-			name: "move-target-clusterd-dies", story: "clusterd of the target is killed while the machine comes, and comes back",
+			name: "move-target-clusterd-dies", story: "clusterd on the target is killed during a migration, and restarts",
 			asked: "s1", do: func(s *stage.Stage) { s.Signal("s2", "clusterd", syscall.SIGKILL) }, after: func(s *stage.Stage) { s.StartDaemon("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
 		},
 		{
-			name: "move-stopped", story: "somebody stops the machine while it moves, and is told to wait; it moves on",
+			name: "move-stopped", story: "a request to stop the VM during a migration is refused; the migration continues",
 			asked: "s1", do: func(s *stage.Stage) {
 				if _, errs, code := s.Ctl("s2", "vm", "stop", stage.Machine); code != 4 || !strings.Contains(errs, "to s2 is in progress (task ") {
 					s.Fatalf("the stop: exit status %d, %s", code, errs)
@@ -84,7 +84,7 @@ func alone() []scenario {
 			during(s, f.asked, func() { f.do(s) })
 			f.after(s)
 			s.Counts()
-			s.Eventually("an event tells of it", func() error {
+			s.Eventually("the expected event is recorded", func() error {
 				if all := eventsOf(s, f.event); len(all) <= told {
 					return fmt.Errorf("%s: %q", f.event, all)
 				}
@@ -102,7 +102,7 @@ func alone() []scenario {
 
 // nothingOn waits until a node has no process of the VM.
 func nothingOn(s *stage.Stage, node string) {
-	s.Eventually("nothing of the machine is left on "+node, func() error {
+	s.Eventually("nothing of the VM is left on "+node, func() error {
 		if n := s.Processes(node); n > 0 {
 			return fmt.Errorf("%d processes", n)
 		}
@@ -127,7 +127,7 @@ func eventsOf(s *stage.Stage, kind string) (out []string) {
 func moves() []scenario {
 	return append(alone(), []scenario{
 		{
-			name: "move-cancelled", story: "a migration in progress is cancelled: the machine runs on as if nothing had been, and moves when it is asked again", nodes: 2,
+			name: "move-cancelled", story: "a migration in progress is cancelled: the VM keeps running unaffected, and migrates at the next request", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				s.Must("s1", "migration", "set", "--bandwidth", "8MiB")
@@ -143,11 +143,11 @@ func moves() []scenario {
 			},
 		},
 		{
-			name: "node-emptied", story: "twenty machines leave a node, two at a time, while their volume's coordinator is theirs", nodes: 2, fresh: true,
+			name: "node-emptied", story: "twenty VMs migrate, two at a time, off the node that coordinates their volume", nodes: 2, fresh: true,
 			play: emptied,
 		},
 		{
-			name: "move-target-dies", story: "the target loses power while the machine comes; the machine stays", nodes: 2,
+			name: "move-target-dies", story: "the target loses power during a migration; the VM stays on the source", nodes: 2,
 			play: func(s *stage.Stage) {
 				during(s, "s1", func() { s.Kill("s2") })
 				s.Counts()
@@ -155,7 +155,7 @@ func moves() []scenario {
 			},
 		},
 		{
-			name: "move-source-dies", story: "the source loses power while the machine leaves; it runs on the target, or starts there", nodes: 2,
+			name: "move-source-dies", story: "the source loses power during a migration; the VM continues or restarts on the target", nodes: 2,
 			play: func(s *stage.Stage) {
 				_, _, before := s.MustStatus("s1").Owner()
 				during(s, "s2", func() { s.Kill("s1") })
@@ -165,7 +165,7 @@ func moves() []scenario {
 			},
 		},
 		{
-			name: "move-network-cut", story: "the migration network is cut while the machine moves", nodes: 2,
+			name: "move-network-cut", story: "the migration network is cut during a migration", nodes: 2,
 			play: func(s *stage.Stage) {
 				during(s, "s2", func() { s.Cut("s1", lab.Migration) })
 				s.Counts()
@@ -173,7 +173,7 @@ func moves() []scenario {
 			},
 		},
 		{
-			name: "there-and-back", story: "the machine moves there and back five times", nodes: 2,
+			name: "there-and-back", story: "the VM migrates back and forth five times", nodes: 2,
 			play: func(s *stage.Stage) {
 				boots := len(s.Console().Boots)
 				for range 5 {

@@ -54,11 +54,11 @@ func smallest(s *stage.Stage) string {
 func operations() []scenario {
 	return []scenario{
 		{
-			name: "volume-grown", story: "the volume's LUN is made larger, and the volume takes that in under the running machine", nodes: 2,
+			name: "volume-grown", story: "the volume's LUN is enlarged, and the volume grows while the VM runs", nodes: 2,
 			play: volumeGrown,
 		},
 		{
-			name: "volume-maintenance", story: "the volume is closed for maintenance, its machine stopped for that; a node comes up meanwhile and leaves it alone; then all is as before", nodes: 2,
+			name: "volume-maintenance", story: "the volume is closed for maintenance, with its VM stopped; a node boots meanwhile and leaves the volume alone; then both return to service", nodes: 2,
 			play: volumeMaintenance,
 		},
 		{
@@ -66,11 +66,11 @@ func operations() []scenario {
 			play: volumeRemoved,
 		},
 		{
-			name: "volume-held-up", story: "a node that has a file open loses its way to the coordinator and nothing else: it renews its lease and has the LUN, and who needs the file waits for it; it is given up, and the volume goes on", nodes: 2,
+			name: "volume-held-up", story: "a node with an open file loses only its connection to the coordinator: it keeps its lease and the LUN, so other users of the file wait; then the node is given up, and the volume continues", nodes: 2,
 			play: volumeHeldUp,
 		},
 		{
-			name: "volume-full", story: "the volume is filled up under the running machine, which is paused, and goes on by itself when there is room", nodes: 2, fresh: true,
+			name: "volume-full", story: "the volume fills up under the running VM, which is paused, and resumes automatically when space is freed", nodes: 2, fresh: true,
 			play: volumeFull,
 		},
 	}
@@ -89,12 +89,12 @@ func volumeGrown(s *stage.Stage) {
 	if got := sizeOf(s) - before; got != by {
 		s.Fatalf("it grew by %d bytes", got)
 	}
-	s.Counts() // new space is taken behind the old end first
+	s.Counts() // new space is first allocated beyond the old end of the volume
 	s.Home("s2")
 	s.Counts()
 	to := s.Other(showVolume(s, "s1").Coordinator)
 	s.Must("s1", "csv", "move", volume, "--to", to)
-	s.Eventually("it has its size at its next coordinator", func() error {
+	s.Eventually("the volume keeps its size under the next coordinator", func() error {
 		if got := sizeOf(s) - before; got != by {
 			return fmt.Errorf("it has %d bytes more than it had", got)
 		}
@@ -126,7 +126,7 @@ func volumeMaintenance(s *stage.Stage) {
 	}
 	s.Check(closed())
 	s.Tell("%s", s.Must("s1", "csv", "check", volume, "--repair"))
-	s.Eventually("it is closed after the repair", closed)
+	s.Eventually("the volume is closed after the repair", closed)
 	other := s.Other(showVolume(s, "s1").Coordinator)
 	for _, n := range []string{other, s.Other(other)} {
 		s.Kill(n)
@@ -138,7 +138,7 @@ func volumeMaintenance(s *stage.Stage) {
 			return err
 		})
 		s.Start(n)
-		s.Eventually("it is closed on every node", func() error {
+		s.Eventually("the volume is closed on every node", func() error {
 			now := s.MustStatus(s.Other(n))
 			s.Release(s.Other(n), now)
 			if st := now.Node(n); st != "up" {
@@ -195,7 +195,7 @@ func volumeHeldUp(s *stage.Stage) {
 		s.Fatalf("who needs the file waits on: exit status %d, %s", code, out)
 	}
 	took := time.Since(began)
-	s.Tell("who needed the file waited %v", took.Round(100*time.Millisecond))
+	s.Tell("the other user of the file waited %v", took.Round(100*time.Millisecond))
 	if took < 10*time.Second {
 		s.Fatalf("nobody was waited for")
 	}
@@ -209,7 +209,7 @@ func volumeHeldUp(s *stage.Stage) {
 	s.PassPort("s2", coordinatorPort)
 	s.Sh("s2", "pkill -f 'sleep 600'")
 	s.Healthy()
-	s.Eventually("s2 reads what s1 wrote", func() error { // the volume is attached again
+	s.Eventually("s2 reads the data that s1 wrote", func() error { // the volume is attached again
 		if out, _ := s.Sh("s2", "cat "+file); !strings.HasSuffix(out, "s1") {
 			return fmt.Errorf("it reads %q", out)
 		}
@@ -232,7 +232,7 @@ func volumeFull(s *stage.Stage) {
 		s.Fatalf("it was not filled up: %s", out)
 	}
 	s.Tell("the volume is full")
-	s.Eventually("the machine is paused", func() error {
+	s.Eventually("the VM is paused", func() error {
 		if out := s.Must("s1", "vm", "list"); !strings.Contains(out, volume+" is full") {
 			return errors.New(out)
 		}
@@ -247,7 +247,7 @@ func volumeFull(s *stage.Stage) {
 		s.Fatalf("another file is not what it was: %s", out)
 	}
 	s.Sh("s2", "rm "+dir+"/filler")
-	s.Tell("there is room again")
+	s.Tell("the volume has free space again")
 	s.Counts()
 	if now := pidOf(s, "s1"); now != pid {
 		s.Fatalf("the machine's process is %s, and was %s", now, pid)

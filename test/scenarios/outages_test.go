@@ -17,33 +17,33 @@ const slowest = 100 * time.Millisecond
 func storage() []scenario {
 	return []scenario{
 		{
-			name: "slow-san", story: "every answer of the SAN, for the witness too, takes a tenth of a second: nobody is taken for dead, and a death is still decided by the witness",
+			name: "slow-san", story: "every SAN response takes 100 ms, for the witness too: no node is declared dead, and the witness still arbitrates a real failure",
 			nodes: 2,
 			play:  slowSan,
 		},
 		{
-			name: "san-path-of-host", story: "one node hosts the witness, coordinates the volume and runs the machine; its path to the SAN is cut: the other takes witness and volume, and the machine runs on through it", nodes: 2,
+			name: "san-path-of-host", story: "one node hosts the witness, coordinates the volume and runs the VM; its path to the SAN is cut: the other node takes over witness and volume, and the VM continues with redirected I/O", nodes: 2,
 			play: sanPathOfHost,
 		},
 		{
-			name: "san-path-of-coordinator", story: "one node coordinates the volume, the other hosts the witness and runs the machine; the coordinator's path to the SAN is cut", nodes: 2,
+			name: "san-path-of-coordinator", story: "one node coordinates the volume, the other hosts the witness and runs the VM; the coordinator's path to the SAN is cut", nodes: 2,
 			play: sanPathOfCoordinator,
 		},
 		{
-			name: "system-disk", story: "the system disk of the machine's node is full, and later read-only, while its daemons are restarted",
+			name: "system-disk", story: "the system disk of the VM's node is full, and later read-only, while its daemons are restarted",
 			nodes: 2, fresh: true, play: systemDisk,
 		},
 		{
-			name: "log-disk-full", story: "the disk of a node's log has no room, first of one that follows, then of the leader: it says so and has no voice, the others go on, and it is back when there is room",
+			name: "log-disk-full", story: "the log disk of a follower fills up, and then the leader's: the node reports it and stops voting, the others continue, and it rejoins when space is freed",
 			nodes: 3, fresh: true,
 			play: logDiskFull,
 		},
 		{
-			name: "san-restarts", story: "the SAN's target restarts and forgets its reservations; the machine waits and goes on", nodes: 2,
+			name: "san-restarts", story: "the SAN's target restarts and loses its reservations; the VM waits and resumes", nodes: 2,
 			play: sanRestarts,
 		},
 		{
-			name: "san-away", story: "the SAN is away from all nodes until the cluster has noticed; the machine waits and goes on", nodes: 2,
+			name: "san-away", story: "the SAN is unreachable from all nodes until the cluster has noticed; the VM waits and resumes", nodes: 2,
 			play: sanAway,
 		},
 	}
@@ -147,7 +147,7 @@ func sanAway(s *stage.Stage) {
 func full(s *stage.Stage, node string) {
 	s.FillDisk(node)
 	other := s.Other(node)
-	s.Eventually("the others go on", func() error {
+	s.Eventually("the other nodes continue", func() error {
 		_, errs, code := s.Ctl(other, "events", "add", "there is room")
 		return status(errs, code)
 	})
@@ -213,7 +213,7 @@ func power() []scenario {
 		for _, n := range first {
 			s.Start(n)
 		}
-		s.Eventually("the machine started again", func() error { return booted(s, boots) })
+		s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 		s.Counts()
 		for _, n := range s.Lab.Nodes() {
 			if n != first[0] && len(first) == 1 {
@@ -235,7 +235,7 @@ func power() []scenario {
 			play: func(s *stage.Stage) { both(s, "s2") },
 		},
 		{
-			name: "all-hang", story: "both nodes hang past their leases and wake: the machine starts again, once", nodes: 2,
+			name: "all-hang", story: "both nodes hang past their leases and resume: the VM restarts exactly once", nodes: 2,
 			play: func(s *stage.Stage) {
 				boots := len(s.Console().Boots)
 				s.Hang("s1")
@@ -243,16 +243,16 @@ func power() []scenario {
 				s.Pass(5 * time.Second)
 				s.Wake("s2")
 				s.Wake("s1")
-				s.Eventually("the machine started again", func() error { return booted(s, boots) })
+				s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 			},
 		},
 		{
-			name: "three-one-dies", story: "of three nodes the machine's dies; the two others go on without a witness", nodes: 3,
+			name: "three-one-dies", story: "of three nodes, the VM's node dies; the other two continue without a witness", nodes: 3,
 			play: func(s *stage.Stage) {
 				owner, _, before := s.MustStatus("s1").Owner()
 				other := s.Other(owner)
 				s.Kill(owner)
-				s.Eventually("the machine runs elsewhere", func() error {
+				s.Eventually("the VM runs elsewhere", func() error {
 					st, err := s.StatusOf(other)
 					if err != nil {
 						return err
@@ -269,7 +269,7 @@ func power() []scenario {
 	}
 }
 
-// loneliness covers what an isolated node may and may not do.
+// loneliness covers the operations that an isolated node allows and refuses.
 func loneliness() []scenario {
 	return []scenario{
 		{
@@ -299,7 +299,7 @@ func loneliness() []scenario {
 			},
 		},
 		{
-			name: "no-quorum", story: "s1 alone, without the SAN: what changes something says why it cannot; status still answers",
+			name: "no-quorum", story: "s1 is isolated, without the SAN: commands that change state explain why they fail; status still responds",
 			nodes: 2, quick: true, fresh: true,
 			play: func(s *stage.Stage) {
 				s.Create()

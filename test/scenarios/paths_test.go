@@ -21,19 +21,19 @@ var storageNetworks = map[string]string{lab.Portal: lab.Storage, lab.Portal2: la
 // sanPaths covers a SAN with two controllers, each on its own storage network.
 func sanPaths() []scenario {
 	all := []scenario{
-		{name: "paths-cable", story: "each storage cable of the machine's node is pulled and put back, while another node coordinates", play: func(s *stage.Stage) {
+		{name: "paths-cable", story: "each storage cable of the VM's node is pulled and reconnected, while another node coordinates", play: func(s *stage.Stage) {
 			eachPath(s, "s2", "s1", []string{"s2"}, "s2")
 		}},
-		{name: "paths-controller", story: "each controller of the SAN falls silent and returns, while the machine's node coordinates", play: func(s *stage.Stage) {
+		{name: "paths-controller", story: "each SAN controller stops responding and returns, while the VM's node coordinates", play: func(s *stage.Stage) {
 			eachPath(s, "s1", "s1", []string{"s1", "s2"}, lab.SANBox)
 		}},
 		{name: "paths-network", story: "each storage network fails and returns, while another node coordinates", play: func(s *stage.Stage) {
 			eachPath(s, "s2", "s1", []string{"s1", "s2"}, "s1", "s2", lab.SANBox)
 		}},
-		{name: "paths-slow-san", story: "the SAN takes a second for every answer on both paths: no path is left or reported as lost", play: slowOnBothPaths},
-		{name: "paths-all-lost", story: "the machine's node loses both paths and is redirected; with one of them back it is direct again", play: allPathsLost},
-		{name: "paths-start", story: "the portal in the disks' URLs is dead: noded restarts under the machine, the node is fenced, and it starts again", play: startWithoutPortal},
-		{name: "paths-witness", story: "one node is left, with the witness, and loses each of its paths: its machine runs on", play: witnessOnOtherPath},
+		{name: "paths-slow-san", story: "every SAN response takes a second on both paths: no path is abandoned or reported as lost", play: slowOnBothPaths},
+		{name: "paths-all-lost", story: "the VM's node loses both paths and uses redirected I/O; when one path returns, I/O is direct again", play: allPathsLost},
+		{name: "paths-start", story: "the portal in the disks' URLs is dead: noded restarts under the VM, the node is fenced, and it starts again", play: startWithoutPortal},
+		{name: "paths-witness", story: "one node is left, with the witness, and loses each of its paths in turn: its VM keeps running", play: witnessOnOtherPath},
 		{name: "paths-group", story: "a database on a LUN of its own loses each path there, and stays on its node", play: groupOnOtherPath},
 	}
 	for i := range all {
@@ -109,7 +109,7 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			}
 			awaitPaths(s, s.Lab.Nodes(), "")
 			back := pulse.Longest()
-			s.Tell("the machine's longest pause was %v when %s was lost, and %v when it came back", lost.Round(time.Millisecond), portal, back.Round(time.Millisecond))
+			s.Tell("the VM's longest pause was %v when %s was lost, and %v when it came back", lost.Round(time.Millisecond), portal, back.Round(time.Millisecond))
 			if max(lost, back) >= pathPause {
 				s.Fatalf("that is not under %v", pathPause)
 			}
@@ -224,7 +224,7 @@ func witnessOnOtherPath(s *stage.Stage) {
 			awaitPaths(s, alone, portal, "s1")
 			s.Heal("s1", storageNetworks[portal])
 			awaitPaths(s, alone, "")
-			s.Tell("the machine's longest pause was %v", pulse.Longest().Round(time.Millisecond))
+			s.Tell("the VM's longest pause was %v", pulse.Longest().Round(time.Millisecond))
 		}
 		s.Start("s2")
 	})

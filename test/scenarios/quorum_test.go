@@ -17,7 +17,7 @@ func votes() []scenario {
 			play: fiveToOne,
 		},
 		{
-			name: "force", story: "of three nodes two die at once, with the machine: quorum is forced on the third; the others come back together, and follow",
+			name: "force", story: "two of three nodes die at once, with the VM: quorum is forced on the third; the others return together, and follow it",
 			nodes: 3,
 			play:  force,
 		},

@@ -13,10 +13,10 @@ import (
 // recovery restores a lost cluster from its backup.
 func recovery() []scenario {
 	return []scenario{{
-		name: "nodes-lost", story: "the disks of all servers are erased; the SAN lives, and a backup brings back every machine, group and policy", nodes: 2, fresh: true,
+		name: "nodes-lost", story: "the disks of all servers are erased; the SAN survives, and a backup restores every VM, group and policy", nodes: 2, fresh: true,
 		play: nodesLost,
 	}, {
-		name: "cluster-destroyed", story: "a cluster is renamed and then destroyed; its servers make another one, which takes the volume in with its machine", nodes: 2, fresh: true,
+		name: "cluster-destroyed", story: "a cluster is renamed and then destroyed; its servers form a new cluster, which adopts the volume and its VM", nodes: 2, fresh: true,
 		play: clusterDestroyed,
 	}}
 }

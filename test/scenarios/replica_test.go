@@ -16,13 +16,13 @@ import (
 
 func replicas() []scenario {
 	return []scenario{{
-		name: "replica-planned", story: "a machine that writes is failed over to a second site and back, and loses nothing", nodes: 2, fresh: true, quick: true,
+		name: "replica-planned", story: "a writing VM is failed over to a second site and back, without data loss", nodes: 2, fresh: true, quick: true,
 		play: plannedFailover,
 	}, {
 		name: "replica-test", story: "a replica is tried at the second site while it is replicated, also after its node has lost power with the line cut", nodes: 2, fresh: true,
 		play: testFailover,
 	}, {
-		name: "replica-unplanned", story: "a site is lost, its machine is started from an earlier point, and the site finds that out when it comes back", nodes: 2, fresh: true,
+		name: "replica-unplanned", story: "a site is lost, its VM is started from an earlier restore point, and the site learns of that when it returns", nodes: 2, fresh: true,
 		play: unplannedFailover,
 	}}
 }
@@ -66,7 +66,7 @@ func recordsOf(s *stage.Stage, machine string) guest.Report {
 	return report
 }
 
-// nothingLost compares the disk at one site with what the guest has acknowledged at all of them.
+// nothingLost compares the disk at one site with the writes that the guest acknowledged at any site.
 func nothingLost(at *stage.Stage, sites ...*stage.Stage) {
 	var consoles []guest.Console
 	for _, s := range sites {
@@ -119,7 +119,7 @@ func plannedFailover(a *stage.Stage) {
 	if carried.read <= smallIncrement {
 		a.Fatalf("the whole machine took only %d bytes, so it cannot be told from an increment", carried.read)
 	}
-	a.Tell("for the whole machine, the line carried %d bytes", carried.read)
+	a.Tell("for the whole VM, the link carried %d bytes", carried.read)
 	syncReplica(a, "s1")
 	carried.increment(a, "for the next point")
 	refusedWith(a, "run the command there", "replica", "failover", stage.Machine, "--yes")
@@ -161,7 +161,7 @@ func testFailover(a *stage.Stage) {
 	carried := newMeter(line)
 	earlier := syncReplica(a, "s1")
 	b.Tell("%s", b.Must("s2", "replica", "test", stage.Machine, "--point", earlier.name))
-	// The copy goes on counting from its point, which shows what it has found on its disk.
+	// The replica resumes counting from its restore point, which reveals the contents of its disk.
 	var first uint64
 	b.Eventually("the copy writes", func() error {
 		for _, n := range b.Lab.Nodes() {
@@ -188,7 +188,7 @@ func testFailover(a *stage.Stage) {
 	a.Kill("s1")
 	a.MovedTo("s2", before)
 	a.Counts()
-	a.Eventually("the status tells of the line", func() error {
+	a.Eventually("the status reports the link failure", func() error {
 		if out, _, _ := a.Ctl("s2", "status"); !strings.Contains(out, "the peer "+siteB+" cannot be reached") {
 			return errors.New(out)
 		}
@@ -222,7 +222,7 @@ func unplannedFailover(a *stage.Stage) {
 		b.Fatalf("the point was made between the records %d and %d, and has them up to %d", earlier.before, earlier.after, has)
 	}
 	b.Must("s1", "vm", "start", stage.Machine)
-	b.Tell("the machine was started at the second site %v after the loss of the first", time.Since(lost).Round(time.Second))
+	b.Tell("the VM was started at the second site %v after the loss of the first", time.Since(lost).Round(time.Second))
 	b.Counts()
 
 	// The first site returns, but cannot reach its peer.
@@ -230,7 +230,7 @@ func unplannedFailover(a *stage.Stage) {
 	boots := len(a.Console().Boots)
 	a.Start("s1")
 	a.Start("s2")
-	a.Eventually("the machine waits for the other site", func() error {
+	a.Eventually("the VM waits for the other site", func() error {
 		if out, _, _ := a.Ctl("s1", "status"); !strings.Contains(out, "replica peer confirm "+siteB) || !strings.Contains(out, "does not answer") {
 			return errors.New(out)
 		}

@@ -102,7 +102,7 @@ func systemDisk(s *stage.Stage) {
 	s.MovedTo("s2", epoch)
 	s.StartDaemon("s1", "noded")
 	s.StartDaemon("s1", "clusterd")
-	s.Eventually("s1 takes the machine back although its disk is full", func() error {
+	s.Eventually("the VM fails back to s1 although its disk is full", func() error {
 		_, errs, code := s.Ctl("s2", "live-migrate", stage.Machine, "--to", "s1")
 		return status(errs, code)
 	})

@@ -108,7 +108,7 @@ func play(t *testing.T, nodes int, row []scenario) {
 			in.Healthy()
 		})
 		if !ok && s != nil {
-			// The next scenario gets a new cluster, because it would fail on what this one has left.
+			// The next scenario gets a new cluster, because this scenario's leftovers would make it fail.
 			s.Close()
 			s = nil
 		}
@@ -148,7 +148,7 @@ func TestDocumentsNameScenariosThatExist(t *testing.T) {
 		for _, names := range scenariosNamed.FindAllString(string(text), -1) {
 			for i, name := range strings.Split(names, "`") {
 				if i%2 == 0 {
-					continue // it lies between two names
+					continue // a separator between two names
 				}
 				if found++; !slices.ContainsFunc(all, func(sc scenario) bool { return sc.name == name }) {
 					t.Errorf("%s names the scenario %s, and there is none", page, name)

@@ -60,7 +60,7 @@ func TestSoakLoad(t *testing.T) {
 			s.Fatalf("it cost: %s", e.Text)
 		}
 	}
-	s.Tell("%v with the processors busy for %.0f %% of the time: nobody was taken for dead, %s led throughout, the slowest answer of clusterctl took %d ms",
+	s.Tell("%v with the CPUs busy %.0f %% of the time: no node was declared dead, %s led throughout, the slowest clusterctl response took %d ms",
 		time.Since(began).Round(time.Second), 100*float64(busyAfter-busyBefore)/float64(allAfter-allBefore), leader.Leader, slowest.Milliseconds())
 }
 

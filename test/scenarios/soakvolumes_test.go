@@ -156,12 +156,12 @@ func lose(s *stage.Stage, times int) {
 	for _, k := range slices.Sorted(maps.Keys(pauses)) {
 		ds := pauses[k]
 		slices.Sort(ds)
-		s.Tell("%s: %d times, the machine's writes paused for %d ms (p50) to %d ms", k, len(ds), ds[(len(ds)-1)/2].Milliseconds(), ds[len(ds)-1].Milliseconds())
+		s.Tell("%s: %d times, the VM's writes paused for %d ms (p50) to %d ms", k, len(ds), ds[(len(ds)-1)/2].Milliseconds(), ds[len(ds)-1].Milliseconds())
 	}
 	s.Tell("%s", s.Must("s1", "csv", "show", volume))
 }
 
-// overwrites waits until the machine has written to all of its region.
+// overwrites waits until the VM has written its whole region.
 func overwrites(s *stage.Stage) {
 	for s.Console().Last() <= guest.Slots {
 		s.Counts()
@@ -178,7 +178,7 @@ func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (paus
 	coordinate(s, node)
 	s.Counts()
 	boots := len(s.Console().Boots)
-	s.Tell("%d: %s coordinates, the machine runs on %s; %s", n, node, host, l.name)
+	s.Tell("%d: %s coordinates, the VM runs on %s; %s", n, node, host, l.name)
 	pulse.Longest()
 	l.do(s, node, atHome)
 	s.Counts()
@@ -195,7 +195,7 @@ func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (paus
 	}
 	s.Acknowledged()
 	found := s.Must(now, "csv", "check", volume)
-	s.Tell("%d: the machine's writes paused for %d ms, and %d ms on the way back; it runs on %s, with %d acknowledged writes, none lost; %s",
+	s.Tell("%d: the VM's writes paused for %d ms, and %d ms on the way back; it runs on %s, with %d acknowledged writes, none lost; %s",
 		n, during.Milliseconds(), after.Milliseconds(), now, s.Console().Last(), strings.TrimSpace(found))
 	return max(during, after), began > 0
 }

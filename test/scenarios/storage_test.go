@@ -10,7 +10,7 @@ import (
 // volume is the name of the stage's volume.
 const volume = "Volume1"
 
-// volumeShown is what a scenario reads of `csv show`.
+// volumeShown holds the fields of `csv show` that scenarios read.
 type volumeShown struct {
 	Coordinator string `json:"coordinator"`
 	On          []struct {
@@ -31,7 +31,7 @@ func showVolume(s *stage.Stage, at string) (v volumeShown) {
 func volumes() []scenario {
 	return []scenario{
 		{
-			name: "volume-moved", story: "the coordinator of the volume is moved to and fro under the running machine", nodes: 2, quick: true,
+			name: "volume-moved", story: "the volume's coordinator is moved back and forth while the VM runs", nodes: 2, quick: true,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				for range 3 {
@@ -56,13 +56,13 @@ func volumes() []scenario {
 			},
 		},
 		{
-			name: "volume-moved-target-dies", story: "the node that is to coordinate the volume loses power as it is asked for", nodes: 2,
+			name: "volume-moved-target-dies", story: "the volume's next coordinator loses power just as the move is requested", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				if showVolume(s, "s1").Coordinator != "s1" {
 					s.Must("s1", "csv", "move", volume, "--to", "s1")
 				}
-				s.Freeze("s1", "noded") // it cannot let go yet
+				s.Freeze("s1", "noded") // so s1 cannot release the volume yet
 				done := make(chan struct{})
 				go func() {
 					defer close(done)

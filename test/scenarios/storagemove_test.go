@@ -14,7 +14,7 @@ const secondVolume = "Volume2"
 // storageMoves covers storage moves between volumes, and faults during them.
 func storageMoves() []scenario {
 	return []scenario{{
-		name: "move-storage", story: "the machine moves to another volume while it writes, and back; a move is cancelled, and clusterd, the machine and the node are lost during one", nodes: 2, fresh: true,
+		name: "move-storage", story: "the VM's storage moves to another volume and back while it writes; a storage move is cancelled, and clusterd, the VM and the node fail during one", nodes: 2, fresh: true,
 		play: storageMoved,
 	}}
 }
@@ -89,19 +89,19 @@ func whileCopied(s *stage.Stage, do func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		out, errs, code := s.Ctl("s1", "vm", "move-storage", stage.Machine, "--to", secondVolume, "--bandwidth", "2MiB")
-		s.Tell("the move between volumes ended with exit status %d: %s%s", code, last(out), last(errs))
+		s.Tell("the storage move ended with exit status %d: %s%s", code, last(out), last(errs))
 		if code == 0 {
 			s.Fatalf("it went to %s", secondVolume)
 		}
 	})
-	s.Eventually("it is being copied", func() error {
+	s.Eventually("the VM's disks are being copied", func() error {
 		if out, code := s.Sh("s1", "ls /ClusterStorage/"+secondVolume+"/"+stage.Machine+"/disk0.raw"); code != 0 {
 			return fmt.Errorf("%s", out)
 		}
 		return nil
 	})
 	do()
-	s.Eventually("it is where it was, and nothing is left", func() error { return livesOn(s, volume, secondVolume) })
+	s.Eventually("the VM is on its original volume, without leftovers", func() error { return livesOn(s, volume, secondVolume) })
 	wg.Wait()
 	s.Counts()
 }

@@ -20,7 +20,7 @@ const (
 func witnesses() []scenario {
 	return []scenario{
 		{
-			name: "modes", story: "the quorum goes from each mode to each while the machine writes", nodes: 2,
+			name: "modes", story: "the quorum mode is changed between every pair of modes while the VM writes", nodes: 2,
 			play: modes,
 		},
 		{
@@ -29,11 +29,11 @@ func witnesses() []scenario {
 			play: diskOnlyHostDies,
 		},
 		{
-			name: "witness-replaced", story: "another LUN becomes the witness while the machine writes; then a node dies, and the new one decides", nodes: 2,
+			name: "witness-replaced", story: "another LUN becomes the witness while the VM writes; then a node dies, and the new witness arbitrates", nodes: 2,
 			play: witnessReplaced,
 		},
 		{
-			name: "witness-lost", story: "the witness's LUN is gone for good: the cluster goes on, and another LUN takes its place", nodes: 2,
+			name: "witness-lost", story: "the witness's LUN is lost permanently: the cluster continues, and another LUN replaces it", nodes: 2,
 			play: witnessLost,
 		},
 		{
@@ -88,7 +88,7 @@ func diskOnlyHostDies(s *stage.Stage) {
 	})
 }
 
-// useSecondWitness overwrites what is there: an earlier scenario may have had a volume on that LUN.
+// useSecondWitness overwrites the LUN, because an earlier scenario may have left a volume on it.
 func useSecondWitness(s *stage.Stage) {
 	s.Must("s1", "quorum", "set", "--witness", secondWitness, "--force")
 }
@@ -131,7 +131,7 @@ func witnessForeign(s *stage.Stage) {
 	stays(s, "s1", func() {
 		f, err := os.OpenFile(s.Lab.LUNFile("S"), os.O_WRONLY, 0)
 		s.Check(err)
-		_, err = f.WriteAt([]byte("someone's books"), 0) // over what may be left of a witness
+		_, err = f.WriteAt([]byte("someone's books"), 0) // overwrites any remains of a witness
 		s.Check(err)
 		s.Check(f.Close())
 		_, errs, code := s.Ctl("s1", "quorum", "set", "--witness", secondWitness)

@@ -18,14 +18,14 @@ import (
 // onVolume is the directory in which scenarios write their own files.
 const onVolume = "/ClusterStorage/" + volume
 
-// writersEnd is how long two programs that write at once may take.
+// writersEnd is the timeout for two programs that write concurrently.
 const writersEnd = 5 * time.Minute
 
 // writers lets programs on both nodes write to one file on a volume concurrently, next to the running VM.
 func writers() []scenario {
 	return []scenario{
 		{
-			name: "two-nodes-write", story: "fio on both nodes at once writes to one file and reads back, each its own half and then every other block; then each verifies what the other wrote", nodes: 2,
+			name: "two-nodes-write", story: "fio writes to one file from both nodes at once and reads it back, first in halves and then in alternating blocks; then each node verifies the other's data", nodes: 2,
 			play: func(s *stage.Stage) {
 				if _, err := exec.LookPath("fio"); err != nil {
 					s.Skip("fio is not installed (Debian: fio)")
@@ -34,7 +34,7 @@ func writers() []scenario {
 			},
 		},
 		{
-			name: "two-nodes-append", story: "programs on both nodes append lines to one file, under an OFD lock at what they see as its end, and under flock with O_APPEND", nodes: 2,
+			name: "two-nodes-append", story: "programs on both nodes append lines to one file, under an OFD lock at the size that they see, and under flock with O_APPEND", nodes: 2,
 			play: func(s *stage.Stage) {
 				appended(s, lockOFD, 3000)
 				appended(s, lockFlock, 2000)
@@ -43,7 +43,7 @@ func writers() []scenario {
 	}
 }
 
-// half is what each node has of the file that both write, in MiB.
+// half is each node's share of the file that both write, in MiB.
 const half = 32
 
 // fio runs the fio benchmark. Pattern data differs from one pass to the next; other data has checksummed

@@ -19,7 +19,7 @@ const (
 	namespace = "quorate-servers"
 	// sharePath is where both servers mount a directory of this computer.
 	sharePath = "/mnt/share"
-	// slowdown is how many times slower than real time the servers' clocks run: their kernels are told a TSC
+	// slowdown is how many times slower than real time the servers' clocks run: their kernels are given a TSC
 	// frequency that is too high by this factor.
 	slowdown     = 4
 	firstNICSlot = 4
@@ -43,7 +43,7 @@ type bed struct {
 
 func bedDir(t *testing.T) string { return filepath.Join(cacheDir(t), "bed") }
 
-// enterBed prepares what needs the outside network, and runs the test again in the namespace.
+// enterBed does the setup that needs the external network, and then reruns the test in the namespace.
 func enterBed(t *testing.T) {
 	_, err := os.Stat("/run/netns/" + namespace)
 	if exists := err == nil; !exists || os.Getenv(keepEnv) == "" {

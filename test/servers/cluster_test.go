@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// status has what the tests read of `clusterctl status -o json`.
+// status holds the fields of `clusterctl status -o json` that the tests read.
 type status struct {
 	Stale    bool
 	Quorum   struct{ Have, Total int }
@@ -73,7 +73,8 @@ func (s *server) awaitVM(t *testing.T, vm string, on *server) {
 	s.awaitStatus(t, vm+" to run on "+on.name, func(st status) bool { return st.runsOn(vm) == on.name })
 }
 
-// awaitHealthy waits until both nodes are up, have all volumes, and have got back what a drain took.
+// awaitHealthy waits until both nodes are up, have all volumes, and have completed any failback after a
+// drain.
 func (b *bed) awaitHealthy(t *testing.T) {
 	t.Helper()
 	b.s1.awaitStatus(t, "both nodes and the witness", func(st status) bool {
@@ -143,7 +144,7 @@ func (b *bed) createVM(t *testing.T, name, image, flags string) {
 	b.s1.run(t, "clusterctl vm add "+name)
 }
 
-// deleteAfterwards removes a VM at the end of the part.
+// deleteAfterwards deletes a VM at the end of the subtest.
 func (b *bed) deleteAfterwards(t *testing.T, name string) {
 	t.Cleanup(func() {
 		if _, err := b.s1.try(fmt.Sprintf("clusterctl vm stop %[1]s --hard || true; clusterctl vm delete %[1]s --yes", name)); err != nil {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// firstHour runs the commands of docs/first-hour.md as they are written, and does what its text says between
-// them. The test's own guest stands in for the Debian image.
+// firstHour runs the commands of docs/first-hour.md verbatim, and performs the manual steps between them. The
+// test's guest replaces the Debian image.
 func firstHour(t *testing.T, b *bed) {
 	b.reset(t)
 	b.install(t, "current.deb")

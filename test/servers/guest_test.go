@@ -37,7 +37,7 @@ type reply struct {
 	at time.Time
 }
 
-// queryInterval is longer than a tick of the guest's timer, at which it answers.
+// queryInterval is longer than one tick of the guest's timer; the guest responds once per tick.
 const queryInterval = 500 * time.Millisecond
 
 // guest asks a VM over the clients' network, as long as the part runs, which writes its disk has acknowledged.
@@ -50,7 +50,7 @@ type guest struct {
 	replies []reply
 }
 
-// observe returns when the guest answers and writes.
+// observe returns the times at which the guest responds and writes.
 func (b *bed) observe(t *testing.T, vm string) *guest {
 	g := b.listen(t, vm)
 	g.awaitWrites(t)

@@ -16,8 +16,8 @@ import (
 // previousRelease is the commit of the package from which the upgrade starts.
 const previousRelease = "31bb8fc5"
 
-// treeScript makes a Debian 13 server in $1, from where this computer gets its packages. It has what Quorate's
-// package depends on, since the servers cannot download anything.
+// treeScript builds a Debian 13 root file system in $1 from the host's package mirror. It includes the
+// dependencies of Quorate's package, since the servers cannot download anything.
 const treeScript = `set -e
 root=$1
 mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Origin: Debian' 'Label: Debian' | head -n1)
@@ -42,8 +42,8 @@ chroot "$root" apt-get install -y -q --no-install-recommends linux-image-amd64
 chroot "$root" apt-get clean
 rm -rf "$root/usr/sbin/policy-rc.d" "$root/var/lib/apt/lists/"* "$root/etc/apt/sources.list"`
 
-// imageScript makes the disk $3/disk.raw of the tree $1 and the files in $2. It leaves out what only costs time
-// at a boot. The files are linked, not copied, so each one that changes is replaced.
+// imageScript builds the disk $3/disk.raw from the tree $1 and the files in $2. It omits services that only
+// slow down the boot. The files are linked, not copied, so a file must be replaced rather than modified.
 const imageScript = `set -e
 root=$3/root
 cp -al "$1" "$root"

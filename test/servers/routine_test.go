@@ -8,7 +8,7 @@ import (
 // staleProcesses lists the processes of noded that run code from a replaced file.
 const staleProcesses = `for pid in $(pidof noded); do grep -l 'r-xp.*(deleted)$' /proc/$pid/maps || true; done`
 
-// needrestart: an update of libc under a needrestart that does not ask.
+// needrestart covers an update of libc with needrestart in non-interactive mode.
 func needrestart(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s1)
 	noAlarms := b.expectNoAlarms(t)
@@ -64,7 +64,7 @@ func restartUnits(t *testing.T, b *bed) {
 // reboot reboots a server on which the VM runs. The VM must leave in time, and come back.
 func (b *bed) reboot(t *testing.T, s *server, g *guest) {
 	noAlarms := b.expectNoAlarms(t)
-	s.try("systemctl reboot") // the connection may end first
+	s.try("systemctl reboot") // the connection may close first
 	s.awaitPower(t, false)
 	b.other(s).awaitVM(t, g.name, b.other(s))
 	g.awaitWrites(t)

@@ -131,7 +131,7 @@ func (a *admin) next(client int) {
 	})
 }
 
-// moveVolume gives a volume another coordinator.
+// moveVolume moves a volume to another coordinator.
 func (a *admin) moveVolume(c *clusterd) {
 	v := a.w.volumes[a.w.e.rand.IntN(len(a.w.volumes))]
 	to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]

@@ -22,7 +22,7 @@ import (
 // storageDir is where volumes are mounted.
 const storageDir = "/ClusterStorage"
 
-// startAgent runs the product's own agent, over this node's noded, machines and clock.
+// startAgent runs the product's agent on this node's simulated noded, VMs and clock.
 func (c *clusterd) startAgent(db *replica) error {
 	a, err := agent.New(newContext(context.Background()), agent.Config{
 		Cluster: clusterAdapter{c}, Server: &agent.Server{Opt: options.Node{Name: c.n.name, StorageDir: storageDir}},

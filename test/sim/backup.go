@@ -66,7 +66,7 @@ type backupCheck struct {
 	// time since which it has been waiting.
 	stored map[uint64]string
 	queued map[uint64]time.Duration
-	jobs   map[string]uint64 // by point
+	jobs   map[string]uint64 // by restore point
 	// Until the time away, the target hangs (if hangs is set) or is full.
 	away  time.Duration
 	hangs bool

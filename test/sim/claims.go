@@ -72,7 +72,7 @@ func (c *claimCheck) replaces(n *node, claim *pb.TaskBegin, volume string) {
 	c.w.done.Replaced++
 }
 
-// left returns what is still claimed or left over in a calm cluster.
+// left describes any claims or leftovers that remain after the cluster has settled.
 func (c *claimCheck) left(s *pb.State) string {
 	if len(s.Claims)+len(s.Leftovers) > 0 && c.w.incarnation == 0 {
 		return fmt.Sprintf("claims or leftovers remain: %v %v", s.Claims, s.Leftovers)

@@ -119,7 +119,7 @@ func (c *clusterd) keepAlive() bool {
 	peers := c.peers()
 	switch st := c.v.v.Status(); {
 	case st.IsLeader:
-		return true // it sends heartbeats anyway
+		return true // the node sends heartbeats anyway
 	case len(peers) >= manyNodes && c.leaderNode() != 0 && c.leaderNode() != c.n.id:
 		peers = []uint64{c.leaderNode()} // only the leader tracks keep-alives
 	}
@@ -455,7 +455,7 @@ func (c *clusterd) proposeWithin(ctx context.Context, cmd *pb.Command) (*pb.Resu
 	return res, nil
 }
 
-// barrier makes what is read from the replica afterwards linearizable.
+// barrier makes subsequent reads from the replica linearizable.
 func (c *clusterd) barrier() error {
 	end := c.w.e.now + readTimeout
 	for c.w.e.now < end {

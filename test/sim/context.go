@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// simContext is a context that ends by the simulated clock. It offers AfterFunc,
-// so that what the product derives from it starts no goroutine.
+// simContext is a context that expires by the simulated clock. It implements AfterFunc, so that contexts
+// derived from it start no goroutine.
 type simContext struct {
 	parent context.Context
 	done   chan struct{}

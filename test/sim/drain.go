@@ -41,7 +41,7 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 	for _, name := range sorted(s.Groups) {
 		g := s.Groups[name]
 		if g.Type == cluster.TypeCluster {
-			continue // it may have no owner
+			continue // the group may have no owner
 		}
 		key := inGroup{incarnation, name}
 		was, known := c.owners[key]

@@ -302,7 +302,7 @@ func (c *coroutine) end() {
 	delete(c.p.e.all, c)
 }
 
-// park gives control back until the coroutine is resumed.
+// park yields to the engine until the coroutine is resumed.
 func (c *coroutine) park() {
 	if c.p.dead || !c.yield(struct{}{}) || c.p.dead {
 		panic(unwound{})
@@ -319,7 +319,7 @@ func (e *engine) close() {
 	}
 }
 
-// signal lets one coroutine wait for something that happens once.
+// signal lets one coroutine wait for a one-time event.
 type signal struct {
 	c    *coroutine
 	done bool

@@ -180,7 +180,7 @@ func (f *faults) losses() {
 	f.w.e.after(3*third-time.Second, nil, f.w.checks.liveness.judge)
 }
 
-// calm ends all faults, and pauses the administrators after a while.
+// calm repairs all faults, and pauses the administrators after a while.
 func (f *faults) calm() {
 	f.calmed = true
 	f.w.tell("world", "all faults are mended")

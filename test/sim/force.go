@@ -18,7 +18,7 @@ import (
 // forcedReplica is a database into which a log is replayed for `quorum force`.
 type forcedReplica struct {
 	db *cluster.Database
-	// applied is the term of each entry that it was given, by its index.
+	// applied maps the index of each applied entry to its term.
 	applied map[uint64]uint64
 }
 

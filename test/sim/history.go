@@ -78,7 +78,7 @@ var model = porcupine.Model{
 		if in.write {
 			return true, in.value
 		}
-		// A read that was not answered may have seen anything.
+		// A read without a response may have returned any value.
 		return output == nil || output.(pb.Desire) == state.(pb.Desire), state
 	},
 }

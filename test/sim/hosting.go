@@ -195,8 +195,7 @@ var _ witness.Clock = (*hosting)(nil)
 // Now implements witness.Clock.
 func (h *hosting) Now() time.Time { return h.c.n.now() }
 
-// Sleep implements witness.Clock. The one thing that wakes it is the end of the
-// voter.
+// Sleep implements witness.Clock. It returns early only when the voter stops.
 func (h *hosting) Sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	s := h.c.w.e.signal()
 	c := contextOf(ctx)

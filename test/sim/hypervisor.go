@@ -22,7 +22,7 @@ type machine struct {
 	running, incoming bool
 	ran               bool // the vCPUs have run at some time
 	paused            string
-	silent            time.Duration // since when its guest hangs; 0: it does not
+	silent            time.Duration // the time since which its guest has hung, or 0
 	stopped           time.Duration // when its process last began to hang
 	count             uint64
 	stint             uint64   // the run period in which its memory last changed (see machineCheck)

@@ -52,7 +52,7 @@ func unevenSilence(w *world) {
 				voter.startClusterd()
 				return
 			}
-			link(w, deaf, voter, true) // else the voter would always ask first
+			link(w, deaf, voter, true) // otherwise the voter would always campaign first
 			w.e.after(w.e.between(1500*time.Millisecond, 1900*time.Millisecond), nil, func() { link(w, deaf, voter, false) })
 		})
 	})

@@ -76,8 +76,8 @@ func (s *store) lose() {
 	clear(s.dirty)
 }
 
-// localDisk is a node's own disk, as one process has it open. Writes go to the
-// kernel's cache at once; a flush takes its time.
+// localDisk is a node's local disk, as opened by one process. Writes reach the page cache immediately; a
+// flush takes simulated time.
 type localDisk struct {
 	w    *world
 	n    *node

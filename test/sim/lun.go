@@ -19,7 +19,7 @@ type lun struct {
 	name  string
 	table *disk.Memory
 	s     *store
-	down  bool          // the target does not answer
+	down  bool          // the target does not respond
 	gone  bool          // the LUN was deleted or unmapped
 	slow  time.Duration // added to each command
 	// aborts makes one in this many commands report an abort, whether or not it was executed.
@@ -76,7 +76,7 @@ type nexus struct {
 	// purpose is the nexus's name without the path, and on is its current session.
 	purpose string
 	on      *login
-	key     disk.Key // for the checkers: what a volume's attachment writes with
+	key     disk.Key // for the checkers: the key with which a volume's attachment writes
 	closed  bool
 	// broken: the session was lost; the next command that arrives makes another.
 	broken bool

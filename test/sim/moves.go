@@ -30,7 +30,7 @@ type control struct {
 	w      *world
 	source *sourceEnd
 	target *targetEnd
-	heard  [2]time.Duration // when the source's, the target's end last heard the other
+	heard  [2]time.Duration // when the source and the target each last heard from the other
 	closed bool
 	queued [2]time.Duration // when the last message in each direction arrives
 }
@@ -120,7 +120,7 @@ func (*sourceEnd) Own() int64 { return 0 }
 // To implements agent.Transfer.
 func (x *sourceEnd) To() string { return fmt.Sprintf("s%d", x.act.To) }
 
-// drive runs the step machine to its end.
+// drive runs the state machine to completion.
 func (x *sourceEnd) drive() {
 	e := x.c.w.e
 	x.step(x.status())

@@ -115,7 +115,7 @@ func TestMutantsAreCaught(t *testing.T) {
 	}
 }
 
-// TestMutant looks for a violation of the mutant that the environment names.
+// TestMutant searches for a violation caused by the mutant that the environment selects.
 func TestMutant(t *testing.T) {
 	for _, m := range mutants {
 		if m.name != os.Getenv(chosen) {

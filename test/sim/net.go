@@ -21,7 +21,7 @@ func (t *network) delay(link [2]uint64) time.Duration {
 		return -1
 	}
 	d := e.between(80*time.Microsecond, 400*time.Microsecond) + t.slow[link]
-	if e.chance(300) { // others overtake it
+	if e.chance(300) { // later messages overtake this one
 		d += e.between(0, 60*time.Millisecond)
 	}
 	return d

@@ -28,7 +28,7 @@ type node struct {
 	wallOff time.Duration
 
 	disk    *localDisk
-	member  bool // it was enrolled, and has a log
+	member  bool // the node was enrolled, and has a log
 	keeping persistentState
 	// pathLost is the set of LUNs that the node cannot reach.
 	pathLost map[*lun]bool
@@ -43,9 +43,9 @@ type node struct {
 	tool     *process // a process that runs instead of clusterd
 
 	powered, frozen bool
-	scrapped        bool            // taken away for good: nothing powers it on
+	scrapped        bool            // permanently removed: never powered on again
 	broken          bool            // no QEMU can be started
-	cutOff          bool            // it has no path to the roles' LUNs
+	cutOff          bool            // the node has no path to the LUNs of resource groups
 	ownMounts       map[string]bool // groups' LUNs
 	slowStart       time.Duration   // extra delay when starting a VM
 	boots           int

@@ -92,7 +92,7 @@ func (d *noded) killMachines() {
 	d.n.machines = nil
 }
 
-// renew asks for the lease once.
+// renew makes one attempt to renew the lease.
 func (d *noded) renew() {
 	if d.state != "waiting" && d.state != "active" {
 		return
@@ -194,7 +194,7 @@ func (d *noded) granted(from, epoch uint64, sent time.Duration, a leaseAnswer) b
 	return true
 }
 
-// watch fences the node when the lease ends.
+// watch fences the node when the lease expires.
 func (d *noded) watch() {
 	if d.watched {
 		return
@@ -672,7 +672,7 @@ func (a *attached) metadata() bool {
 	return true
 }
 
-// status is the volume's state, as the database knows it.
+// status returns the volume's state in the form that the database uses.
 func (a *attached) status() (state, reason string) {
 	switch {
 	case a.g.Fenced() != nil:
@@ -693,7 +693,7 @@ const (
 type stamp struct {
 	kind  uint64
 	node  uint64
-	epoch uint64 // of the coordinator, or the number of the machine's process
+	epoch uint64 // the coordinator's epoch, or the number of the VM's process
 	group uint64
 	count uint64
 }

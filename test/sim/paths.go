@@ -40,7 +40,7 @@ type twoPaths struct{ *nexus }
 
 var _ disk.Multipath = twoPaths{}
 
-// Paths implements disk.Multipath; nobody in the simulator looks at them.
+// Paths implements disk.Multipath. The simulator does not use the result.
 func (twoPaths) Paths() []disk.Path { return nil }
 
 // Reachable implements disk.Multipath.

@@ -27,7 +27,7 @@ type policies struct {
 	apart    [][]string
 }
 
-// policySeen is what a group was after the last command.
+// policySeen is a group's state after the last command.
 type policySeen struct {
 	owner, epoch uint64
 	failed       bool
@@ -90,7 +90,7 @@ func (c *policyCheck) reaches(s *pb.State, group string, to uint64, since time.D
 	}
 }
 
-// assigned counts a machine's failovers.
+// assigned counts a VM's failovers.
 func (c *policyCheck) assigned(incarnation uint64, s *pb.State, atMs int64, k *pb.GroupAssign) {
 	key := inGroup{incarnation, k.Name}
 	was, g := c.seen[key], s.Groups[k.Name]
@@ -205,7 +205,7 @@ func (a *admin) policy(c *clusterd, g string) {
 	a.proposeAndLog(c, fmt.Sprintf("sets %v of the policy of %s: %s", fields, g, describe(p)), cmd)
 }
 
-// rule keeps two machines apart or together, or removes a rule.
+// rule adds an affinity or anti-affinity rule for two VMs, or removes a rule.
 func (a *admin) rule(c *clusterd, g string) {
 	other := a.w.groups[a.w.e.rand.IntN(len(a.w.groups))]
 	name := "r" + g

@@ -9,7 +9,7 @@ import (
 // transfer is one side of QEMU's own migration, modeled on its observed behavior: see migration/DESIGN.md.
 type transfer struct {
 	state migration.Transfer
-	run   migration.Run // while it does not run
+	run   migration.Run // the run state while the VM is not running
 	relay *relay
 	// settling means that the VM pauses once its last write has completed.
 	settling bool

@@ -19,7 +19,7 @@ import (
 // machines manages a node's VMs for its clusterd. It is a fake of resources/vm.
 type machines struct{ c *clusterd }
 
-// handle is a machine's process. It implements agent.Machine.
+// handle refers to a VM's process. It implements agent.Machine.
 type handle struct {
 	m *machine
 	c *clusterd
@@ -114,7 +114,7 @@ func (s machines) NewHome(_ context.Context, from, to string, act cluster.MoveSt
 // RemoveHome implements agent.Machines.
 func (s machines) RemoveHome(path string, move uint64) error {
 	volume, group := placeOf(path)
-	s.c.w.e.sleep(s.c.w.e.between(time.Millisecond, time.Second)) // a removal takes its time
+	s.c.w.e.sleep(s.c.w.e.between(time.Millisecond, time.Second)) // a removal takes simulated time
 	if !s.c.usable(volume) {
 		return fmt.Errorf("%s is not reached", volume)
 	}

@@ -136,7 +136,7 @@ func (p *peerSite) send(ctx context.Context, d backupData, job backupjob.Job) (*
 	return point, nil
 }
 
-// applied follows the roles through the cluster's log.
+// applied tracks the replication roles as the cluster's log is applied.
 func (p *peerSite) applied(s *pb.State) {
 	for _, name := range sorted(s.Replicas) {
 		p.standby[name] = s.Replicas[name].Role == pb.ReplicaRole_REPLICA_ROLE_STANDBY

@@ -10,7 +10,7 @@ import (
 // In a memory-constrained cluster all VMs have the same size and may run on every node, so simple counting
 // decides whether a node loss can be absorbed.
 
-// machineMemory is what a machine needs, in MiB.
+// machineMemory is the memory that a VM needs, in MiB.
 const machineMemory = 512
 
 // isShort reports whether the cluster has little memory and keeps a failover reserve.
@@ -34,7 +34,7 @@ type reserveCheck struct {
 // reserved is a snapshot of the cluster's capacity.
 type reserved struct {
 	up     map[uint64]capacity
-	wanted int // machines that are to run
+	wanted int // VMs that should be running
 	lost   int // those of them whose node is down
 	// spare is the number of further node losses that can be absorbed, based on the last time when all VMs
 	// had a node. A negative value means no guarantee.

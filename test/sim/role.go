@@ -32,10 +32,10 @@ func addRole(do func(*pb.Command), name string, owner uint64, disk int) {
 	}}}})
 }
 
-// unreached are the roles' LUNs to which a node has no path.
+// unreached returns the resource groups' LUNs to which a node has no path.
 func (n *node) unreached() (out []string) {
 	if n.cutOff {
-		for _, name := range n.w.groups[1:] { // the first is a machine
+		for _, name := range n.w.groups[1:] { // the first group is a VM
 			out = append(out, ownLUN(name))
 		}
 	}
@@ -53,7 +53,7 @@ func (n *node) cutLUNs() (restore func()) {
 	return func() { n.cutOff = false }
 }
 
-// isRole reports whether a process is a role's.
+// isRole reports whether a process belongs to a resource group rather than a VM.
 func (m *machine) isRole() bool { return m.volume == "" }
 
 // hold simulates the holder process, to which noded reports the lease. When the lease expires, the holder

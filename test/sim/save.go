@@ -16,7 +16,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// stateFile is a machine's saved state on its volume.
+// stateFile is a VM's saved state on its volume.
 type stateFile struct {
 	stint uint64 // the run period of the saved memory (see machineCheck); 0 if the file is incomplete
 	used  int    // how many processes have resumed from it
@@ -133,7 +133,7 @@ func (s machines) Restore(ctx context.Context, folder, path string, _ vm.StateIn
 
 var errNotSaved = errors.New("it could not be saved")
 
-// Save implements agent.Machine: it pauses once its disk has answered.
+// Save implements agent.Machine. The VM pauses once its pending disk I/O has completed.
 func (h *handle) Save(ctx context.Context, path string) (info vm.StateInfo, err error) {
 	h.c.w.checks.backup.noCapture(h.m, "is saved")
 	m, c := h.m, h.c

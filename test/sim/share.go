@@ -13,10 +13,9 @@ import (
 	"quorate/quorum/witness"
 )
 
-// fileServer is an NFSv4 server with one export (RFC 8881): locks are leased to
-// clients, reclaimed in a grace period after a restart, and broken when their client
-// was silent for its lease. What was written and not committed may be lost with the
-// server's power; a client keeps it until then, and sends it again.
+// fileServer is an NFSv4 server with one export (RFC 8881). Locks are leased to clients, reclaimed in a grace
+// period after a restart, and broken when their client's lease expires. Uncommitted writes may be lost when
+// the server loses power, so a client keeps them until they are committed, and resends them.
 type fileServer struct {
 	w     *world
 	files map[string]*shareFile // by path
@@ -24,11 +23,11 @@ type fileServer struct {
 	down  bool
 	slow  time.Duration // added to each call
 	lease time.Duration
-	// courteous: the state of a silent client is kept until another one wants what it
-	// holds, as Linux does since 5.19.
+	// courteous means that a silent client's state is kept until another client requests a conflicting lock,
+	// as in Linux since 5.19.
 	courteous bool
 	boot      int           // raised at each restart
-	grace     time.Duration // until when locks are reclaimed, and no others given
+	grace     time.Duration // the end of the grace period, in which locks can only be reclaimed
 	// reclaims are the clients that may take their locks back in the grace period.
 	reclaims map[*mount]bool
 }
@@ -62,11 +61,11 @@ func (s *fileServer) restart(power bool) {
 	s.grace = s.w.e.now + s.lease
 }
 
-// shareFile is a file as the server has it.
+// shareFile is the server's copy of a file.
 type shareFile struct {
 	s      *store
 	size   int64
-	gone   bool // it was removed
+	gone   bool // the file was removed
 	holder *shareHead
 }
 
@@ -76,12 +75,12 @@ type mount struct {
 	n     *node
 	dead  bool
 	boot  int           // the server boot in which the client's state was established
-	seen  time.Duration // when the server heard of it last
+	seen  time.Duration // when the server last heard from the client
 	heads []*shareHead  // that are open
-	// pending is what was written and is not known to be committed, by file and block.
+	// pending holds the writes that are not known to be committed, by file and block.
 	pending map[*shareFile]map[int64][]byte
 	ticks   bool
-	met     bool // the server has heard of it
+	met     bool // the client has contacted the server
 }
 
 var _ witness.Files = shareFiles{}
@@ -210,7 +209,7 @@ func (f shareFiles) call(ctx context.Context, early bool, do func() error) error
 			var back func()
 			back = func() {
 				switch {
-				case m.s.boot != boot: // the answer was lost with the server
+				case m.s.boot != boot: // the response was lost when the server restarted
 					again()
 				case !m.reached():
 					e.after(e.between(50*time.Millisecond, 800*time.Millisecond), nil, back)

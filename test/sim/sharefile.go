@@ -15,8 +15,8 @@ import (
 type shareHead struct {
 	shareFiles
 	f      *shareFile
-	locked bool // as the client has it
-	lost   bool // the lock that it had was broken
+	locked bool // the client's view of the lock
+	lost   bool // the server broke this file's lock
 	closed bool
 }
 
@@ -90,7 +90,7 @@ func (h *shareHead) Unlock(ctx context.Context) error {
 	})
 }
 
-// Close implements witness.Head: the kernel tells the server when it reaches it.
+// Close implements witness.Head. The kernel notifies the server once the server is reachable.
 func (h *shareHead) Close() error {
 	h.closed = true
 	return nil

@@ -17,7 +17,7 @@ const fixed = 12
 
 var found = []uint64{1795530901471301803}
 
-// check runs a seed and reports what it violates, with the shortest story of it.
+// check runs a seed and reports any violation, with the shortest event log that reproduces it.
 func check(t *testing.T, opt Options) Result {
 	t.Helper()
 	r := Run(opt)

@@ -35,8 +35,8 @@ var (
 // directory is never removed. Forcing quorum may lose a storage move that other nodes committed.
 type storageCheck struct {
 	w       *world
-	folders map[string]map[string]*folder // by machine and volume
-	written map[string]int                // how often a machine has written
+	folders map[string]map[string]*folder // by VM and volume
+	written map[string]int                // number of writes, by VM
 }
 
 // begins is called for each initial VM.
@@ -44,14 +44,14 @@ func (c *storageCheck) begins(group, volume string) {
 	c.folders[group] = map[string]*folder{volume: {whole: true}}
 }
 
-// starts is called when a process of a machine is made.
+// starts is called when a VM's process is created.
 func (c *storageCheck) starts(m *machine) {
 	if f := c.folders[m.group][m.volume]; (f == nil || !f.whole) && c.w.incarnation == 0 {
 		c.w.fail("storage", "%s starts on %s from %s, which lacks some of its writes", m.group, m.n.name, m.volume)
 	}
 }
 
-// wrote is called when a machine writes.
+// wrote is called when a VM writes.
 func (c *storageCheck) wrote(m *machine) {
 	c.written[m.group]++
 	for volume, f := range c.folders[m.group] {

@@ -10,7 +10,7 @@ import (
 type theme struct {
 	name   string
 	faults []chance
-	// operations are what the administrators do.
+	// operations are the actions of the administrators.
 	operations []chance
 }
 

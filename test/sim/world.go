@@ -16,9 +16,9 @@ import (
 	"quorate/quorum/witness"
 )
 
-// Options say what to simulate.
+// Options configure a simulation run.
 type Options struct {
-	// Seed makes the run: the same one gives the same run.
+	// Seed determines the run: the same seed gives the same run.
 	Seed uint64
 	// Length is of the run, in simulated time.
 	Length time.Duration
@@ -32,7 +32,7 @@ type Options struct {
 	Groups int
 	// Theme is the theme of every storm (see Themes). If it is empty, each storm picks its own.
 	Theme string
-	// Story keeps the log of what happened.
+	// Story enables the event log.
 	Story bool
 	// Skip are the faults, by number, that are left out.
 	Skip map[int]bool
@@ -57,10 +57,10 @@ type Options struct {
 // DefaultLength is the default simulated time of a run.
 const DefaultLength = 20 * time.Minute
 
-// Result is how a run ended.
+// Result is the outcome of a run.
 type Result struct {
 	Seed uint64
-	// Violation is what a checker found, or nil.
+	// Violation is the invariant violation that a checker found, or nil.
 	Violation *Violation
 	// Simulated is the simulated time that the run reached.
 	Simulated time.Duration
@@ -116,7 +116,7 @@ type Done struct {
 	Forced, Superseded, Lost int
 	// TwoClusters counts how often two incarnations of the cluster were active at once.
 	TwoClusters int
-	// Format is that of the database.
+	// Format is the format version of the database.
 	Format uint32
 }
 
@@ -164,7 +164,7 @@ func (d *Done) add(o Done) {
 	d.Format = max(d.Format, o.Format)
 }
 
-// Violation is what a checker found.
+// Violation is a broken invariant that a checker found.
 type Violation struct {
 	Checker string
 	At      time.Duration
@@ -174,7 +174,7 @@ type Violation struct {
 // Error implements error.
 func (v *Violation) Error() string { return fmt.Sprintf("%s at %v: %s", v.Checker, v.At, v.What) }
 
-// world is everything in one run.
+// world holds the whole state of one run.
 type world struct {
 	e       *engine
 	opt     Options
@@ -199,11 +199,11 @@ type world struct {
 	groups       []string
 	// pauseFirst means that this QEMU version must be paused during a migration.
 	pauseFirst bool
-	logSize    int64 // of each node's log, in bytes: a small one turns over often
+	logSize    int64 // size of each node's log, in bytes; a small log wraps around often
 	added      int   // nodes since the beginning
 	pids       int
 	qemus      int
-	states     map[stateKey]*stateFile // of machines, on their volumes
+	states     map[stateKey]*stateFile // the VMs' saved states on their volumes
 	lastSave   uint64
 }
 
@@ -248,12 +248,12 @@ func Run(opt Options) (res Result) {
 	return res
 }
 
-// fail ends the run.
+// fail stops the run with a violation.
 func (w *world) fail(checker, format string, a ...any) {
 	panic(&Violation{Checker: checker, At: w.e.now, What: fmt.Sprintf(format, a...)})
 }
 
-// tell adds a line to the story.
+// tell adds a line to the event log.
 func (w *world) tell(who, format string, a ...any) {
 	if w.opt.Story {
 		w.story = append(w.story, fmt.Sprintf("%10.3f  %-8s  %s", w.e.now.Seconds(), who, fmt.Sprintf(format, a...)))
@@ -296,8 +296,7 @@ const (
 	volumeSize  = 1 << 30
 )
 
-// begin founds the cluster, as `cluster create` and what follows leave it, and
-// starts its nodes.
+// begin creates the cluster in the state after `cluster create` and the usual setup, and starts its nodes.
 func (w *world) begin() {
 	n := w.opt.Nodes
 	if n == 0 {
@@ -434,5 +433,5 @@ func encode(c *pb.Command) []byte {
 	return b
 }
 
-// Text is the story in one string.
+// Text returns the event log as one string.
 func (r Result) Text() string { return strings.Join(r.Story, "\n") + "\n" }

@@ -81,7 +81,7 @@ func (s *Stage) Voting(node string, want ...string) {
 	s.Tell("%s: votes are with %s", node, strings.Join(want, ", "))
 }
 
-// StatusOf asks a node for the status.
+// StatusOf returns the cluster status as the given node reports it.
 func (s *Stage) StatusOf(node string) (st Status, err error) {
 	s.t.Helper()
 	out, errs, code := s.Ctl(node, "status", "-o", "json")
@@ -220,15 +220,15 @@ func (s *Stage) Home(node string) {
 	if owner, _, _ := s.MustStatus(node).Owner(); owner == node {
 		return
 	}
-	s.Eventually("the machine is moved to "+node, func() error {
+	s.Eventually("the VM is migrated to "+node, func() error {
 		out, errs, code := s.Ctl(node, "live-migrate", Machine, "--to", node)
 		if code != 0 {
-			s.Tell("the move to %s failed: %s", node, errs)
+			s.Tell("the migration to %s failed: %s", node, errs)
 			return fmt.Errorf("exit status %d: %s%s", code, out, errs)
 		}
 		return nil
 	})
-	s.Tell("the machine was moved to %s", node)
+	s.Tell("the VM was migrated to %s", node)
 	s.Counts()
 }
 
@@ -253,7 +253,7 @@ func (s *Stage) ProcessesOf(node, machine string) int {
 // MovedTo waits until the VM runs on a node with an epoch later than before.
 func (s *Stage) MovedTo(node string, before uint64) {
 	s.t.Helper()
-	s.Eventually("the machine moved to "+node, func() error {
+	s.Eventually("the VM migrated to "+node, func() error {
 		st, err := s.StatusOf(node)
 		if err != nil {
 			return err
@@ -263,15 +263,15 @@ func (s *Stage) MovedTo(node string, before uint64) {
 		}
 		return nil
 	})
-	s.Tell("the machine runs on %s", node)
+	s.Tell("the VM runs on %s", node)
 }
 
-// Release ends the quarantine of nodes that the test has failed repeatedly.
+// Release clears the quarantine of nodes that the test has failed repeatedly.
 func (s *Stage) Release(from string, st Status) {
 	s.t.Helper()
 	for _, n := range st.Nodes {
 		if n.State == "quarantined" {
-			_, _, _ = s.Ctl(from, "node", "quarantine", "clear", n.Name) // another node may have been asked
+			_, _, _ = s.Ctl(from, "node", "quarantine", "clear", n.Name) // the quarantine may already have been cleared through another node
 		}
 	}
 }

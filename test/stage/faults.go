@@ -61,7 +61,7 @@ func (s *Stage) Heal(node string, networks ...string) {
 // so that connections stay open but stall.
 func (s *Stage) DropPort(node, port string) {
 	s.t.Helper()
-	s.Tell("%s: what it sends to port %s is lost", node, port)
+	s.Tell("%s: its outgoing packets to port %s are dropped", node, port)
 	s.run(node, "ip", "rule", "add", "pref", "10", "ipproto", "tcp", "dport", port, "blackhole")
 }
 
@@ -100,7 +100,7 @@ func (s *Stage) Replace(node string) {
 	s.run(node, "pkill", "-HUP", "-f", Keeper)
 }
 
-// KillHolder ends the process that holds a node's mounts.
+// KillHolder kills the process that holds a node's mounts.
 func (s *Stage) KillHolder(node string) {
 	s.t.Helper()
 	s.Tell("%s: the holder is killed", node)
@@ -137,7 +137,7 @@ func (s *Stage) HolderOf(node string) string {
 // Crash kills the VM's process on a node.
 func (s *Stage) Crash(node string) {
 	s.t.Helper()
-	s.Tell("%s: the machine's process is killed", node)
+	s.Tell("%s: the VM's process is killed", node)
 	s.run(node, "pkill", "-KILL", "-f", "qemu-system.*guest="+Machine)
 }
 
@@ -188,7 +188,7 @@ const serveFor = 20 * time.Millisecond
 // may take that long.
 func (s *Stage) WhileSANIsSlow(pause time.Duration, play func()) {
 	s.t.Helper()
-	s.Tell("the SAN gets slow: an answer takes up to %v", pause)
+	s.Tell("the SAN slows down: a response takes up to %v", pause)
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() { done <- s.slow(pause, stop) }()
 	defer func() {
@@ -223,7 +223,7 @@ const stateDir = "/var/lib/quorate"
 // nothing for blocks of zeros, like thin-provisioned storage. A power cut loses it.
 func (s *Stage) LittleRoom(node string) {
 	s.t.Helper()
-	s.Tell("%s: its disk has little room left", node)
+	s.Tell("%s: its disk is nearly full", node)
 	s.Signal(node, "clusterd", syscall.SIGTERM)
 	s.run(node, "sh", "-ec", "mkdir -p /run/was && cp -a "+stateDir+"/. /run/was/ && mount -t tmpfs -o size=16m tmpfs "+stateDir+
 		" && cp -a --sparse=always /run/was/. "+stateDir+"/ && rm -r /run/was")
@@ -240,7 +240,7 @@ func (s *Stage) FillDisk(node string) {
 // FreeDisk undoes FillDisk.
 func (s *Stage) FreeDisk(node string) {
 	s.t.Helper()
-	s.Tell("%s: its disk has room again", node)
+	s.Tell("%s: its disk has free space again", node)
 	s.run(node, "rm", stateDir+"/someones")
 }
 

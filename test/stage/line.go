@@ -94,7 +94,7 @@ func (l *Line) copy(to, from net.Conn) {
 	_ = to.Close()
 }
 
-// Cut ends all connections, and refuses new ones until Mend.
+// Cut closes all connections, and refuses new ones until Mend.
 func (l *Line) Cut() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -25,7 +25,7 @@ umount /proc/stat`
 // called.
 func (s *Stage) Busy(node string, percent int) (undo func()) {
 	s.t.Helper()
-	s.Tell("%s: its processors are busy for %d %% of the time", node, percent)
+	s.Tell("%s: its CPUs are busy %d %% of the time", node, percent)
 	s.run(node, "touch", "/run/stat.busy")
 	done := make(chan error, 1)
 	s.wg.Go(func() {

@@ -54,7 +54,7 @@ func (s *Stage) Console() guest.Console {
 func (s *Stage) Counts() {
 	s.t.Helper()
 	from := s.Console().Last()
-	s.Eventually("the machine writes", func() error {
+	s.Eventually("the VM writes", func() error {
 		if now := s.Console().Last(); now < from+5 {
 			return fmt.Errorf("its last number is %d, was %d", now, from)
 		}

@@ -117,7 +117,7 @@ func (s *Stage) Tell(format string, a ...any) {
 	s.t.Logf("%7.1f s  %s", time.Since(s.began).Seconds(), fmt.Sprintf(format, a...))
 }
 
-// Fatalf ends the test.
+// Fatalf fails and stops the test.
 func (s *Stage) Fatalf(format string, a ...any) {
 	s.t.Helper()
 	s.t.Fatalf(format, a...)

@@ -83,7 +83,7 @@ func files(ctx context.Context, t *testing.T, root string) map[string][]byte {
 	m.All["lib/systemd/system-generators/db"] = []byte(generator)
 	m.All["etc/machine-id"] = []byte(strings.Repeat("0123456789abcdef", 2) + "\n")
 	m.All["etc/quorate/enroll.key"] = []byte("MDEyMzQ1Njc4OWFiY2RlZjAxMjM0NTY3ODlhYmNkZWY=\n")
-	m.All["etc/quorate/clusterd.yaml"] = []byte("name: s1\nprofile: wan\n") // what is emulated answers late
+	m.All["etc/quorate/clusterd.yaml"] = []byte("name: s1\nprofile: wan\n") // an emulated server responds slowly
 	return m.All
 }
 
@@ -92,14 +92,14 @@ const generator = `#!/bin/busybox sh
 /bin/busybox mkdir "$1/db.service.wants" && exec /bin/busybox ln -s /lib/systemd/system/db@.service "$1/db.service.wants/db@15-main.service"
 `
 
-// units are those of the machine beside systemd's and those of the package.
+// units are the VM's units in addition to those of systemd and the package.
 var units = map[string]string{
 	"default.target": "[Unit]\nWants=systemd-journald.service tests.service\n",
-	// What it says goes to the console, which is read outside.
+	// The unit's output goes to the console, which the host reads.
 	"tests.service": "[Service]\nStandardOutput=tty\nTTYPath=/dev/ttyS0\nEnvironment=" + insideEnv + "=1 HOME=/\n" +
 		fmt.Sprintf(`ExecStart=/bin/busybox sh -c "/bin/systemd.test -test.v -test.run '^TestOnSystemd$$' -test.timeout %v; echo %s $?; poweroff -f"`, bootLimit-time.Minute, minivm.Ended) + "\n",
 
-	// The units of groups. The first restarts by itself whenever it can.
+	// The units that groups use. The first has systemd's automatic restart enabled.
 	"web.service": "[Service]\nExecStart=/bin/sleep 100000\nRestart=always\nRestartSec=50ms\n[Install]\nWantedBy=multi-user.target\n",
 	"web.timer":   "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n",
 	"pg@.service": "[Service]\nType=forking\nExecStart=/bin/busybox sh -c 'echo %i >/run/pg; sleep 100000 &'\n",

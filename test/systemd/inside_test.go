@@ -30,7 +30,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// run runs a program, and returns all that it says.
+// run runs a program, and returns its combined output.
 func run(name string, args ...string) (string, error) {
 	out, err := exec.Command(name, args...).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
@@ -63,7 +63,7 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 	return time.Since(began)
 }
 
-// property is one of a unit's, as systemd has it.
+// property returns a unit's property as systemd reports it.
 func property(t *testing.T, unit, name string) string {
 	t.Helper()
 	return does(t, "systemctl", "show", "--property="+name, "--value", unit)
@@ -79,7 +79,7 @@ func processes(unit string) []string {
 	return out
 }
 
-// refused tells that systemd does not start a unit by itself.
+// refused checks that systemd refuses to start a unit on its own.
 func refused(t *testing.T, unit, when string) {
 	t.Helper()
 	if out, err := run("systemctl", "start", unit); err == nil || !strings.Contains(out, "Assertion failed") {
@@ -267,7 +267,7 @@ func lateStart(t *testing.T) {
 	began := make(chan struct{})
 	go func() {
 		defer close(began)
-		_, _ = run("/usr/bin/clusterctl", "group", "start", "late") // it is waited for below
+		_, _ = run("/usr/bin/clusterctl", "group", "start", "late") // the result is awaited below
 	}()
 	begins := func() bool { _, err := os.Stat("/run/begins"); return err == nil }
 	until(t, "it begins to start", begins)

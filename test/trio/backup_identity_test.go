@@ -173,7 +173,7 @@ func TestRetentionContinuesBesideADamagedIndex(t *testing.T) {
 	if b.must(nil, err); len(list.Msg.Faults) != 1 || !strings.Contains(list.Msg.Faults[0], "backup remove m@"+bad.Id) {
 		t.Errorf("the list has the faults %q, want one for %s, by which `backup list` fails", list.Msg.Faults, bad.Id)
 	}
-	b.Until("the damaged point is removed", func() bool { // the removal of the expired one may still hold the lock
+	b.Until("the damaged point is removed", func() bool { // the removal of the expired restore point may still hold the lock
 		_, err := b.api.BackupRemove(t.Context(), connect.NewRequest(&apipb.BackupRemoveRequest{Point: &apipb.BackupChoice{Machine: "m", Point: bad.Id}}))
 		return err == nil
 	})

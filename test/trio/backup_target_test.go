@@ -60,7 +60,7 @@ func TestScheduleRemovesExpiredPointsFromAFullTarget(t *testing.T) {
 	b := newBackupBench(t)
 	marker, err := os.ReadFile(filepath.Join(b.target, "quorate-backups.json"))
 	b.must(nil, err)
-	if err := unix.Mount("tmpfs", b.target, "tmpfs", 0, "size=3m"); err != nil { // for two points
+	if err := unix.Mount("tmpfs", b.target, "tmpfs", 0, "size=3m"); err != nil { // enough space for two restore points
 		t.Skipf("cannot mount a small file system: %v", err)
 	}
 	t.Cleanup(func() { unix.Unmount(b.target, unix.MNT_DETACH) })

@@ -81,7 +81,7 @@ func waysOutOfAFullVolume(t fullTest) {
 	for _, name := range []string{"moved", "deleted", "shrunk"} {
 		t.createWithTwoDisks(name)
 		t.move(name, smallVolume)
-		t.must(nil, os.Remove(filepath.Join(t.small, name, ".storage-move"))) // the next move would reuse its block
+		t.must(nil, os.Remove(filepath.Join(t.small, name, ".storage-move"))) // the next storage move would reuse its block
 	}
 	t.must(nil, os.MkdirAll(filepath.Join(t.small, ".media"), 0o755))
 	t.must(nil, os.WriteFile(filepath.Join(t.small, ".media", "setup.iso"), []byte("image"), 0o644))

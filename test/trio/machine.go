@@ -124,7 +124,7 @@ type machine struct {
 	announced atomic.Int32
 }
 
-// end ends the process, unless it has ended.
+// end terminates the fake process, unless it has already exited.
 func (m *machine) end() {
 	m.n.mu.Lock()
 	defer m.n.mu.Unlock()
@@ -134,7 +134,7 @@ func (m *machine) end() {
 	}
 }
 
-// Name implements agent.Machine, as all that follows.
+// Name and the following methods implement agent.Machine.
 func (m *machine) Name() string { return m.settings.Name }
 
 func (m *machine) PID() int              { return m.pid }

@@ -18,7 +18,7 @@ import (
 	"quorate/cluster/notifier/mailtest"
 )
 
-// TestMonitoring has a cluster of its own, two of whose nodes it loses.
+// TestMonitoring uses its own cluster, because it fails two of the nodes.
 func TestMonitoring(t *testing.T) {
 	c := Start(t)
 	c.Machine(c.Nodes[1], "web")
@@ -84,7 +84,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	var mu sync.Mutex
 	var lost string           // the node that fails first
-	ids := []string{}         // of the messages about it
+	ids := []string{}         // IDs of the matching notifications
 	told := map[string]bool{} // the nodes that the webhook was notified about
 	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var m struct {
@@ -105,7 +105,7 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 		}
 		mu.Unlock()
 		if hold {
-			<-r.Context().Done() // the leader has ended
+			<-r.Context().Done() // until the leader has stopped
 		}
 	}))
 	defer hook.Close()
@@ -129,13 +129,13 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 	lost = follower.Name
 	mu.Unlock()
 	follower.PowerOff()
-	c.Until("the webhook is told that "+lost+" failed", func() bool { mu.Lock(); defer mu.Unlock(); return len(ids) == 1 })
+	c.Until("the webhook is notified that "+lost+" failed", func() bool { mu.Lock(); defer mu.Unlock(); return len(ids) == 1 })
 	follower.Start()
 	c.Until(lost+" is up again", func() bool {
 		return slices.ContainsFunc(c.Status(third).Nodes, func(n *apipb.NodeInfo) bool { return n.Name == lost && n.State == "up" && n.Vote })
 	})
 	leader.PowerOff()
-	c.Until("the next leader tells the rest", func() bool { mu.Lock(); defer mu.Unlock(); return len(ids) > 1 && told[leader.Name] })
+	c.Until("the next leader sends the remaining notifications", func() bool { mu.Lock(); defer mu.Unlock(); return len(ids) > 1 && told[leader.Name] })
 	if len(slices.Compact(ids)) != 1 || ids[0] == "" {
 		t.Errorf("the repeat has another ID: %q", ids)
 	}

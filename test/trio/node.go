@@ -35,7 +35,7 @@ type Node struct {
 
 	c        *Cluster
 	opt      node.Options
-	clusterd *node.Node         // nil: it does not run
+	clusterd *node.Node         // nil while clusterd is stopped
 	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
 	cut      atomic.Bool        // noded reaches no node
 	root     *client.Client
@@ -76,7 +76,7 @@ func (c *Cluster) server(i int, dir string) *Node {
 	return n
 }
 
-// freePort is a port that nobody uses at an address.
+// freePort returns an unused port at an address.
 func freePort(t testing.TB, host string) int {
 	t.Helper()
 	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
@@ -166,7 +166,7 @@ func (n *Node) Stop() {
 	}
 }
 
-// Terminate stops clusterd as SIGTERM does: unlike Stop, it first tells the cluster.
+// Terminate stops clusterd as SIGTERM does: unlike Stop, it first notifies the cluster.
 func (n *Node) Terminate() {
 	n.clusterd.AnnounceStop()
 	n.Stop()
@@ -179,7 +179,7 @@ func (n *Node) Disconnect() {
 	n.Stop()
 }
 
-// PowerOff ends all that runs on the server.
+// PowerOff stops everything that runs on the server.
 func (n *Node) PowerOff() {
 	n.Stop()
 	if n.unplug != nil {
@@ -205,7 +205,7 @@ func (n *Node) Get(path string) (status int, text string) {
 	return res.StatusCode, string(b)
 }
 
-// log keeps what a node logs, and shows it where the test fails.
+// log captures a node's log, and prints it if the test fails.
 func (c *Cluster) log(name string) *zap.Logger {
 	kept := &kept{}
 	c.t.Cleanup(func() {
@@ -216,7 +216,8 @@ func (c *Cluster) log(name string) *zap.Logger {
 	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(zap.NewDevelopmentEncoderConfig()), kept, zap.InfoLevel))
 }
 
-// kept is a log in memory: what a node logs after the test must not reach testing.T.
+// kept is an in-memory log, because lines that a node logs after the test has finished must not reach
+// testing.T.
 type kept struct {
 	mu   sync.Mutex
 	text bytes.Buffer

@@ -12,7 +12,8 @@ import (
 	"quorate/internal/trash"
 )
 
-// An entry from a clock that is years behind looks to a node like any entry looks to a clock that is years ahead.
+// To a node, an entry from a clock that is years behind is the same as any entry when its own clock is years
+// ahead.
 func TestWrongClockExpiresNothingInTheTrash(t *testing.T) {
 	t.Parallel()
 	c := Start(t)

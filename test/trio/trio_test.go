@@ -15,7 +15,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestCluster is one test, because a cluster takes seconds to start and to end.
+// TestCluster is a single test, because a cluster takes seconds to start and to stop.
 func TestCluster(t *testing.T) {
 	c := Start(t)
 	everyNodeAnswers(t, c)
@@ -209,7 +209,7 @@ func events(t *testing.T, n *Node) (texts []string) {
 	return texts
 }
 
-// has waits until the cluster says that a node is in a state.
+// has waits until the cluster reports a node in the given state.
 func has(c *Cluster, n *Node, state string) {
 	c.t.Helper()
 	other := c.Nodes[slices.IndexFunc(c.Nodes[:], func(o *Node) bool { return o != n })]

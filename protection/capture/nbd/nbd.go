@@ -1,9 +1,9 @@
 // Package nbd reads an export of QEMU's NBD server (doc/proto.md of the NBD project).
 //
-// protection/capture calls it. It exists because no library for Go asks for block status. It trusts
-// no length that the server sends.
+// protection/capture calls it. It exists because no Go library supports block status requests. It validates
+// every length that the server sends.
 //
-// Traps: QEMU before 9.2 aborts if two reads of a snapshot overlap. Those of one Client never do.
+// Caveats: QEMU before 9.2 aborts if two reads of a snapshot overlap. The reads of one Client never overlap.
 package nbd
 
 import (
@@ -53,7 +53,7 @@ const (
 
 // Limits of messages, in bytes.
 const (
-	// MaxRequest is the most that Status and Trim take at once.
+	// MaxRequest is the maximum length of one Status or Trim request.
 	MaxRequest = 1 << 30
 	maxText    = 8 << 10
 	// maxStatus is the largest block status: 2^20 descriptors ("Structured reply types").
@@ -65,7 +65,7 @@ const maxRequests = 16
 
 var be = binary.BigEndian
 
-// ErrProtocol means that the server has sent what it must not.
+// ErrProtocol means that the server violated the protocol.
 var ErrProtocol = errors.New("QEMU's NBD server breaks the protocol")
 
 // Refusal is the server's error for one request. The connection can still be used.
@@ -79,7 +79,7 @@ func (r *Refusal) Error() string { return fmt.Sprintf("QEMU reports error %d: %q
 
 // Client is a connection to one export, for one goroutine at a time.
 type Client struct {
-	// Size is that of the export, in bytes.
+	// Size is the size of the export, in bytes.
 	Size   int64
 	conn   net.Conn
 	in     *bufio.Reader
@@ -92,7 +92,7 @@ func Open(ctx context.Context, conn net.Conn, export, status string) (*Client, e
 	return c, c.within(ctx, func() error { return c.negotiate(export, status) })
 }
 
-// within ends the connection when ctx ends, or after an error that leaves a reply half read.
+// within closes the connection when ctx is done, or after an error that leaves a reply half read.
 func (c *Client) within(ctx context.Context, do func() error) error {
 	defer context.AfterFunc(ctx, func() { _ = c.conn.SetDeadline(time.Unix(1, 0)) })()
 	err := do()
@@ -238,7 +238,7 @@ func (c *Client) Read(ctx context.Context, b []byte, offset int64, unit int) err
 	})
 }
 
-// readAll fills buffers with what follows an offset.
+// readAll fills buffers with consecutive data from an offset.
 func (c *Client) readAll(buffers [][]byte, offset int64) error {
 	var spans []span
 	for _, b := range buffers {

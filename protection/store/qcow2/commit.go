@@ -12,19 +12,19 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	Sync() error
-	// Discard gives the space of a cluster back, if the file system can.
+	// Discard frees the space of a cluster, if the file system supports that.
 	Discard(offset, length int64)
 }
 
-// Limits of what Commit does between two syncs.
+// Limits on the work that Commit does between two syncs.
 const (
 	batchBlocks = 512 // 32 MiB of data
 	batchTables = 256 // 16 MiB of memory
 )
 
-// Commit writes the blocks of an image into its backing image, which has the same size. It changes
-// only blocks that top hides, and no table moves. So top reads the same at any moment and after any
-// crash, and Commit can be repeated. step is called for each block, and ends the work by an error.
+// Commit writes the blocks of an image into its backing image, which has the same size. It changes only
+// blocks that top hides, and moves no table. So top reads the same at any moment and after any crash, and
+// Commit can be repeated. step is called for each block, and can abort by returning an error.
 func Commit(file File, top *Image, step func() error) error {
 	c, err := beginCommit(file)
 	if err != nil {

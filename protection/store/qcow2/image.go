@@ -60,7 +60,7 @@ func (e Entry) HasData() bool { return e > Zero }
 
 // Header describes an image.
 type Header struct {
-	// Size is that of the disk, in bytes.
+	// Size is the virtual size of the disk, in bytes.
 	Size int64
 	// Backing is the name of the backing file, and BackingFormat its format. Empty: there is none.
 	Backing, BackingFormat string

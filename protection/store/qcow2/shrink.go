@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Cover reports for each block of a table whether the images above hide it, so that nobody reads it.
+// Cover reports for each block of a table whether the images above hide it, so that it is never read.
 type Cover func(table int64) ([]bool, error)
 
 // Overlap returns how many bytes Commit would add to a backing image, and how many it would overwrite there.
@@ -87,9 +87,10 @@ func Punch(file File, size int64, cover Cover) error {
 	return file.Sync()
 }
 
-// Compact is Punch for a file system without holes: it moves clusters from the end of the file to those of the covered blocks,
-// and returns the size to which the file can be truncated. The images above read the same after any crash, but none may be
-// open meanwhile. step is called for each cluster, and ends the work by an error.
+// Compact replaces Punch on file systems without holes. It moves clusters from the end of the file into the
+// clusters of covered blocks, and returns the size to which the file can be truncated. The images above read
+// the same after any crash, but none may be open meanwhile. step is called for each cluster, and can abort by
+// returning an error.
 func Compact(file File, cover Cover, step func() error) (size int64, err error) {
 	c, err := beginCommit(file)
 	if err != nil {
@@ -124,7 +125,8 @@ func writeAt(file io.WriterAt, b []byte, at Entry) error {
 	return err
 }
 
-// compaction moves all clusters from end on to free ones before it. The old clusters stay intact until the file is truncated.
+// compaction moves all clusters at or after end to free clusters before end. The old clusters stay intact
+// until the file is truncated.
 type compaction struct {
 	*commit
 	end  int64 // in clusters

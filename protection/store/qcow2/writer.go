@@ -12,7 +12,7 @@ type Writer struct {
 	at     int64 // where the next cluster will be in the file
 	next   int64 // the lowest block that may follow
 	l1     []Entry
-	l2     []Entry // of the block before next; nil: it was written
+	l2     []Entry // the L2 table of the block before next; nil once it is written
 }
 
 // NewWriter begins an image. body gets all that follows the first cluster.
@@ -87,8 +87,8 @@ func (w *Writer) Finish() (head []byte, err error) {
 	return w.header.encode(int64(l1At), int64(countTableAt)), err
 }
 
-// Union writes the blocks of an image, and those of its backing image that it does not have. step
-// is called for each block, and ends the work by an error.
+// Union writes the blocks of an image, plus the blocks that only its backing image has. step is called for
+// each block, and can abort by returning an error.
 func Union(w *Writer, top, base *Image, step func() error) error {
 	buffer := make([]byte, Cluster)
 	for n := range top.Tables() {

@@ -149,7 +149,7 @@ func (b *bench) writes() (all []time.Duration) {
 
 // space returns the disk usage of a directory, in bytes.
 func space(folder string) (bytes int64) {
-	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, _ error) error { // a missing one takes none
+	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, _ error) error { // a missing directory uses no space
 		var st syscall.Stat_t
 		if syscall.Lstat(path, &st) == nil {
 			bytes += st.Blocks * 512
@@ -163,7 +163,7 @@ func space(folder string) (bytes int64) {
 func (b *bench) busy() (sum time.Duration) {
 	for _, who := range []int{syscall.RUSAGE_SELF, syscall.RUSAGE_CHILDREN} {
 		var u syscall.Rusage
-		_ = syscall.Getrusage(who, &u) // it fails only for wrong arguments
+		_ = syscall.Getrusage(who, &u) // Getrusage fails only for invalid arguments
 		sum += time.Duration(u.Utime.Nano() + u.Stime.Nano())
 	}
 	if qemu, err := procfs.NewProc(b.machine.PID()); err == nil {
@@ -218,6 +218,6 @@ func (b *bench) print() {
 		}
 		fmt.Fprintln(w)
 	}
-	_ = w.Flush() // there is nowhere to say so
+	_ = w.Flush() // an output error cannot be reported anywhere
 	b.printRounds()
 }

@@ -90,7 +90,7 @@ func commands(ctx context.Context, all ...[]string) func() error {
 
 func (b *bench) others(ctx context.Context) error {
 	full, next := b.path("images", "full.qcow2"), b.path("images", "next.qcow2")
-	// Like Quorate, it reads past the node's cache, and syncs what it writes.
+	// Like Quorate, this job bypasses the page cache when reading, and syncs its writes.
 	err := b.steps(ctx, b.path("images"),
 		step{"qemu-img convert, full", commands(ctx, []string{"qemu-img", "convert", "-U", "-T", "none", "-t", "writeback", "-f", "raw", "-O", "qcow2", b.disk(), full})},
 		step{"qemu-img rebase, increment", commands(ctx,

@@ -77,8 +77,8 @@ func (b *bench) sickTarget(ctx context.Context) (err error) {
 	return err
 }
 
-// sickRound runs one backup to folder, which stores its files in behind, followed by a period without a
-// backup.
+// sickRound runs one backup to the directory folder, which is backed by the directory behind, followed by a
+// period without a backup.
 func (b *bench) sickRound(ctx context.Context, folder, behind string, state *atomic.Int32) (err error) {
 	state.Store(slow)
 	ended := make(chan error, 1)

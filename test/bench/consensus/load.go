@@ -24,17 +24,17 @@ import (
 // loadCommand is the argument by which the program runs as a client, in a node.
 const loadCommand = "load"
 
-// report is what a client's run prints.
+// report is the output of a client's run.
 type report struct {
 	Commits int64   `json:"commits"`
 	Seconds float64 `json:"seconds"`
 	P50us   int64   `json:"p50_us"`
 	P99us   int64   `json:"p99_us"`
-	// FirstNs is when the first commit that began after the start was done, by
-	// the machine's clock, for -until-first.
+	// FirstNs is the host time at which the first commit that began after the start completed, for
+	// -until-first.
 	FirstNs int64  `json:"first_ns"`
 	Failed  int64  `json:"failed"`
-	Error   string `json:"error,omitempty"` // the last one
+	Error   string `json:"error,omitempty"` // the last error
 }
 
 // commit makes one value durable.
@@ -184,7 +184,7 @@ func many(each time.Duration, system string, clients, value, rate int) (report, 
 // attempt is the timeout after which a commit is retried.
 const attempt = 100 * time.Millisecond
 
-// untilFirst tries to commit until it works.
+// untilFirst retries a commit until it succeeds.
 func untilFirst(ctx context.Context, do commit) report {
 	var r report
 	for ctx.Err() == nil {

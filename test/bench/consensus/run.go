@@ -17,7 +17,7 @@ import (
 
 const members = 3
 
-// bench is a lab with both systems on it.
+// bench is a lab that runs both Quorate and etcd.
 type bench struct {
 	settings
 	*testbed.Bed
@@ -96,7 +96,7 @@ func (b *bench) begin(ctx context.Context, t timing) error {
 
 func address(node string) string { return "192.168.101.1" + strings.TrimPrefix(node, "s") }
 
-// startEtcd starts a member, which ends with its node.
+// startEtcd starts an etcd member, which runs until its node stops.
 func (b *bench) startEtcd(ctx context.Context, node string, t timing, state string) error {
 	var peers []string
 	for _, n := range b.Lab.Nodes() {

@@ -123,7 +123,7 @@ func guestXML(disk string) string {
 <operations><op id="monitor" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`, machine, strings.Join(qemu, " "))
 }
 
-// monitor is what crm_mon tells programs.
+// monitor is the machine-readable output of crm_mon.
 type monitor struct {
 	// DC is the designated controller, Pacemaker's leader.
 	DC struct {
@@ -142,7 +142,7 @@ type monitor struct {
 	} `xml:"resources>resource"`
 }
 
-// online is what s1 sees, once all nodes are online.
+// online returns the status on s1, once all nodes are online.
 func (p *pacemaker) online(ctx context.Context) (m monitor, err error) {
 	out, err := p.Exec(ctx, "s1", "crm_mon", "-1", "--output-as=xml")
 	if err != nil {

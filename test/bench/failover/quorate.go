@@ -8,7 +8,7 @@ import (
 	"quorate/test/bench/testbed"
 )
 
-// quorate is the cluster, of one of its sensitivities.
+// quorate is the Quorate cluster under test, with one sensitivity setting.
 type quorate struct {
 	*testbed.Bed
 	sensitivity string
@@ -102,7 +102,7 @@ func (q *quorate) running(ctx context.Context) (string, error) {
 		return "", err
 	}
 	for _, n := range s.Nodes {
-		if n.State == "quarantined" { // it was lost on purpose
+		if n.State == "quarantined" { // the benchmark failed this node on purpose
 			_, err := q.Exec(ctx, "s1", "clusterctl", "node", "quarantine", "clear", n.Name)
 			return "", fmt.Errorf("%s was quarantined: %w", n.Name, err)
 		}

@@ -48,7 +48,7 @@ func agents(trust bool, how migration.Carriage) func(context.Context, *bench) (f
 		var wg sync.WaitGroup
 		wg.Go(func() { serve(l, server, &wg) })
 		defer func() {
-			_ = l.Close() // ends serve
+			_ = l.Close() // stops serve
 			server.Close()
 			wg.Wait()
 		}()

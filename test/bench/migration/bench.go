@@ -24,7 +24,7 @@ type bench struct {
 	folder   string
 	accel    string
 	tls      *tls.Config
-	arriving *guest.Pulse // from the process that the guest comes to
+	arriving *guest.Pulse // from the target's QEMU process
 	resumes  *qmp.Subscription
 	client   *client // may be nil
 }
@@ -54,7 +54,7 @@ func newBench(ctx context.Context, memory int64, image string, networks ...strin
 		}
 	}
 	b.accel = "KVM"
-	for _, h := range b.hosts { // both, so that no move waits for it
+	for _, h := range b.hosts { // on both hosts, so that no migration waits for it
 		a, err := h.Probe(ctx)
 		if err != nil {
 			return nil, err
@@ -66,17 +66,17 @@ func newBench(ctx context.Context, memory int64, image string, networks ...strin
 	return b, nil
 }
 
-// close ends what runs and removes everything.
+// close stops all processes and removes all files.
 func (b *bench) close() {
 	for i := range b.hosts {
 		if _, err := vm.KillAll(context.Background(), filepath.Join(b.dir, fmt.Sprintf("n%d", i))); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 		}
 	}
-	_ = os.RemoveAll(b.dir) // it is in the temporary directory
+	_ = os.RemoveAll(b.dir) // a leftover in the temporary directory is harmless
 }
 
-// last is the number that the guest has come to on a host.
+// last returns the latest number that the guest has printed on a host.
 func (b *bench) last(host int) (uint64, error) {
 	f, err := os.Open(b.hosts[host].ConsoleLog("guest"))
 	if err != nil {
@@ -126,7 +126,7 @@ func (b *bench) counts(ctx context.Context, n uint64, within time.Duration) bool
 	return false
 }
 
-// arrived takes note that the guest runs on the other host.
+// arrived records that the guest now runs on the other host.
 func (b *bench) arrived(m *vm.Machine) {
 	b.machine, b.at = m, 1-b.at
 }

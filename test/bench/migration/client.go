@@ -63,7 +63,7 @@ func newClient(ctx context.Context) (*client, error) {
 	return c, nil
 }
 
-// ask sends until the connection is closed. What cannot be sent is not answered either.
+// ask sends requests until the connection is closed. A request that cannot be sent counts as unanswered.
 func (c *client) ask(ctx context.Context, to net.Addr) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -89,7 +89,7 @@ func (c *client) hear(from net.IP) {
 			return // closed
 		}
 		if ip, ok := peer.(*net.IPAddr); !ok || !ip.IP.Equal(from) || n < 8 || buf[0] != 0 {
-			continue // no answer of the guest's
+			continue // not a reply from the guest
 		}
 		now := time.Now()
 		c.mu.Lock()

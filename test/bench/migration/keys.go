@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// hostname is what the certificate of both ends is for.
+// hostname is the name in the certificate that both ends use.
 const hostname = "bench"
 
 // keys creates a CA and a certificate for the agents' TLS, and a directory with them for QEMU's

@@ -158,7 +158,7 @@ func (v *libvirt) root(host int, path string) string {
 	return fmt.Sprintf("/proc/%d/root%s", v.daemons[host].Process.Pid, path)
 }
 
-// close ends guest and daemons.
+// close stops the guest and the daemons.
 func (v *libvirt) close() error {
 	var errs []error
 	for i, d := range v.daemons {
@@ -167,23 +167,24 @@ func (v *libvirt) close() error {
 		}
 		v.end(i)
 		errs = append(errs, d.Process.Signal(syscall.SIGTERM))
-		_ = d.Wait() // it says how it was ended
+		_ = d.Wait() // the error only reports the signal
 	}
 	return errors.Join(errs...)
 }
 
-// end kills the guest on a host, if it is there. A daemon that was just migrating it may fail to.
+// end kills the guest on a host, if it runs there. A daemon that was just migrating the guest may fail to
+// kill it.
 func (v *libvirt) end(host int) {
 	text, err := os.ReadFile(v.root(host, "/run/libvirt/qemu/guest.pid"))
 	if err != nil {
 		return
 	}
 	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && pid > 1 {
-		_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended
+		_ = syscall.Kill(pid, syscall.SIGKILL) // the process may have exited
 	}
 }
 
-// migrate moves the guest as virsh does, with the flags of one way.
+// migrate migrates the guest with virsh, using the flags of one method.
 func (v *libvirt) migrate(ctx context.Context, trust bool, flags ...string) (f figures, err error) {
 	if f.cpu, err = v.during(func() error { return v.move(ctx, trust, &f, flags) }); err != nil {
 		return f, err

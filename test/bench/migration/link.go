@@ -21,7 +21,7 @@ func within(ctx context.Context, bits uint64) error {
 	cmd := exec.CommandContext(ctx, self, append(os.Args[1:], fmt.Sprintf("-inside=%d", bits))...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // it clears up
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets the process clean up
 	return cmd.Run()
 }
 

@@ -121,8 +121,8 @@ func (b *bench) again(ctx context.Context) (time.Duration, error) {
 	return 0, errors.New("a guest that was stopped for a moment does not tick any more")
 }
 
-// printPauses shows percentiles of a row of moves. What was not measured, as where a guest
-// did not survive, is left out.
+// printPauses prints percentiles of a series of migrations. Missing measurements, as when a guest crashed,
+// are omitted.
 func printPauses(load, way string, fs []figures) {
 	fmt.Printf("%-15s %-10s %5d", load, way, len(fs))
 	for _, get := range []func(figures) time.Duration{

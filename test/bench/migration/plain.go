@@ -79,10 +79,10 @@ func plain(trust, encrypted bool) func(context.Context, *bench) (figures, error)
 	}
 }
 
-// streamName is what both QEMUs call their connection.
+// streamName is the name of the migration's connection in both QEMUs.
 const streamName = "plain"
 
-// connect gives two QEMUs the ends of a TCP connection. They have no network in which to make one.
+// connect passes the ends of a TCP connection to two QEMUs, which have no network of their own.
 func connect(ctx context.Context, from, to *qmp.Monitor) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -141,7 +141,7 @@ func finishPlain(ctx context.Context, from, to *qmp.Monitor) (figures, error) {
 			return figures{}, errors.New(out.ErrorDesc)
 		}
 		if out.Status == qmp.MigrationActive && time.Since(looked) > 3*time.Second && limit < 500 {
-			// What the agents do by rounds.
+			// The agents do the same, based on the number of copy rounds.
 			looked, limit = time.Now(), 2*limit
 			if err := from.MigrateSetParameters(ctx, map[string]any{"downtime-limit": limit}); err != nil {
 				return figures{}, err

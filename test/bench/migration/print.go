@@ -29,7 +29,7 @@ func seconds(d time.Duration) string {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, 1)) }
 
-// median takes each figure by itself.
+// median returns the median of each figure separately.
 func median(fs []figures) figures {
 	mid := func(get func(figures) int64) int64 {
 		vs := make([]int64, 0, len(fs))

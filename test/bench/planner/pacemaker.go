@@ -13,8 +13,7 @@ import (
 	"time"
 )
 
-// scheduler is Pacemaker's, run upon a file, as its administrators do to see what
-// would happen.
+// scheduler runs Pacemaker's scheduler on a file, as administrators do for a dry run.
 const scheduler = "crm_simulate"
 
 // pacemaker is the synthetic cluster in Pacemaker's format.
@@ -40,7 +39,7 @@ func newPacemaker(l layout) (*pacemaker, error) {
 
 func (p *pacemaker) close() { _ = os.RemoveAll(p.dir) }
 
-// placedLine is what the scheduler says of a group that runs elsewhere now.
+// placedLine matches the scheduler's output for a group that was moved.
 var placedLine = regexp.MustCompile(`(?m)^\s*\*\s+(Start|Move|Recover)\s+vm\d+`)
 
 // planLoss returns the scheduler's CPU time, excluding the time to read the file, and the number of groups
@@ -64,7 +63,7 @@ func (p *pacemaker) simulate(ctx context.Context, args ...string) (time.Duration
 	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), out.Bytes(), nil
 }
 
-// cib is the cluster in Pacemaker's words: all run, and nothing is to be probed.
+// cib returns the cluster as a Pacemaker CIB, in which all groups run and nothing needs probing.
 func (l layout) cib() []byte {
 	var b bytes.Buffer
 	e := element{&b}
@@ -87,7 +86,7 @@ func (l layout) cib() []byte {
 					e.in("primitive", attrs{"id", groupName(i), "class", "ocf", "provider", "pacemaker", "type", "Dummy"}, func() { e.utilization(groupName(i), groupMiB, groupCPUs) })
 				}
 			})
-			e.in("rsc_defaults", nil, func() { // what runs stays where it is
+			e.in("rsc_defaults", nil, func() { // running resources stay on their nodes
 				e.in("meta_attributes", attrs{"id", "defaults"}, func() {
 					e.in("nvpair", attrs{"id", "stickiness", "name", "resource-stickiness", "value", "1000"}, nil)
 				})
@@ -112,7 +111,7 @@ func (l layout) cib() []byte {
 	return b.Bytes()
 }
 
-// status is a node that is up, with the history of what runs there.
+// status describes an online node, with the operation history of its resources.
 func (l layout) status(e element, id int) {
 	e.in("node_state", attrs{"id", fmt.Sprint(id), "uname", fmt.Sprintf("s%d", id), "in_ccm", "true", "crmd", "online", "join", "member", "expected", "member"}, func() {
 		e.in("lrm", attrs{"id", fmt.Sprint(id)}, func() {

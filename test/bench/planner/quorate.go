@@ -32,7 +32,7 @@ func (l layout) apart() int { return l.groups / 20 }
 
 func (l layout) owner(group int) uint64 { return uint64(group%l.nodes + 1) }
 
-// together are the four groups of a rule, which lie on different nodes.
+// together returns the four groups of an affinity rule, which are on different nodes.
 func (l layout) together(rule int) []string {
 	var out []string
 	for i := range 4 {
@@ -43,7 +43,7 @@ func (l layout) together(rule int) []string {
 
 func groupName(i int) string { return fmt.Sprintf("vm%05d", i) }
 
-// database is the cluster as a replica has it, made by its commands.
+// database builds the cluster's database by applying commands, as a replica does.
 func (l layout) database() (*cluster.Database, error) {
 	facts := &pb.NodeFacts{MemoryMib: nodeMiB, Cpus: nodeCPUs, Format: cluster.Format}
 	d := &applier{db: cluster.Found(&pb.Cluster{Id: "c", Name: "cl", Format: cluster.Format}, &pb.Node{Id: 1, Name: "s1", Facts: facts})}
@@ -71,7 +71,7 @@ func (l layout) database() (*cluster.Database, error) {
 	return d.db, d.err
 }
 
-// applier gives a database commands as a log would. The first that is refused ends it.
+// applier applies commands to a database as a log would. It stops at the first rejected command.
 type applier struct {
 	db  *cluster.Database
 	id  uint64
@@ -129,12 +129,12 @@ func apply(db *cluster.Database, changes int) (time.Duration, error) {
 func used() time.Duration {
 	var u unix.Rusage
 	if err := unix.Getrusage(unix.RUSAGE_SELF, &u); err != nil {
-		panic(err) // it cannot fail for oneself
+		panic(err) // this cannot fail for the process itself
 	}
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// heap is what is in use, in bytes.
+// heap returns the heap in use, in bytes.
 func heap() int64 {
 	runtime.GC()
 	var m runtime.MemStats

@@ -42,7 +42,7 @@ func Raise(ctx context.Context, nodes int) (*Bed, error) {
 	return &Bed{Lab: l, dir: dir}, nil
 }
 
-// Close takes the lab down, and all that runs on it.
+// Close takes the lab down, including all of its processes.
 func (b *Bed) Close() error {
 	err := b.Lab.Down()
 	b.running.Wait()
@@ -65,7 +65,7 @@ func (b *Bed) Found(ctx context.Context, sensitivity string) error {
 	return err
 }
 
-// Exec runs a command on a node and returns what it printed.
+// Exec runs a command on a node and returns its output.
 func (b *Bed) Exec(ctx context.Context, node string, argv ...string) ([]byte, error) {
 	var out, errs bytes.Buffer
 	code, err := b.Lab.Exec(ctx, node, argv, box.Stdio{Out: &out, Err: &errs})
@@ -78,7 +78,7 @@ func (b *Bed) Exec(ctx context.Context, node string, argv ...string) ([]byte, er
 	return out.Bytes(), nil
 }
 
-// Ask runs clusterctl on a node and decodes its answer for scripts.
+// Ask runs clusterctl on a node and decodes its JSON output.
 func (b *Bed) Ask(ctx context.Context, node string, into any, args ...string) error {
 	out, err := b.Exec(ctx, node, append(append([]string{"clusterctl"}, args...), "-o", "json")...)
 	if err != nil {
@@ -87,8 +87,7 @@ func (b *Bed) Ask(ctx context.Context, node string, into any, args ...string) er
 	return json.Unmarshal(out, into)
 }
 
-// Run starts a program on a node, which ends with the node. Its output goes to a log of the same name until
-// Close.
+// Run starts a program that runs until its node stops. Its output goes to a log of the same name until Close.
 func (b *Bed) Run(ctx context.Context, node string, argv ...string) error {
 	log, err := os.OpenFile(filepath.Join(b.dir, filepath.Base(argv[0])+"-"+node+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

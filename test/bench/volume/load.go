@@ -14,10 +14,10 @@ import (
 	"quorate/disk"
 )
 
-// fileSize is what a node reads and writes, in bytes.
+// fileSize is the size of the file that a node reads and writes, in bytes.
 const fileSize = 256 << 20
 
-// load is one kind of load.
+// load describes one I/O workload.
 type load struct {
 	Name   string
 	Write  bool

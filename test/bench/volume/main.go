@@ -27,13 +27,13 @@ import (
 	"time"
 )
 
-// roles are what this program is, given as its first argument where it started itself.
+// roles are the modes of this program's subprocesses, selected by the first argument.
 const (
 	roleInside = "inside"
 	roleNode   = "node"
 )
 
-// limit ends a bench that hangs.
+// limit is the timeout for the whole benchmark.
 const limit = 8 * time.Minute
 
 func main() {
@@ -74,8 +74,8 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-// enter runs the bench in namespaces of its own. Its folder is removed when nothing in
-// them lives any more.
+// enter runs the benchmark in private namespaces, and removes its directory when all their processes have
+// exited.
 func enter(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return errors.New("the bench of volumes mounts and makes namespaces: it has to be run by root")
@@ -126,7 +126,7 @@ func settle(ctx context.Context) error {
 	return errors.Join(command(ctx, "ip", "link", "set", "lo", "up"), command(ctx, "ip", "addr", "add", address+"/32", "dev", "lo"))
 }
 
-// address is that of everybody in the namespace.
+// address is the IP address that all processes in the namespace use.
 const address = "10.77.0.1"
 
 // command runs a program that must succeed.

@@ -25,13 +25,13 @@ import (
 
 // Kinds of nodes.
 const (
-	kindBare        = "bare"        // loads its LUN itself, as it is told
+	kindBare        = "bare"        // runs the requested workloads directly on its LUN
 	kindCoordinator = "coordinator" // mounts the volume, and coordinates it
 	kindMember      = "member"      // mounts the volume
 	kindNull        = "null"        // mounts nothing at all
 )
 
-// node is a process of its own, until its standard input ends. It says "ready".
+// node runs as a separate process until its standard input is closed. It prints "ready" once it is set up.
 func node(args []string) error {
 	f := flag.NewFlagSet(roleNode, flag.ContinueOnError)
 	kind := f.String("kind", "", "")
@@ -69,7 +69,7 @@ func node(args []string) error {
 	return member(ctx, *kind == kindCoordinator, d, *id, *path, *sock)
 }
 
-// openLUN is a LUN with a node's gate in front of it, as noded has it.
+// openLUN opens a LUN behind a node's gate, as noded does.
 func openLUN(ctx context.Context, url string, id uint64) (disk.Device, error) {
 	lun, err := iscsi.Open(ctx, iscsi.Options{URL: url, InitiatorName: fmt.Sprintf("iqn.2026-11.test.quorate:node-%d", id), Purpose: "bench"})
 	if err != nil {
@@ -85,7 +85,7 @@ func openLUN(ctx context.Context, url string, id uint64) (disk.Device, error) {
 	return g, nil
 }
 
-// order is one load for a bare LUN, and answer what came of it.
+// order requests one workload on a bare LUN, and answer is its result.
 type order struct {
 	Load load
 	Each time.Duration
@@ -129,7 +129,7 @@ func bareNode(ctx context.Context, d disk.Device) error {
 	}
 }
 
-// member mounts the volume, and coordinates it where it is to.
+// member mounts the volume, and also coordinates it if requested.
 func member(ctx context.Context, coordinates bool, d disk.Device, id uint64, path, sock string) error {
 	if coordinates {
 		c, l, err := coordinate(ctx, d, sock)
@@ -162,7 +162,7 @@ func member(ctx context.Context, coordinates bool, d disk.Device, id uint64, pat
 	return serve(ctx, m, c.Abort)
 }
 
-// serve shows a mount until standard input ends.
+// serve serves a mount until standard input is closed.
 func serve(ctx context.Context, m *mount.Mount, abort func()) error {
 	fmt.Println("ready")
 	_, _ = bufio.NewReader(os.Stdin).ReadByte()

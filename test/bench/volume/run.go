@@ -25,7 +25,7 @@ const (
 	lunQEMU   = 3
 )
 
-// run measures, and says what it saw.
+// run takes the measurements and prints the results.
 func run(ctx context.Context, o options) (err error) {
 	if err := settle(ctx); err != nil {
 		return err
@@ -71,7 +71,7 @@ type bench struct {
 	costs         map[string][]float64 // CPU cost relative to the bare LUN, by load and method
 }
 
-// pair measures the bare LUN and right after it a way.
+// pair measures the bare LUN, and then one access method immediately afterwards.
 func (b *bench) pair(ctx context.Context, l load, w way, each time.Duration) error {
 	base, baseCost, err := measured(ctx, l, b.alone, each)
 	if err != nil {
@@ -109,7 +109,7 @@ func busy() time.Duration {
 	for _, path := range stats {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			continue // it has just ended
+			continue // the process has just exited
 		}
 		_, after, _ := strings.Cut(string(b), ") ") // a name may hold anything but that
 		fields := strings.Fields(after)
@@ -165,7 +165,7 @@ func (b *bench) start(ctx context.Context, blank string) error {
 		b.ways = append(b.ways, mounted("GlusterFS", true, dir))
 	}
 	b.ways = append(b.ways, mounted("FUSE with nothing", false, path("null")))
-	before := busy() // what fio takes to begin
+	before := busy() // measures fio's startup cost
 	if _, err := fio(ctx, loads[0], file(path("null"), 0), time.Millisecond); err != nil {
 		return err
 	}

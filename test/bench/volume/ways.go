@@ -59,7 +59,7 @@ func mounted(name string, grows bool, dirs ...string) way {
 	}}
 }
 
-// file is what the node of a number loads in its folder.
+// file returns the path of the file that the given node uses for its workload.
 func file(dir string, node int) string { return filepath.Join(dir, "disk"+strconv.Itoa(node)) }
 
 // fill writes files, so that each of their blocks has been written once.
@@ -111,7 +111,7 @@ func startNode(args ...string) (*process, error) {
 
 func (p *process) stop() error { return errors.Join(p.in.Close(), p.cmd.Wait()) }
 
-// ask is the way of a bare node.
+// ask is the access method of a node with a bare LUN.
 func (p *process) ask(_ context.Context, l load, each time.Duration) (float64, error) {
 	if err := json.NewEncoder(p.in).Encode(order{l, each}); err != nil {
 		return 0, err
@@ -130,7 +130,7 @@ func (p *process) ask(_ context.Context, l load, each time.Duration) (float64, e
 	return a.Rate, nil
 }
 
-// stride is what qemu-img's offsets are apart instead of random ones: a prime number of
+// stride is the distance between qemu-img's offsets, which replaces random offsets. It is a prime number of
 // blocks.
 const stride = 4099 * 4096
 
@@ -164,8 +164,7 @@ func qemu(url string, expect func(load) float64) way {
 	}}
 }
 
-// gluster makes a volume of one brick and mounts it. All its daemons end with the
-// namespace.
+// gluster creates a volume with one brick and mounts it. Its daemons exit with the namespace.
 func gluster(ctx context.Context, dir string) (string, error) {
 	for _, p := range []string{"glusterd", "gluster", "glusterfs"} {
 		if _, err := exec.LookPath(p); err != nil {
@@ -177,7 +176,7 @@ func gluster(ctx context.Context, dir string) (string, error) {
 		return "", err
 	}
 	var err error
-	for range 50 { // until glusterd answers
+	for range 50 { // until glusterd responds
 		if err = command(ctx, "gluster", "--mode=script", "volume", "info"); err == nil {
 			break
 		}
@@ -195,7 +194,7 @@ func gluster(ctx context.Context, dir string) (string, error) {
 			return "", err
 		}
 	}
-	for range 50 { // until it is mounted
+	for range 50 { // until the volume is mounted
 		if f, err := os.Create(filepath.Join(mnt, "there")); err == nil && mountpoint(mnt) {
 			return mnt, f.Close()
 		}

@@ -16,7 +16,7 @@ import (
 type Consoles struct {
 	rig   *Rig
 	roots map[string]string // by node: the path of its root directory on the host
-	logs  []*consoleLog     // the one that grew last is first
+	logs  []*consoleLog     // most recently grown log first
 }
 
 type consoleLog struct {
@@ -26,7 +26,7 @@ type consoleLog struct {
 	offset   int64
 }
 
-// Output is what a guest has reported on one node.
+// Output holds a guest's reports on one node.
 type Output struct {
 	VM, Node string
 	Reports  []Report
@@ -56,7 +56,7 @@ func (c *Consoles) Poll() []Output {
 
 func (c *Consoles) openNewLogs(node string) {
 	if _, err := os.Stat(c.roots[node]); err != nil {
-		pid, _ := box.At(c.rig.Lab.NodeDir(node)).PID() // 0 while it is off, which names no process
+		pid, _ := box.At(c.rig.Lab.NodeDir(node)).PID() // 0 while the node is off, which matches no process
 		c.roots[node] = fmt.Sprintf("/proc/%d/root", pid)
 	}
 	links, _ := filepath.Glob(c.roots[node] + "/run/quorate/machines/*/console.log") // the pattern is valid
@@ -84,7 +84,7 @@ func (l *consoleLog) read() []Report {
 	if err != nil || info.Size() == l.offset {
 		return nil
 	}
-	if info.Size() < l.offset { // it was truncated
+	if info.Size() < l.offset { // the log was truncated
 		l.offset = 0
 	}
 	text, _ := io.ReadAll(io.NewSectionReader(l.file, l.offset, info.Size()-l.offset)) // the rest is read next time

@@ -41,20 +41,20 @@ func WriteGuest(path string, ballast int64) error {
 
 // Record identifies a write of the guest, and so a state of its disk. The zero value is a new disk.
 type Record struct {
-	// Number counts the writes. Nonce is random, and tells apart the histories after a revert.
+	// Number counts the writes. Nonce is random, and distinguishes the histories after a revert.
 	Number, Nonce uint32
 }
 
 func (r Record) String() string { return fmt.Sprintf("%d/%08x", r.Number, r.Nonce) }
 
-// Kind is what a line of the guest reports.
+// Kind is the type of a line that the guest prints.
 type Kind byte
 
 // The kinds of lines.
 const (
 	Booted  Kind = 'B' // the record is the newest on the disk
 	Written Kind = 'W' // the disk has acknowledged the record
-	Corrupt Kind = 'X' // the guest read the record where it expected another
+	Corrupt Kind = 'X' // the guest read a different record than it expected
 	IOError Kind = 'E'
 )
 

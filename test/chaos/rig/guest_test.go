@@ -24,7 +24,7 @@ func TestBootSectorMatchesItsSource(t *testing.T) {
 	}
 }
 
-// bootUntil runs the guest until it reports what is wanted, and returns its reports up to there.
+// bootUntil runs the guest until it prints the expected report, and returns all reports so far.
 func bootUntil(t *testing.T, disk string, wanted func(Report) bool) []Report {
 	t.Helper()
 	qemu := exec.Command("timeout", "60", "qemu-system-x86_64", "-machine", "q35,accel=tcg", "-m", "32", "-nodefaults", "-display", "none",

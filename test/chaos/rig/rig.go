@@ -130,7 +130,7 @@ func (r *Rig) Down() error {
 	return os.RemoveAll(r.Dir)
 }
 
-// AddVM creates a highly available VM with the guest. It is off.
+// AddVM creates a highly available VM with the test guest, and leaves it off.
 func (r *Rig) AddVM(ctx context.Context, name, volume string) error {
 	err := r.Ctl(ctx, "s1", "vm", "create", name, "--image", r.Image, "--memory", "32MiB", "--network", "br0", "--volume", volume).Err()
 	if err != nil {
@@ -143,11 +143,11 @@ func (r *Rig) AddVM(ctx context.Context, name, volume string) error {
 const (
 	// NodeLost means that the node was off or hung, or lost its power during the command.
 	NodeLost = -1
-	// Hung means that the command was killed because it did not end.
+	// Hung means that the command timed out and was killed.
 	Hung = -2
 )
 
-// Result is how a command ended.
+// Result is the outcome of a command.
 type Result struct {
 	Command        string
 	Status         int

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// HoldPoint makes the target stall for the disks of a restore point, as a slow file server does: a process that
-// opens one of them waits until release is called, for at most 45 s (fcntl(2), "Leases"). So a restore is
-// held in its middle. It fails if a disk is open.
+// HoldPoint makes access to a restore point's disks stall, as on a slow file server. A process that opens one
+// of the disks blocks until release is called, for at most 45 s (fcntl(2), "Leases"). This pauses a restore
+// midway. HoldPoint fails if a disk is already open.
 func (r *Rig) HoldPoint(id string) (release func(), err error) {
 	var held []*os.File
 	release = func() {

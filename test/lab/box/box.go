@@ -28,7 +28,7 @@ import (
 const marker = "quorate-lab-init"
 
 const (
-	maxDir    = 80               // bytes in the path of a box's folder
+	maxDir    = 80               // maximum length of a box's directory path, in bytes
 	bootLimit = 10 * time.Second // for process 1 to listen
 	killLimit = 20 * time.Second // for everything to be gone after SIGKILL
 )
@@ -116,7 +116,7 @@ func (b Box) spawn() (pid int, err error) {
 	if err := cmd.Start(); err != nil {
 		return 0, fmt.Errorf("make namespaces (this needs root): %w", err)
 	}
-	go func() { _ = cmd.Wait() }() // reaps process 1 when the box ends
+	go func() { _ = cmd.Wait() }() // reaps process 1 when the box exits
 	return cmd.Process.Pid, nil
 }
 

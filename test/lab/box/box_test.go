@@ -65,7 +65,7 @@ func TestBox(t *testing.T) {
 		"ls /sys/class/net":                       "lo",
 		"ps -e | wc -l | awk '{print ($1 < 8)}'":  "1",
 		"ls -d /run/quorate /var/lib/dpkg/status": "/run/quorate\n/var/lib/dpkg/status",
-		// It has cgroups of its own.
+		// The box has its own cgroups.
 		"d=/sys/fs/cgroup; mkdir $d/a && (sleep 100 & echo $! > $d/a/cgroup.procs) && grep populated $d/a/cgroup.events": "populated 1",
 		"sh -c 'sleep 0.01 & exit 0'; grep -c ^Name /proc/1/status":                                                      "1",
 	} {

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// Stdio is what a program inside is connected to. Nil is /dev/null. A *os.File is
-// handed over as it is.
+// Stdio holds the standard streams of a program in the box. Nil means /dev/null. An *os.File is passed to the
+// program directly.
 type Stdio struct {
 	In       io.Reader
 	Out, Err io.Writer
@@ -56,8 +56,8 @@ func (b Box) cause(ctx context.Context, err error) error {
 	return fmt.Errorf("box %s: process 1 went away: %w", b.dir, err)
 }
 
-// Exec runs a program inside and returns its exit status; 128 and more is a
-// signal. When ctx ends, the program is killed.
+// Exec runs a program in the box and returns its exit status; 128 and above means a signal. The program is
+// killed when ctx is done.
 func (b Box) Exec(ctx context.Context, argv, env []string, io Stdio) (int, error) {
 	p := &plumbing{}
 	defer p.close()
@@ -121,7 +121,7 @@ func (p *plumbing) input(r io.Reader) (*os.File, error) {
 		return nil, err
 	}
 	p.theirs = append(p.theirs, read)
-	go func() { // ends with r, which may block forever
+	go func() { // this goroutine runs until r is exhausted, which may be never
 		defer write.Close()
 		_, _ = io.Copy(write, r)
 	}()

@@ -45,6 +45,6 @@ func abortFuse(connections []string) {
 	}
 	defer func() { _ = unix.Unmount(dir, unix.MNT_DETACH) }()
 	for _, c := range connections {
-		_ = os.WriteFile(filepath.Join(dir, c, "abort"), []byte("1"), 0) // it may be gone
+		_ = os.WriteFile(filepath.Join(dir, c, "abort"), []byte("1"), 0) // the FUSE connection may be gone
 	}
 }

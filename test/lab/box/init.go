@@ -70,7 +70,7 @@ func runInit(dir string) error {
 		}
 	}
 	go p.reap()
-	// Only now can it be found.
+	// Only now can clients find the box.
 	if err := os.Rename(At(dir).socket()+".new", At(dir).socket()); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (p *proc1) reap() {
 	}
 }
 
-// spawn starts a program; its exit status comes on the channel.
+// spawn starts a program and returns a channel that receives its exit status.
 func (p *proc1) spawn(argv, env []string, files []*os.File) (int, chan int, error) {
 	if len(argv) == 0 {
 		return 0, nil, fmt.Errorf("no program is named")
@@ -132,7 +132,7 @@ func (p *proc1) spawn(argv, env []string, files []*os.File) (int, chan int, erro
 	if err != nil {
 		return 0, nil, err
 	}
-	p.mu.Lock() // until the channel is there, so that reap does not miss it
+	p.mu.Lock() // held until the channel is registered, so that reap does not miss the exit
 	defer p.mu.Unlock()
 	proc, err := os.StartProcess(path, argv, &os.ProcAttr{
 		Dir: "/", Env: append(os.Environ(), env...), Files: files, Sys: &syscall.SysProcAttr{Setsid: true},

@@ -118,7 +118,7 @@ func (r *rootfs) below(dir string) bool {
 	return false
 }
 
-// place binds src at target, whatever it is.
+// place bind-mounts the file or directory src at target.
 func place(src, target string) error {
 	st, err := os.Lstat(src)
 	if err != nil {

@@ -38,10 +38,9 @@ type reply struct {
 // Daemon is a process that process 1 keeps by name.
 type Daemon struct {
 	Name string `json:"name"`
-	// PID is its id inside the box; 0 where it does not run.
+	// PID is the daemon's process ID inside the box, or 0 if it is not running.
 	PID int `json:"pid"`
-	// Exit is the status that it ended with, -1 while it runs; 128 and more
-	// is a signal.
+	// Exit is the daemon's exit status, or -1 while it runs; 128 and above means a signal.
 	Exit int `json:"exit"`
 }
 

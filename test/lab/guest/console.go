@@ -23,7 +23,7 @@ type Tick struct {
 type Boot struct {
 	// ID is the boot ID that the ticks of this boot carry.
 	ID string
-	// Last is the number that it found on the disk.
+	// Last is the latest number that the guest found on its disk at boot.
 	Last uint64
 	// Verified is the result of the guest's disk check: "ok 4096", or "bad" and the reason.
 	Verified string
@@ -55,7 +55,7 @@ func ParseConsole(r io.Reader) (Console, error) {
 	for {
 		line, err := lines.ReadString('\n')
 		if err == io.EOF {
-			return c, nil // what is left was cut off
+			return c, nil // the remainder is a truncated line
 		}
 		if err != nil {
 			return c, fmt.Errorf("guest: reading the console: %w", err)

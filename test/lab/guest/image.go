@@ -86,7 +86,7 @@ func (o Options) cmdline() string {
 	return line
 }
 
-// Image is what Build made. It must be copied before it is run.
+// Image describes the output of Build. Copy the disk image before booting it.
 type Image struct {
 	// Path is the raw disk image, 80 MiB and sparse.
 	Path string
@@ -155,7 +155,7 @@ func run(ctx context.Context, dir string, env []string, name string, args ...str
 	return out, nil
 }
 
-// commit gives a finished file its name, durably enough for a cache.
+// commit renames a finished file to its final name, durably enough for a cache.
 func commit(tmp, path string) error {
 	if err := os.Rename(tmp, path); err != nil {
 		return fmt.Errorf("guest: %w", err)

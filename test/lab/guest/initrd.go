@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 )
 
-// modules are loaded in this order, each after those that it needs.
+// modules are loaded in this order, each after its dependencies.
 var modules = []string{
 	"drivers/virtio/virtio_ring", "drivers/virtio/virtio", "drivers/virtio/virtio_pci_modern_dev",
 	"drivers/virtio/virtio_pci_legacy_dev", "drivers/virtio/virtio_pci", "drivers/char/hw_random/virtio-rng",

@@ -43,7 +43,7 @@ func (p *Pulse) read() {
 			p.mu.Unlock()
 		}
 		if err != nil {
-			return // the process ended, or Close
+			return // the process exited, or Close was called
 		}
 	}
 }
@@ -57,6 +57,6 @@ func (p *Pulse) Seen() (first, last time.Time) {
 
 // Close closes the connection to the console.
 func (p *Pulse) Close() {
-	_ = p.conn.Close() // it was only read from
+	_ = p.conn.Close() // the connection was only used for reading
 	<-p.done
 }

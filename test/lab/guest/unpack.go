@@ -63,7 +63,7 @@ func unpack(ctx context.Context, dir string) (parts, error) {
 	return locate(root)
 }
 
-// kernelPackage is what linux-image-cloud-amd64 depends on today.
+// kernelPackage returns the package that linux-image-cloud-amd64 currently depends on.
 func kernelPackage(ctx context.Context) (string, error) {
 	out, err := run(ctx, "", nil, "apt-cache", "depends", "linux-image-cloud-amd64")
 	if err != nil {
@@ -77,7 +77,7 @@ func kernelPackage(ctx context.Context) (string, error) {
 	return "", errors.New("guest: apt does not know linux-image-cloud-amd64; run apt-get update")
 }
 
-// locate finds the pieces in what was unpacked.
+// locate finds the required files in the unpacked packages.
 func locate(root string) (parts, error) {
 	kernels, _ := filepath.Glob(filepath.Join(root, "boot", "vmlinuz-*")) // the pattern is sound
 	modules, _ := filepath.Glob(filepath.Join(root, "lib", "modules", "*"))

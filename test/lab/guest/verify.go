@@ -27,15 +27,15 @@ type Report struct {
 	Records int
 	// Boots counts the records of each start of the guest.
 	Boots map[string]int
-	// Faults says what is wrong: torn records, numbers that are missing.
+	// Faults lists the inconsistencies: torn records and missing numbers.
 	Faults []string
 	// oldest is the smallest number that the region can still hold.
 	oldest uint64
 	sums   map[uint64]uint32
 }
 
-// Verify reads the counter's region of a disk image (raw, of Build's layout).
-// The error is about reading; what is wrong with the content is in Faults.
+// Verify reads the counter's region of a raw disk image created by Build. It returns an error only if reading
+// fails; inconsistent contents are reported in Faults.
 func Verify(imagePath string) (Report, error) {
 	f, err := os.Open(imagePath)
 	if err != nil {

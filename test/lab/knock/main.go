@@ -1,12 +1,11 @@
-// Command knock connects to a port of a node as a stranger would, or with the certificate of an
-// identity, and says whether it is let in. The tests run it on machines of the lab, and within
-// machines of the cluster:
+// Command knock connects to a node's port, anonymously or with an identity's certificate, and reports whether
+// the connection is accepted. The tests run it on lab servers and inside the cluster's VMs:
 //
 //	knock ADDRESS PROTOCOL [IDENTITY]
 //	knock -refused ADDRESS PROTOCOL [ADDRESS PROTOCOL]...
 //
-// The first ends with 0 if it is let in, 1 if it is refused, and 2 if nobody is there; the
-// second with 0 if it is refused everywhere.
+// The first form exits with 0 if the connection is accepted, 1 if it is refused, and 2 if nothing listens.
+// The second form exits with 0 if every connection is refused.
 package main
 
 import (
@@ -66,8 +65,8 @@ func knock(args []string) (int, error) {
 	}
 	conn := tls.Client(raw, conf)
 	defer conn.Close()
-	// In TLS 1.3 a server checks the client's certificate after the client's part of the
-	// handshake (RFC 8446, section 2): a refusal is what it reads first.
+	// In TLS 1.3 a server checks the client's certificate after the client has finished its handshake (RFC
+	// 8446, section 2), so a rejection only appears at the client's first read.
 	_ = conn.SetDeadline(time.Now().Add(2 * patience))
 	if err := conn.Handshake(); err != nil {
 		return refused, err

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	bootLimit = 90 * time.Second // without KVM, on a busy machine
+	bootLimit = 90 * time.Second // without KVM, on a busy host
 	logFile   = "lio.log"
 )
 

@@ -9,9 +9,9 @@ import (
 	"path/filepath"
 )
 
-// Initrd is what a RAM disk is made of.
+// Initrd describes the contents of an initial RAM disk.
 type Initrd struct {
-	// Modules are loaded, with what they depend on, before the script runs.
+	// Modules are the kernel modules that are loaded, with their dependencies, before the script runs.
 	Modules []string
 	// Files maps paths to contents. Directories are created as needed, and programs are executable.
 	Files map[string][]byte
@@ -20,7 +20,7 @@ type Initrd struct {
 	Script string
 }
 
-// prologue is what runs before the script.
+// prologue is the shell code that runs before the script.
 const prologue = `#!/bin/busybox sh
 /bin/busybox mkdir -p /proc /sys /dev /run /tmp /var /mnt /sbin /usr/bin /usr/sbin
 /bin/busybox --install -s

@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Kernel is what was unpacked.
+// Kernel describes an unpacked kernel package.
 type Kernel struct {
 	// Image is the kernel's file, and Modules the directory of its modules.
 	Image, Modules string
@@ -68,7 +68,7 @@ func Unpack(ctx context.Context, root string, packages ...string) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(tmp) }()
-	// apt downloads as a user of its own where it can.
+	// apt drops privileges for downloads when it can.
 	if err := os.Chmod(tmp, 0o755); err != nil {
 		return err
 	}

@@ -29,9 +29,9 @@ import (
 
 const (
 	hostEnv   = "QUORATE_GUEST"    // set on the host to boot the VM
-	insideEnv = "QUORATE_IN_GUEST" // set inside it
+	insideEnv = "QUORATE_IN_GUEST" // set inside the VM
 	iqn       = "iqn.2026-11.test.quorate:block"
-	order     = "scsivm, please: " // what the test inside prints for the host
+	order     = "scsivm, please: " // prefix of the requests that the test in the VM prints for the host
 )
 
 // Options configures the VM.

@@ -53,7 +53,7 @@ func (p *Process) Start(argv, env []string, log string) error {
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Kill ends the target at once, as a loss of power does; Run starts it again.
+// Kill kills the target immediately, simulating a power loss. Run starts it again.
 func (p *Process) Kill() {
 	if p.ended == nil {
 		return
@@ -66,7 +66,7 @@ func (p *Process) Kill() {
 	}
 }
 
-// Pause stops the target (SIGSTOP), so that nothing is answered.
+// Pause suspends the target (SIGSTOP), so that it stops responding.
 func (p *Process) Pause() error { return syscall.Kill(-p.pid, syscall.SIGSTOP) }
 
 // Resume undoes Pause.

@@ -39,9 +39,9 @@ type Options struct {
 	Dir string
 	// Portal is address:port to listen on.
 	Portal string
-	// Second is another portal, or empty. On Linux's own target it is in a portal group and an ALUA
-	// group of its own, as on a second controller, unless OneGroup is set. tgt has one group, no ALUA,
-	// and names only the portal at which it is asked.
+	// Second is an optional second portal. With LIO it has its own portal group and ALUA group, like a second
+	// controller, unless OneGroup is set. tgt has one group and no ALUA, and its discovery reports only the
+	// portal that was queried.
 	Second   string
 	OneGroup bool
 	IQN      string
@@ -60,7 +60,7 @@ type Target struct {
 	o Options
 }
 
-const upLimit = 10 * time.Second // for tgtd to answer
+const upLimit = 10 * time.Second // for tgtd to respond
 
 // Missing returns an error that names missing prerequisites, or nil.
 func Missing() error {
@@ -122,7 +122,7 @@ func (o Options) Daemon() []string {
 	return []string{find("tgtd"), "-f", "-C", "7", "--iscsi", portals}
 }
 
-// Env is what tgtd and tgtadm have to find in their environment.
+// Env returns the environment variables that tgtd and tgtadm need.
 func (o Options) Env() []string {
 	return []string{"TGT_IPC_SOCKET=" + filepath.Join(o.Dir, "tgtd.sock")}
 }
@@ -130,12 +130,12 @@ func (o Options) Env() []string {
 // Ping is the command that succeeds when tgtd is up.
 func (o Options) Ping() []string { return o.admin("--op", "show", "--mode", "sys") }
 
-// Take is the command that takes a LUN away.
+// Take returns the command that removes a LUN from the target.
 func (o Options) Take(number int) []string {
 	return o.admin("--op", "delete", "--mode", "logicalunit", "--tid", "1", "--lun", strconv.Itoa(number))
 }
 
-// Give are the commands that make a LUN, or give it back.
+// Give returns the commands that create or restore a LUN.
 func (o Options) Give(l LUN) [][]string {
 	steps := o.lun(l)
 	for i, s := range steps {
@@ -160,7 +160,7 @@ func sparse(path string, size int64) error {
 	return f.Truncate(size)
 }
 
-// Path is that of a file in Dir.
+// Path returns the path of a file in Dir.
 func (o Options) Path(name string) string { return filepath.Join(o.Dir, name) }
 
 func (o Options) file(l LUN) string { return o.Path(l.Name + ".img") }
@@ -192,7 +192,7 @@ func (t *Target) Run(ctx context.Context) error {
 	return t.configure(ctx)
 }
 
-// await waits until tgtd answers.
+// await waits until tgtd responds.
 func (t *Target) await(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, upLimit)
 	defer cancel()
@@ -273,7 +273,7 @@ func (t *Target) Restart(ctx context.Context) error {
 	return t.Run(ctx)
 }
 
-// Stop ends tgtd and removes its socket. The LUNs' files stay.
+// Stop stops tgtd and removes its socket. The LUNs' files are kept.
 func (t *Target) Stop() error {
 	t.Kill()
 	socks, _ := filepath.Glob(filepath.Join(t.o.Dir, "tgtd.sock*"))

@@ -1,6 +1,6 @@
-// Command run simulates clusters: one seed as a story, a fixed set of seeds, or
-// fresh ones until so many hours have been simulated. On a violation it prints the
-// seed, the shortest run that shows it, and that run's story, and exits 1.
+// Command run simulates clusters: one seed with its event log, a fixed set of seeds, or random seeds for a
+// given number of simulated hours. On a violation it prints the seed, the shortest run that reproduces it,
+// and that run's event log, and exits with 1.
 //
 // It is used by `make sim` and `make sim-soak`.
 package main
@@ -103,7 +103,7 @@ func say(r sim.Result, took time.Duration) {
 	}
 }
 
-// seeds runs one after the other and stops at the first violation.
+// seeds runs the seeds in order and stops at the first violation.
 func seeds(from uint64, count int, opt sim.Options, shrink time.Duration) bool {
 	began, simulated := time.Now(), time.Duration(0)
 	for i := range count {

@@ -73,7 +73,7 @@ func random(disk *os.File, blocks, rate int64) {
 	b := aligned(block)
 	line, printed := "took", time.Now()
 	for range time.Tick(time.Second / time.Duration(rate)) {
-		for at := 0; at < block/2; at += 8 { // it compresses to a half
+		for at := 0; at < block/2; at += 8 { // the data compresses by 50%
 			binary.BigEndian.PutUint64(b[at:], rand.Uint64())
 		}
 		began := time.Now()

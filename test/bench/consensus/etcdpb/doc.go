@@ -1,3 +1,3 @@
-// Package etcdpb is as much of etcd's client protocol as the bench beside it
-// speaks: a put, and who leads.
+// Package etcdpb contains the subset of etcd's client protocol that the consensus benchmark uses: a put, and
+// a query for the leader.
 package etcdpb

@@ -66,7 +66,7 @@ func decode(p []byte) (r record, ok, blank bool) {
 	return r, true, false
 }
 
-// verify reads the whole region and says what is wrong with it.
+// verify reads the whole region and reports any inconsistencies.
 func verify(f *os.File) (last uint64, n int, bad string) {
 	const slotsPerRead = 64 // one request for each slot would take half of an emulated guest's boot time
 	buf := aligned(slotsPerRead * slotSize)
@@ -123,7 +123,7 @@ func main() {
 	_, _ = rand.Read(id[:]) // never fails
 	boot := hex.EncodeToString(id[:])
 	last, n, bad := verify(f)
-	fmt.Printf("\nboot %s last %d\n", boot, last) // where it was killed before, a line may be cut off
+	fmt.Printf("\nboot %s last %d\n", boot, last) // an earlier kill may have left a truncated line
 	if bad != "" {
 		fmt.Println("verify bad", bad)
 		os.Exit(1)

@@ -57,7 +57,7 @@ func NewCable(t testing.TB, portal string, group byte) *Cable {
 // Hold stalls all traffic until Mend.
 func (c *Cable) Hold() { c.set(true, false) }
 
-// Break ends all connections, and new ones until Mend, as a controller that restarts does.
+// Break closes all connections and rejects new ones until Mend, like a restarting storage controller.
 func (c *Cable) Break() { c.set(false, true) }
 
 // Mend undoes Hold and Break.
@@ -111,7 +111,7 @@ func (c *Cable) serve(initiator net.Conn) {
 	c.work.Go(func() {
 		for pdu := range queue {
 			c.wait()
-			_, _ = target.Write(pdu) // the other direction notices an end
+			_, _ = target.Write(pdu) // the other direction detects a closed connection
 			c.count(pdu, -1, 1)
 		}
 		c.wait()
@@ -119,7 +119,7 @@ func (c *Cable) serve(initiator net.Conn) {
 	})
 	pass(io.Discard, target, func(pdu []byte) []byte {
 		c.wait()
-		_, _ = initiator.Write(pdu) // it may have left
+		_, _ = initiator.Write(pdu) // the initiator may have disconnected
 		return nil
 	})
 	c.wait()

@@ -64,7 +64,7 @@ type relay struct {
 // way is one initiator connection. All fields except its two ends are guarded by the relay's mu.
 type way struct {
 	initiator, target net.Conn
-	commands          map[uint32]*command // without an answer, by their Initiator Task Tag
+	commands          map[uint32]*command // outstanding commands, by Initiator Task Tag
 }
 
 type command struct {

@@ -28,10 +28,10 @@ type Target interface {
 	Resume() error
 	// TakeLUN deletes a LUN while the target runs.
 	TakeLUN(ctx context.Context, number int) error
-	// File is the path of a LUN's backing file, Log that of what the target says.
+	// File returns the path of a LUN's backing file, and Log the path of the target's log.
 	File(number int) string
 	Log() string
-	// Stop ends the target.
+	// Stop stops the target.
 	Stop() error
 }
 
@@ -62,7 +62,7 @@ func Start(t testing.TB, o tgt.Options, change ...func(*tgt.Options)) (target Ta
 		t.Skip(err)
 	}
 	o.Portal = freePortal(t)
-	dir, err := os.MkdirTemp("", "tgt") // short, for the socket in it
+	dir, err := os.MkdirTemp("", "tgt") // a short path, because the directory will contain a socket
 	if err != nil {
 		t.Fatal(err)
 	}
