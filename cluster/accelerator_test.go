@@ -8,7 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// townWith returns a town whose nodes have these accelerators. The first has the most memory.
+// townWith returns a test cluster whose nodes have the given accelerators. The first node has the most
+// memory.
 func townWith(t *testing.T, accelerators ...string) *town {
 	w := townOfFormat(t, Format)
 	w.room(65536, 8192, 8192)

@@ -80,7 +80,8 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 	return ok()
 }
 
-// networkFor returns the network on which an address can be one of the cluster, or a refusal.
+// networkFor returns the cluster network that contains an address, or a refusal if the cluster cannot use the
+// address.
 func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 	ip, err := netip.ParseAddr(address)
 	if err != nil {
@@ -186,7 +187,7 @@ func cutOff(s *pb.State, subnet string, node uint64) bool {
 		return false
 	}
 	return slices.ContainsFunc(others, func(id uint64) bool {
-		// Without the node itself, which reports all others as lost.
+		// Exclude the node itself, because it reports all other nodes as lost.
 		by := slices.DeleteFunc(lost[networkPath{subnet, id}], func(from uint64) bool { return from == node })
 		return len(by) < len(others)-1
 	})

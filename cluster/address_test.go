@@ -17,7 +17,7 @@ func clusterStatus(d *db, node uint64, state pb.GroupState) *pb.Command {
 	}}}}
 }
 
-// addressed is a cluster whose address s1 holds.
+// addressed returns a cluster in which s1 holds the cluster address.
 func addressed(t *testing.T) *db {
 	d := networked(t)
 	d.State().Cluster.Address = ""
@@ -122,7 +122,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 			t.Fatalf("%v does %v", l.Addresses, acts)
 		}
 	}
-	// What is refused stays failed, and is retried later.
+	// An address that could not be added stays failed, and is retried later.
 	d.must(&pb.Command{AtMs: 1000, Kind: clusterStatus(d, 1, pb.GroupState_GROUP_STATE_FAILED).Kind})
 	if acts := addressActions(d.State(), d.Holdings(), Local{Node: 1, Lease: true, WallMS: 1001}); len(acts) != 0 {
 		t.Fatalf("actions during the retry delay = %v, want none", acts)
@@ -133,7 +133,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason != "" {
 		t.Fatalf("it moves: %s", reason) // another node would meet the same conflict
 	}
-	// Unless its owner is on that network no more.
+	// The address does move if its owner is no longer on that network.
 	d.State().Nodes[1].Addresses = d.State().Nodes[1].Addresses[:1]
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason == "" {
 		t.Fatal("it stays where it cannot be")

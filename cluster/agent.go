@@ -50,7 +50,7 @@ type LocalVolume struct {
 // LocalMachine is a VM's process on this node.
 type LocalMachine struct {
 	Running bool
-	// Paused says why it is paused, or is empty: "io-error", "paused".
+	// Paused is the reason why the VM is paused ("io-error" or "paused"), or empty.
 	Paused string
 	// Incoming is true if the process was started as the target of a migration.
 	Incoming bool
@@ -59,8 +59,8 @@ type LocalMachine struct {
 	// Ending is true if the process was killed but still exists, because the kernel is waiting for disk I/O.
 	// Until it exits, no operation on the VM is possible and no other node may run it.
 	Ending bool
-	// CPUModel is the CPU model that it was started with. CPUFrom is "cluster" if the cluster
-	// set that model.
+	// CPUModel is the CPU model that the VM was started with. CPUFrom is "cluster" if the cluster set that
+	// model.
 	CPUModel, CPUFrom string
 	// Networks are the networks that the VM's NICs are connected to.
 	Networks []string
@@ -70,7 +70,7 @@ type LocalMachine struct {
 	Size *pb.MachineSize
 	// Role is set for a group of resources, and nil for a VM.
 	Role *LocalRole
-	// Guest is what was observed inside the guest; nil if there was no check yet.
+	// Guest is the result of the health checks inside the guest; nil if there was no check yet.
 	Guest *LocalGuest
 }
 
@@ -109,7 +109,7 @@ type Local struct {
 	// Moving are the VMs with an operation in progress on this node: a migration, as source or
 	// target, a start or a stop. No other operation on them begins meanwhile.
 	Moving map[string]bool
-	// Claims are the tokens of the claims that requests on this node hold, or are about to.
+	// Claims are the tokens of the claims that requests on this node hold or are about to acquire.
 	Claims map[uint64]bool
 }
 
@@ -148,9 +148,9 @@ type (
 		NodeEpoch, CloseEpoch uint64
 		Abandon               bool
 	}
-	// Coordinate starts the coordinator of a volume, or has it drop the leases, locks and open
-	// files of fenced nodes. Until is the last fenced epoch of each of them: a node that connected
-	// at a later epoch keeps what it holds.
+	// Coordinate starts the coordinator of a volume, or has it drop the leases, locks and open files of
+	// fenced nodes. Until is the last fenced epoch of each node: a node that connected at a later epoch keeps
+	// its leases, locks and open files.
 	Coordinate struct {
 		Volume  string
 		Epoch   uint64
@@ -250,7 +250,7 @@ type (
 		Yield  bool
 		Backup uint64
 	}
-	// Report proposes what the node observed.
+	// Report proposes a command with the node's observations.
 	Report struct {
 		What    string
 		Command *pb.Command
@@ -330,7 +330,7 @@ func (a Report) Lane() string { return "report/" + a.What }
 // at any time, even while actions are in progress.
 func Act(s *pb.State, l Local) []Action { return act(s, HoldingsOf(s), l) }
 
-// Act is the function Act on this replica.
+// Act calls the package-level function Act with this replica's state.
 func (d *Database) Act(l Local) []Action { return act(d.s, d.holdings, l) }
 
 func act(s *pb.State, h *Holdings, l Local) []Action {
@@ -570,7 +570,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 		out = append(out, endMove(g, "the VM is gone"))
 	}
 	if g.Saving != nil {
-		return append(out, endSave(g, "the VM is gone")) // end the save before the VM is restarted
+		return append(out, endSave(g, "the VM is gone")) // cancel the save before the VM is restarted
 	}
 	if g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetTo() != 0 {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "")...)

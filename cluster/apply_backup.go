@@ -296,7 +296,7 @@ func (d *Database) backupEnd(c *pb.Command, k *pb.BackupEnd) *pb.Result {
 		}
 	}
 	switch j := BackupJobOf(g, a.Job); {
-	case j == nil: // it was cancelled
+	case j == nil: // the job was cancelled
 	case k.Point != nil:
 		d.backupDone(c, g, j, k.Point)
 	default:
@@ -344,7 +344,8 @@ func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why
 	}
 }
 
-// backupLatest updates a VM's latest restore point, so that a removed one is no longer considered recent.
+// backupLatest updates a VM's latest restore point, so that a removed restore point is no longer considered
+// recent.
 func (d *Database) backupLatest(k *pb.BackupLatest) *pb.Result {
 	g := d.s.Groups[k.Machine]
 	switch was := g.GetBackups().GetLatest()[k.Target]; {

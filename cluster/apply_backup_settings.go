@@ -88,8 +88,8 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 	return ok()
 }
 
-// backupScheduleSet adds or replaces a schedule. It may name VMs that the cluster does not have: one
-// that is removed and restored is backed up again.
+// backupScheduleSet adds or replaces a schedule. The schedule may name VMs that the cluster does not have, so
+// a VM that is removed and restored is backed up again.
 func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb.Result {
 	b := k.Schedule
 	if b == nil || b.EveryMs < 0 || b.EveryMs > schedule.MaxEvery.Milliseconds() {

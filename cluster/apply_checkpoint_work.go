@@ -6,12 +6,12 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// The owner of a VM changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile
-// the VM does not start, move or get another owner, unless its node is fenced. Each change is
-// made in an order in which the committed layers contain all that the VM wrote, at any moment:
+// The owner of a VM changes its layers only between checkpointsBegin and checkpointsEnd. Meanwhile the VM
+// does not start, move or get another owner, unless its node is fenced. The steps are ordered so that the
+// committed layers always contain all data that the VM wrote:
 //
-//   - A new layer is committed while it is empty, and the VM writes there afterwards.
-//   - A merge into the top is committed while the VM is paused and both layers are equal.
+//   - A new layer is committed while it is empty, and the VM writes to it afterwards.
+//   - A merge into the top layer is committed while the VM is paused and both layers are equal.
 
 // mayBeginWork reports whether no other operation is using a VM's disks.
 func mayBeginWork(g *pb.Group) bool {
@@ -146,7 +146,7 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 		g.Saved = &pb.SavedState{Id: d.s.NextSave, Size: m.Size, Crc32C: m.Crc32C, AtMs: to.AtMs, By: m.By, Revert: r.Id}
 	}
 	asked := &pb.Command{AtMs: c.AtMs, AskedBy: r.By}
-	if r.Trash == "" { // otherwise the caller records what was restored
+	if r.Trash == "" { // otherwise the caller records the restored state
 		d.event(asked, d.warningUnlessPlanned(true), "checkpoint-reverted", g.Name,
 			"%s was reverted to the checkpoint %s: the data written since then is discarded", g.Name, to.Name)
 	}

@@ -16,7 +16,7 @@ import (
 // left (NodeDrained), after which nothing starts there. NodeResume ends the drain at any time. The state is
 // in the database, so a drain continues if the caller or the leader fails.
 
-// draining reports whether a node is drained or being drained. Such a node accepts nothing.
+// draining reports whether a node is drained or being drained. Such a node accepts no groups or volumes.
 func draining(n *pb.Node) bool { return n.GetDrain() != nil }
 
 // drained reports whether the drain is complete.
@@ -27,7 +27,7 @@ func accepting(n *pb.Node) bool {
 	return n.GetState() == pb.NodeState_NODE_STATE_UP && !n.Leaving && !draining(n)
 }
 
-// otherAccepting reports whether the groups and volumes of a node may move to another one.
+// otherAccepting reports whether any other node can accept the groups and volumes of a node.
 func otherAccepting(s *pb.State, but uint64) bool {
 	for id, n := range s.Nodes {
 		if id != but && accepting(n) {
@@ -209,7 +209,7 @@ func (d *Database) recordVolumeMove(name string, from, to uint64) {
 	}
 }
 
-// recordSetback notes that a move or a save for a drain has failed.
+// recordSetback records that a migration or a save for a drain has failed.
 func (d *Database) recordSetback(g *pb.Group, to uint64, why string) {
 	note := func(all map[string]*pb.Setback) map[string]*pb.Setback {
 		if all == nil {

@@ -216,7 +216,7 @@ func (d *Database) groupAssign(c *pb.Command, k *pb.GroupAssign) *pb.Result {
 	d.interruptCheckpoints(c, g, "its node was lost")
 	from := g.Owner
 	if k.To == from {
-		// The same node owns it again, at a new epoch, and starts it again.
+		// The same node owns the group again, at a new epoch, and restarts it.
 		from = 0
 	}
 	g.Owner = k.To
@@ -311,7 +311,7 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 	return &pb.Result{Number: g.Saved.Attempt}
 }
 
-// refuseReport refuses a report that is wrong, or older than what the database knows.
+// refuseReport refuses a group status report that is invalid or stale.
 func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	switch {
 	case g == nil:
@@ -339,7 +339,7 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 	return nil
 }
 
-// hasProcess reports whether a VM in this state has a process that was started before.
+// hasProcess reports whether a VM in this state has a QEMU process that has finished starting.
 func hasProcess(state pb.GroupState) bool {
 	return state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED || state == pb.GroupState_GROUP_STATE_STOPPING
 }

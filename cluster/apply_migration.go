@@ -175,12 +175,12 @@ func (d *Database) migrationCancel(c *pb.Command, k *pb.MigrationCancel) *pb.Res
 		d.cancelSave(c, g, "cancelled: "+k.Reason)
 		return ok()
 	case g.Saved.GetTo() != 0, g.Saved.GetFrom() != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the memory of %s is already saved: the move can no longer be cancelled", k.Group)
+		return refuse(pb.Code_CODE_REFUSED, "the memory of %s is already saved: the migration can no longer be cancelled", k.Group)
 	case g.Migration == nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not being moved", k.Group)
 	}
 	g.Migration.Cancel = true
 	d.markCancelled(c, g, opMigration)
-	d.event(c, Info, "migration-cancelled", g.Name, "the move of %s is being cancelled: %s", g.Name, k.Reason)
+	d.event(c, Info, "migration-cancelled", g.Name, "the migration of %s is being cancelled: %s", g.Name, k.Reason)
 	return ok()
 }

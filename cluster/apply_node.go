@@ -69,7 +69,7 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 	return ok()
 }
 
-// somethingOwned returns the name of something that a node owns, coordinates or is about to get, or
+// somethingOwned returns the name of a group or volume that a node owns, coordinates or is about to get, or
 // an empty string.
 func (d *Database) somethingOwned(id uint64) string {
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {

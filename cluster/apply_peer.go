@@ -39,7 +39,7 @@ func noPeer(name string) *pb.Result {
 	return refuse(pb.Code_CODE_NOT_FOUND, "there is no peer %q: see `clusterctl replica peer list`", name)
 }
 
-// peerAdd adds a peer, or gives the one of that name new keys and addresses.
+// peerAdd adds a peer, or updates the keys and addresses of an existing peer with that name.
 func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	p, invited := k.Peer, d.s.Invitation
 	if err := CheckNewLabel(d.s, "peer", p.GetName(), others(d.s.Peers, p.GetName())); err != nil {
@@ -109,8 +109,8 @@ func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
 	return ok()
 }
 
-// siteAlive records that the cluster is alive. After an outage, each peer must be heard before a VM
-// that is replicated to it starts.
+// siteAlive records that the cluster is alive. After an outage, the cluster must hear from a peer before it
+// starts a VM that is replicated to that peer.
 func (d *Database) siteAlive(c *pb.Command) *pb.Result {
 	was := d.s.Alive
 	d.s.Alive = &pb.Alive{AtMs: c.AtMs, Term: d.term, Outages: was.GetOutages()}
@@ -120,7 +120,7 @@ func (d *Database) siteAlive(c *pb.Command) *pb.Result {
 	return ok()
 }
 
-// doubtPeers makes the VMs that are replicated wait until their peers have been heard.
+// doubtPeers blocks the start of replicated VMs until the cluster has heard from their peers.
 func (d *Database) doubtPeers() {
 	d.s.Alive.Outages++
 	for _, p := range d.s.Peers {

@@ -13,7 +13,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// maxPolicyNodes, maxRuleGroups and maxRules limit what an administrator can set.
+// maxPolicyNodes, maxRuleGroups and maxRules limit the nodes in a policy, the groups in a rule and the number
+// of rules.
 const (
 	maxPolicyNodes = 64
 	maxRuleGroups  = 256
@@ -80,7 +81,7 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 	return ok()
 }
 
-// nodesOf returns the nodes on which a group runs or is to run, and those to which it is moving.
+// nodesOf returns the nodes on which a group runs or should run, and the nodes to which it is moving.
 func (d *Database) nodesOf(g *pb.Group) []uint64 {
 	var out []uint64
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {

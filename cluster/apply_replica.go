@@ -48,7 +48,7 @@ func (d *Database) withReplica(machine string, do func(*pb.Replica) *pb.Result) 
 	return refuse(pb.Code_CODE_NOT_FOUND, "%q is not replicated: see `clusterctl replica list`", machine)
 }
 
-// refuseReplicated refuses what would separate a VM from its replica. A copy of a VM that runs
+// refuseReplicated refuses an operation that would separate a VM from its replica. A copy of a VM that runs
 // at the other site may be removed.
 func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 	if r := s.Replicas[name]; Sends(r) || r.GetRole() == standby && !removes {
@@ -179,7 +179,8 @@ func (d *Database) replicaSent(c *pb.Command, g *pb.Group, a *pb.BackupAttempt, 
 	}
 }
 
-// replicaReceive admits a restore point of a peer, or records that it is stored or why it is not.
+// replicaReceive admits an incoming restore point from a peer, or records that storing it succeeded or
+// failed.
 func (d *Database) replicaReceive(c *pb.Command, k *pb.ReplicaReceive) *pb.Result {
 	theirs, here := k.Machine, d.s.Cluster.Name
 	if d.s.Peers[k.Peer] == nil {

@@ -24,7 +24,7 @@ const (
 	maxSpan  = 7 * 24 * time.Hour
 )
 
-// ResourceFields are the names of the fields that ResourceSet can set beside the settings.
+// ResourceFields are the names of the fields that ResourceSet can set in addition to the settings.
 var ResourceFields = []string{"needs", "looks-alive", "is-alive", "timeout", "restarts", "period", "delay", "stays"}
 
 // requireRole refuses a group that is not a group of resources.
@@ -184,8 +184,8 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 	return errors.Join(errs...)
 }
 
-// checkUses returns an error if a resource's settings refer to something that does not exist or belongs to
-// another resource.
+// checkUses returns an error if a resource's settings refer to a volume, LUN or address that does not exist
+// or belongs to another resource.
 func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, typ resources.Type) error {
 	if typ.Needs != "" && !slices.ContainsFunc(all, func(o *pb.Resource) bool { return o.Type == typ.Needs && needs(r, o.Name) }) {
 		return fmt.Errorf("it needs a resource of type %s in its group: name one with --needs", typ.Needs)
@@ -216,8 +216,8 @@ func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, ty
 	return nil
 }
 
-// conflicting finds a resource of the same type as this one, in any role, that has the same value of
-// a setting which must be unique.
+// conflicting finds a resource of the same type, in any group, that has the same value for a setting that
+// must be unique.
 func (d *Database) conflicting(g *pb.Group, r *pb.Resource, s resources.Setting) (group, name string) {
 	if !s.Unique {
 		return "", ""
@@ -244,12 +244,12 @@ func checkPath(r *pb.Resource, path string, all []*pb.Resource) error {
 	return nil
 }
 
-// settingFor returns the setting of a resource that the cluster uses in this way, or an empty string.
+// settingFor returns the value of the resource's setting that has the given use, or an empty string.
 func settingFor(r *pb.Resource, use resources.Use) string {
 	return resources.ValueOf(r.Type, r.Settings, use)
 }
 
-// needs reports whether a resource names another among those that it needs.
+// needs reports whether a resource depends directly on another resource.
 func needs(r *pb.Resource, name string) bool {
 	return slices.ContainsFunc(r.Needs, func(any *pb.AnyOf) bool { return slices.Contains(any.Resources, name) })
 }
@@ -397,7 +397,7 @@ func DescribeResource(r *pb.Resource) string {
 	return out
 }
 
-// NeedsOf returns what a resource needs, as operators write it: "ip,disk|share".
+// NeedsOf formats a resource's dependencies as operators write them: "ip,disk|share".
 func NeedsOf(r *pb.Resource) string {
 	var out []string
 	for _, any := range r.Needs {

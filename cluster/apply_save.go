@@ -32,7 +32,7 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	return &pb.Result{Number: g.Saving.Id}
 }
 
-// refuseSave refuses a VM that cannot be saved as it is.
+// refuseSave refuses a VM that cannot be saved in its current state.
 func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	switch busy := d.admit(nil, g.Name, opSave); {
 	case g.Type == TypeRole:
@@ -49,7 +49,7 @@ func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	return nil
 }
 
-// refuseTarget refuses a node on which a saved VM cannot continue. 0 means that none is named.
+// refuseTarget refuses a node on which a saved VM cannot resume. Node 0 means that no target was given.
 func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 	switch {
 	case to == 0:
@@ -143,8 +143,8 @@ func (d *Database) groupSaved(c *pb.Command, k *pb.GroupSaved) *pb.Result {
 	return ok()
 }
 
-// handOverSaved gives a saved VM to the node on which it is to continue, when its owner has no
-// process of it any longer. If that node is down, the VM continues on its owner.
+// handOverSaved assigns a saved VM to its target node once the VM's process on the owner has exited. If the
+// target is down, the VM resumes on its owner.
 func (d *Database) handOverSaved(c *pb.Command, g *pb.Group) {
 	to := g.Saved.GetTo()
 	if to == 0 {
@@ -160,8 +160,8 @@ func (d *Database) handOverSaved(c *pb.Command, g *pb.Group) {
 	d.changeOwner(c, g, to, "it was saved to continue there")
 }
 
-// describeMove returns the text of the event that a group got another owner, or, if from is 0, the
-// same one again.
+// describeMove returns the event text for a group that got another owner or, if from is 0, the same owner
+// again.
 func describeMove(d *Database, group string, from, to uint64, why string) string {
 	if from == 0 {
 		return fmt.Sprintf("%s restarts from its disk on %s: %s", group, d.nodeName(to), why)

@@ -47,10 +47,9 @@ func (d *Database) portalAdd(c *pb.Command, k *pb.PortalAdd) *pb.Result {
 	return ok()
 }
 
-// diskClaim records that a node is about to write to a disk to prepare it, so that no other node
-// does so at the same time. A claim ends when the disk gets its role, when it is released, or when
-// another node takes it over from one that is down. A new claim by the same node replaces its old
-// one.
+// diskClaim records that a node is about to write to a disk to prepare it, so that no other node does so at
+// the same time. A claim ends when the disk gets its role, when the claim is released, or when another node
+// takes it over from a node that is down. A node's new claim replaces its old claim.
 func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 	disk := d.s.Disks[k.Disk]
 	switch old := disk.GetClaim(); {
@@ -213,7 +212,8 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	return &pb.Result{Message: name}
 }
 
-// volumeName returns the name of a new volume, the next free one if none is given, or a refusal.
+// volumeName returns the name of a new volume, or a refusal. If no name is given, it returns the next free
+// name.
 func (d *Database) volumeName(name string) (string, *pb.Result) {
 	for i := 1; name == ""; i++ {
 		if try := fmt.Sprintf("Volume%d", i); CheckNewLabel(d.s, "volume", try, maps.Keys(d.s.Volumes)) == nil {
@@ -232,7 +232,7 @@ func (d *Database) volumeName(name string) (string, *pb.Result) {
 	return name, nil
 }
 
-// volumeAssign gives a volume another coordinator. The former one must be unable to write.
+// volumeAssign gives a volume another coordinator. The previous coordinator must be unable to write.
 func (d *Database) volumeAssign(c *pb.Command, k *pb.VolumeAssign) *pb.Result {
 	v := d.s.Volumes[k.Name]
 	switch {
@@ -315,13 +315,13 @@ func withReason(reason string) string {
 	return ": " + reason
 }
 
-// up reports whether a node is up and stays in the cluster.
+// up reports whether a node is up and is not being removed from the cluster.
 func (d *Database) up(id uint64) bool {
 	n := d.s.Nodes[id]
 	return n != nil && n.State == pb.NodeState_NODE_STATE_UP && !n.Leaving
 }
 
-// ModeOf returns the name of a mode, as in package quorum.
+// ModeOf returns the name of a quorum mode, as in package quorum.
 func ModeOf(m pb.QuorumMode) string {
 	switch m {
 	case pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY:

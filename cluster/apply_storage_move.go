@@ -9,7 +9,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// activeStorageMove returns the move of a group to another volume that is in progress, or nil.
+// activeStorageMove returns the group's storage move that is in progress, or nil.
 func activeStorageMove(g *pb.Group) *pb.StorageMove {
 	if m := g.GetStorageMove(); m.GetStep() != pb.StorageStep_STORAGE_STEP_UNSPECIFIED && m.Step != pb.StorageStep_STORAGE_STEP_ENDED {
 		return m
@@ -17,7 +17,7 @@ func activeStorageMove(g *pb.Group) *pb.StorageMove {
 	return nil
 }
 
-// copyingStorage reports whether the files of a group are being copied, or wait to be.
+// copyingStorage reports whether a group's storage move is copying or queued.
 func copyingStorage(g *pb.Group) bool {
 	return activeStorageMove(g).GetStep() == pb.StorageStep_STORAGE_STEP_COPYING
 }
@@ -128,8 +128,8 @@ func (d *Database) storageMoveBegin(k *pb.StorageMoveBegin) *pb.Result {
 	return ok()
 }
 
-// storageMoveSwitch makes the new volume the volume of the VM: its next start is from there.
-// The two copies are equal, and the VM writes nothing until it is told of the switch.
+// storageMoveSwitch assigns the VM to the new volume, from which it starts the next time. The two copies are
+// equal, and the VM writes nothing until it is notified of the switch.
 func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb.Result {
 	g, m, res := d.findStorageMove(k.Group, k.Id)
 	switch {
@@ -147,7 +147,8 @@ func (d *Database) storageMoveSwitch(c *pb.Command, k *pb.StorageMoveSwitch) *pb
 	return ok()
 }
 
-// storageMoveFail cancels a move: a later switch is refused. It is possible until the switch.
+// storageMoveFail cancels a storage move, so that a later switch is refused. Cancelling is possible until the
+// switch.
 func (d *Database) storageMoveFail(c *pb.Command, k *pb.StorageMoveFail) *pb.Result {
 	g, m, res := d.findStorageMove(k.Group, k.Id)
 	switch {

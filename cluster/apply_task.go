@@ -113,7 +113,7 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 	return ok()
 }
 
-// cancelReplication ends one transfer to a peer. The next one is due after the replica's interval.
+// cancelReplication cancels one transfer to a peer. The next transfer is due after the replica's interval.
 func (d *Database) cancelReplication(g *pb.Group, job uint64, why string) {
 	if g.Backups.Attempt.GetJob() == job {
 		interruptBackup(g, why)

@@ -9,8 +9,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestEveryKindOfCommandIsApplied: each kind of command belongs to one subject, also when
-// the command says nothing more.
+// TestEveryKindOfCommandIsApplied checks that exactly one applier handles each kind of command, even if the
+// command is empty.
 func TestEveryKindOfCommandIsApplied(t *testing.T) {
 	kinds := (&pb.Command{}).ProtoReflect().Descriptor().Oneofs().ByName("kind").Fields()
 	for i := range kinds.Len() {

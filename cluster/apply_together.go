@@ -62,7 +62,7 @@ func (d *Database) refuseUnsatisfiable(g *pb.Group, possible []uint64) *pb.Resul
 	return nil
 }
 
-// refuseFollowers refuses a node that has no capacity for the groups that would follow this one.
+// refuseFollowers refuses a target node that has no capacity for the groups that would follow a group there.
 func (d *Database) refuseFollowers(g *pb.Group, to uint64) *pb.Result {
 	rules := relationsOf(d.s, g.Name)
 	if g.Desire != pb.Desire_DESIRE_STARTED || !slices.ContainsFunc(rules, func(r relation) bool { return together(r.rule) }) {
@@ -79,8 +79,8 @@ func (d *Database) refuseFollowers(g *pb.Group, to uint64) *pb.Result {
 	return nil
 }
 
-// recordStart sets the nodes of the rules of a group that is about to start, so that it goes to the
-// other groups. It must be called before the desired state changes.
+// recordStart sets the node of each affinity rule of a group that is about to start, so that the group is
+// placed with the rule's other groups. It must be called before the desired state changes.
 func (d *Database) recordStart(g *pb.Group) {
 	if g.Desire == pb.Desire_DESIRE_STARTED {
 		return

@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// maxAdministrators bounds the certificates that are listed.
+// maxAdministrators limits the number of user certificates in the database.
 const maxAdministrators = 1000
 
 // administratorAdd records a user certificate: a new user's, an additional one, or a renewal.

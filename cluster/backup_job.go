@@ -31,8 +31,8 @@ type (
 // database prevents conflicts.
 func (a RunBackup) Lane() string { return storageLane(a.Group) + "/backup" }
 
-// Lane implements Action. It is the lane of RunBackup: if an attempt has begun and no action of the
-// lane is in progress, no one on this node continues it.
+// Lane implements Action. It is the lane of RunBackup: if an attempt has begun and no action of the lane is
+// in progress, the attempt was abandoned.
 func (a CleanBackup) Lane() string { return RunBackup{Group: a.Group}.Lane() }
 
 // CaptureOpen reports whether a backup may have state in a VM's QEMU or be reading its files. No migration,

@@ -10,7 +10,7 @@ import (
 // After a site failover the first site keeps a copy of the VM that no longer changes. A backup of that copy
 // would look current, and would make the real restore points expire.
 
-// IsStandbyCopy reports whether a VM of this cluster is the copy of one that a peer has taken over.
+// IsStandbyCopy reports whether a VM of this cluster is the stale copy of a VM that a peer has taken over.
 func IsStandbyCopy(s *pb.State, name string) bool {
 	return s.Replicas[name].GetRole() == standby && !mutant.On("standby copy is backed up")
 }
@@ -27,7 +27,8 @@ func StaleCopy(s *pb.State, g *pb.Group) string {
 	return ""
 }
 
-// BackupWaitsForPeer returns why a job waits until the peer has said whether it took the VM over, or an empty string.
+// BackupWaitsForPeer returns why a backup job waits until the peer has reported whether it took the VM over,
+// or an empty string.
 func BackupWaitsForPeer(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
 	if IsReplicaTarget(j.GetTarget()) || IsStandbyCopy(s, g.Name) { // before IdentityFormat a standby copy gets jobs, which fail
 		return ""
@@ -72,7 +73,7 @@ func UnscheduledText(name, cluster string) string {
 	return fmt.Sprintf("%s was failed over to the cluster %s, where no schedule backs it up", name, cluster)
 }
 
-// backupsFollowFailover is called when a VM has come to this cluster or has left it.
+// backupsFollowFailover is called when a site failover has moved a VM to or from this cluster.
 func (d *Database) backupsFollowFailover(c *pb.Command, name string) {
 	if FormatOf(d.s) < IdentityFormat {
 		return

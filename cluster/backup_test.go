@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// withTarget is twoVolumes with the backup target nas.
+// withTarget returns the database of twoVolumes with the backup target nas.
 func withTarget(t *testing.T) *db {
 	d := twoVolumes(t)
 	d.must(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/mnt/nas"}}}})
@@ -23,7 +23,7 @@ func beginBackup(a RunBackup) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{Machine: a.Group, Job: a.Job, Epoch: a.Epoch, Attempts: a.Attempts, Off: a.Off}}}
 }
 
-// endAttempt ends the attempt of sql.
+// endAttempt ends the backup attempt of sql.
 func (d *db) endAttempt(k *pb.BackupEnd) {
 	d.t.Helper()
 	g := d.s.Groups["sql"]
@@ -81,7 +81,7 @@ func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 func TestBackupGoesOnAfterAFailoverWithTheSamePoint(t *testing.T) {
 	d := withTarget(t)
 	d.must(askBackup())
-	d.must(askBackup("sql")) // the job that waits serves both
+	d.must(askBackup("sql")) // the queued job serves both requests
 	first := only[RunBackup](t, d.storageActs(2, running))
 	attempt := d.must(beginBackup(first)).Number
 	d.refused(beginBackup(first), "has already advanced")
@@ -130,7 +130,7 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 		d.must(beginBackup(a.(RunBackup)))
 	}
 	d.refused(beginBackup(RunBackup{Group: "c", Job: 3, Epoch: 1, Off: true}), "waiting for other backups")
-	// A start is not held up, and the attempt remembers it when the VM is off again.
+	// A backup does not delay a start, and the attempt stays interrupted after the VM has stopped again.
 	d.must(desire("a", pb.Desire_DESIRE_STARTED))
 	d.must(desire("a", pb.Desire_DESIRE_STOPPED))
 	if a := d.s.Groups["a"].Backups.Attempt; a.Interrupted != "it is being started" {
@@ -153,7 +153,7 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 			cmds[0].AtMs = now.UnixMilli()
 			d.must(cmds[0])
 			if k := cmds[0].GetBackupSlot(); k.SlotMs != k.AfterMs {
-				d.refused(cmds[0], "has already advanced") // of a second leader
+				d.refused(cmds[0], "has already advanced") // the same command from a second leader
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
 		t.Error("a damaged point counts as recent")
 	}
-	// A leader whose clock is a year ahead does not end the backups for a year.
+	// A leader whose clock is a year ahead does not suspend backups for a year.
 	step(at(370, 12))
 	if step(at(6, 23)); jobs() != 1 {
 		t.Errorf("%d jobs after the clock was put right", jobs())

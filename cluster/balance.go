@@ -17,7 +17,7 @@ import (
 // Settings of load balancing, and the rules that Apply checks for it.
 
 const (
-	// BalancedFor is how long a VM stays after it was moved to balance the load.
+	// BalancedFor is how long a VM stays on its node after a load-balancing migration.
 	BalancedFor = time.Hour
 	// minBalanceAfter and maxBalanceAfter limit how long a load difference must last before a
 	// VM moves.
@@ -31,13 +31,13 @@ const (
 // BalanceFields are the names of the fields that BalanceSet can set.
 var BalanceFields = []string{"level", "hours", "after", "rules"}
 
-// balanceLevels are the levels of the balance, as administrators name them.
+// balanceLevels are the names of the load-balancing levels.
 var balanceLevels = map[string]pb.BalanceLevel{
 	"off": pb.BalanceLevel_BALANCE_LEVEL_OFF, "rules": pb.BalanceLevel_BALANCE_LEVEL_RULES, "low": pb.BalanceLevel_BALANCE_LEVEL_LOW,
 	"medium": pb.BalanceLevel_BALANCE_LEVEL_MEDIUM, "high": pb.BalanceLevel_BALANCE_LEVEL_HIGH,
 }
 
-// ParseBalanceLevel reads an administrator's word for a level.
+// ParseBalanceLevel parses the name of a load-balancing level.
 func ParseBalanceLevel(word string) (pb.BalanceLevel, error) {
 	l, known := balanceLevels[word]
 	if !known {
@@ -46,7 +46,7 @@ func ParseBalanceLevel(word string) (pb.BalanceLevel, error) {
 	return l, nil
 }
 
-// BalanceLevelOf is the word for a level.
+// BalanceLevelOf returns the name of a load-balancing level.
 func BalanceLevelOf(l pb.BalanceLevel) string {
 	for word, is := range balanceLevels {
 		if is == l {
@@ -56,7 +56,7 @@ func BalanceLevelOf(l pb.BalanceLevel) string {
 	return "unknown"
 }
 
-// ParseBalanceHours reads hours of the day as in 22-6,12-13, or any.
+// ParseBalanceHours parses hours of the day, such as "22-6,12-13" or "any".
 func ParseBalanceHours(words string) ([]*pb.BalanceHours, error) {
 	if words == "any" {
 		return nil, nil
@@ -92,8 +92,7 @@ func BalanceOpen(set *pb.BalanceSettings, at time.Time) bool {
 	return len(set.GetHours()) == 0 || slices.ContainsFunc(set.Hours, func(h *pb.BalanceHours) bool { return within24(hour, h.From, h.Until) })
 }
 
-// eagerness returns the parameters of a level. moves is false if only rules move VMs, or
-// nothing does.
+// eagerness returns the parameters of a load-balancing level. moves is false for the levels off and rules.
 func eagerness(set *pb.BalanceSettings) (by resources.Eagerness, moves bool) {
 	switch set.GetLevel() {
 	case pb.BalanceLevel_BALANCE_LEVEL_LOW:
@@ -121,7 +120,7 @@ var measures = map[pb.BalanceMeasure]resources.Measure{
 	pb.BalanceMeasure_BALANCE_MEASURE_PROCESSOR: resources.Processor, pb.BalanceMeasure_BALANCE_MEASURE_MEMORY: resources.Memory, pb.BalanceMeasure_BALANCE_MEASURE_PRESSURE: resources.Pressure,
 }
 
-// ParseBalanceRules reads rules, one a line (resources.ParseRules).
+// ParseBalanceRules parses load-balancing rules, one per line (resources.ParseRules).
 func ParseBalanceRules(text string) ([]*pb.BalanceRule, error) {
 	rules, err := resources.ParseRules(text)
 	var out []*pb.BalanceRule
@@ -141,7 +140,7 @@ func ruleOf(r *pb.BalanceRule) resources.Rule {
 	return resources.Rule{Name: r.Name, Machines: r.Machines, Measure: measures[r.Measure], Under: r.Under, Percent: r.Percent, For: time.Duration(r.ForMs) * time.Millisecond, Class: r.Class}
 }
 
-// BalanceRuleOf is a rule as it is written.
+// BalanceRuleOf formats a load-balancing rule in the syntax of ParseBalanceRules.
 func BalanceRuleOf(r *pb.BalanceRule) string { return ruleOf(r).String() }
 
 func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
@@ -234,8 +233,8 @@ func balancedLately(g *pb.Group, nowMs int64) bool {
 	return !mutant.On("balanced again at once") && g.BalancedMs != 0 && max(nowMs-g.BalancedMs, g.BalancedMs-nowMs) < BalancedFor.Milliseconds()
 }
 
-// refuseBalance refuses a move for load balancing that is not allowed now, and records one that is.
-// Other moves pass.
+// refuseBalance refuses a load-balancing migration that is not allowed now, and records an allowed one. It
+// accepts all other migrations.
 func (d *Database) refuseBalance(c *pb.Command, g *pb.Group, k *pb.MigrationStart) *pb.Result {
 	switch {
 	case k.Balance == "":

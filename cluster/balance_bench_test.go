@@ -6,5 +6,5 @@ import (
 	"quorate/test/bench/balance"
 )
 
-// BenchmarkBalance is a full rebalance of 64 nodes with 8,000 VMs.
+// BenchmarkBalance measures a full rebalance of 64 nodes with 8,000 VMs.
 func BenchmarkBalance(b *testing.B) { balance.Rebalance(b) }

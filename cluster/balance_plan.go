@@ -29,7 +29,7 @@ const (
 	ruleFills = 800
 )
 
-// NodeLoad is what a node measured of itself and its VMs, averaged over LoadWindow.
+// NodeLoad is the measured load of a node and its VMs, averaged over LoadWindow.
 type NodeLoad struct {
 	Used resources.Load `json:"used"`
 	// CPUStalled, MemoryStalled and IOStalled are the shares of time, in thousandths, in which work
@@ -48,7 +48,7 @@ func (l NodeLoad) Loaded(n *pb.Node) int64 {
 	}.Loaded()
 }
 
-// BalanceMove is a move that balances the load.
+// BalanceMove is a load-balancing migration.
 type BalanceMove struct {
 	Group    string
 	From, To uint64
@@ -65,7 +65,7 @@ type balancing struct {
 	load  map[uint64]NodeLoad
 	moves []BalanceMove
 	moved map[string]bool
-	away  map[string]bool // VMs that are to go back to a node that is, or was, drained
+	away  map[string]bool // VMs that will fail back to a node that is, or was, drained
 }
 
 // newBalancing begins a plan. busy reports nodes whose load is about to change.
@@ -96,7 +96,7 @@ func newBalancing(s *pb.State, h *Holdings, load map[uint64]NodeLoad, busy func(
 // movable reports whether a VM may be moved to balance the load at all.
 func (b *balancing) movable(g *pb.Group) bool {
 	return g.Type == TypeVM && runsIdle(b.s, g) && !balancedLately(g, b.with.wallMS) && !failsBack(g) && !b.away[g.Name] && !b.moved[g.Name] &&
-		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) }) // all of them would have to move
+		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) }) // all VMs of the affinity rule would have to migrate
 }
 
 // mayMove reports whether a VM can migrate to a node that its policy prefers at least as much as the current
@@ -130,7 +130,7 @@ func (b *balancing) keptIn(g *pb.Group, to uint64) string {
 	return ""
 }
 
-// addMove adds a move to the plan.
+// addMove adds a migration to the plan.
 func (b *balancing) addMove(g *pb.Group, m BalanceMove) {
 	need := needOf(g)
 	for i := range b.nodes {
@@ -168,8 +168,8 @@ func (b *balancing) measured(r resources.Rule, g *pb.Group) (int64, bool) {
 	return 0, false
 }
 
-// rules plans the moves of the rules that an administrator has set. met reports whether the
-// condition of a rule has held for long enough.
+// rules plans the migrations that the administrator's rules require. met reports whether the condition of a
+// rule has held for long enough.
 func (b *balancing) rules(met func(r resources.Rule, machine string, value int64) bool) {
 	for _, k := range b.set.GetRules() {
 		r := ruleOf(k)
@@ -189,7 +189,7 @@ func (b *balancing) rules(met func(r resources.Rule, machine string, value int64
 	}
 }
 
-// applyRule plans the move of one rule.
+// applyRule plans the migration that one rule requires.
 func (b *balancing) applyRule(r resources.Rule, g *pb.Group, value int64) {
 	takes := b.load[g.Owner].Machines[g.Name]
 	set := slices.Clone(b.nodes)
@@ -242,8 +242,7 @@ func (b *balancing) spread(by resources.Eagerness, gives func(uint64) bool, most
 	}
 }
 
-// keepReserve drops the last moves of the plan while they would leave less reserve for the loss of
-// nodes than before.
+// keepReserve drops the plan's last migrations as long as they would reduce the failover reserve.
 func (b *balancing) keepReserve() {
 	if b.s.Cluster.GetPlacement().GetReserve() == 0 || len(b.moves) == 0 {
 		return
@@ -261,7 +260,8 @@ func (b *balancing) keepReserve() {
 	}
 }
 
-// afterMoves returns the state after these moves. It shares everything else with the current state.
+// afterMoves returns the state after the given migrations. The result shares all unchanged data with the
+// current state.
 func afterMoves(s *pb.State, moves []BalanceMove) *pb.State {
 	out := &pb.State{Cluster: s.Cluster, Nodes: s.Nodes, Disks: s.Disks, Volumes: s.Volumes, Affinities: s.Affinities, VirtualNetworks: s.VirtualNetworks, Groups: maps.Clone(s.Groups)}
 	for _, m := range moves {
@@ -272,11 +272,11 @@ func afterMoves(s *pb.State, moves []BalanceMove) *pb.State {
 	return out
 }
 
-// maxBalanced bounds a plan.
+// maxBalanced limits the number of migrations in a load-balancing plan.
 const maxBalanced = 4096
 
-// BalancePlan returns the moves that would balance the load now, by the settings, without waiting
-// until a load difference has lasted. Level off is considered medium.
+// BalancePlan returns the migrations that would balance the load now under the current settings, without
+// waiting for an imbalance to persist. Level off is treated as medium.
 func BalancePlan(s *pb.State, load map[uint64]NodeLoad, now time.Time) []BalanceMove {
 	h := HoldingsOf(s)
 	moving := nodesMoving(s, h)
@@ -302,7 +302,7 @@ func nodesMoving(s *pb.State, h *Holdings) map[uint64]bool {
 	return out
 }
 
-// balanceMemory is what a leader remembers for load balancing.
+// balanceMemory is the leader's in-memory state for load balancing.
 type balanceMemory struct {
 	next time.Time
 	// since holds when a worthwhile migration first appeared for a node, or a rule's condition first held for
@@ -317,7 +317,7 @@ func BalanceWanted(s *pb.State) bool {
 	return s.GetCluster().GetBalance().GetLevel() != pb.BalanceLevel_BALANCE_LEVEL_OFF && disarmed(s) == nil
 }
 
-// balance moves VMs to even out the load.
+// balance migrates VMs to even out the load.
 func (c *Controller) balance(in Input) []*pb.Command {
 	set := in.State.Cluster.GetBalance()
 	m := &c.balances
@@ -364,7 +364,7 @@ func (c *Controller) balance(in Input) []*pb.Command {
 	return balanceCommands(b.moves)
 }
 
-// gainsFrom reports whether a move from a node would even out the load enough.
+// gainsFrom reports whether a migration from a node would even out the load enough.
 func (b *balancing) gainsFrom(by resources.Eagerness, id uint64) bool {
 	try := *b
 	try.planner = &planner{s: b.s, nodes: slices.Clone(b.nodes), with: b.with}
@@ -381,7 +381,7 @@ func balanceCommands(moves []BalanceMove) []*pb.Command {
 	return out
 }
 
-// BalanceCommand begins a move that was planned.
+// BalanceCommand returns the command that starts a planned load-balancing migration.
 func BalanceCommand(m BalanceMove) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: m.Group, To: m.To, Balance: cmp.Or(m.Why, "load balancing")}}}
 }

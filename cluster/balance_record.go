@@ -14,19 +14,18 @@ import (
 	"quorate/resources"
 )
 
-// A recording has the load of all nodes over some time, one line of JSON for each measurement. It
-// serves to try settings and rules of load balancing before they are used: the controller itself
-// runs through the recording.
+// A recording holds the load of all nodes over time, as one line of JSON per measurement. Replaying it
+// through the real controller tests load-balancing settings and rules before they are used.
 
 // Sample is a line of a recording.
 type Sample struct {
 	AtMS int64 `json:"at_ms"`
-	// Cluster is the state of the cluster, in the first line, without what balancing does not need.
+	// Cluster is the part of the cluster state that load balancing needs. Only the first line has it.
 	Cluster json.RawMessage     `json:"cluster,omitempty"`
 	Load    map[uint64]NodeLoad `json:"load"` // by node ID
 }
 
-// BalanceSample is a line of a recording; first adds the state of the cluster.
+// BalanceSample returns a line of a recording. If first is true, the line includes the cluster state.
 func BalanceSample(s *pb.State, load map[uint64]NodeLoad, now time.Time, first bool) ([]byte, error) {
 	out := Sample{AtMS: now.UnixMilli(), Load: load}
 	if first {
@@ -60,7 +59,7 @@ func stateForBalancing(s *pb.State) *pb.State {
 	return out
 }
 
-// Replayed has the moves that load balancing would have made during a recording.
+// Replayed holds the migrations that load balancing would have made during a recording.
 type Replayed struct {
 	FromMS, UntilMS int64
 	Cluster         *pb.State // the state at the end of the replay
@@ -71,9 +70,9 @@ type Replayed struct {
 // maxReplayed is the longest recording that can be replayed.
 const maxReplayed = 31 * 24 * time.Hour
 
-// ReplayBalance runs load balancing through a recording, with the recorded settings and the fields
-// that change sets. Level off is considered medium. A VM that has moved puts its recorded load on
-// its new node; how long work waits on a node stays as recorded.
+// ReplayBalance replays a recording through load balancing, with the recorded settings modified by change.
+// Level off is treated as medium. A migrated VM adds its recorded load to its new node; each node's stall
+// time stays as recorded.
 func ReplayBalance(recording []byte, change *pb.BalanceSet) (*Replayed, error) {
 	lines, s, err := readRecording(recording)
 	if err != nil {

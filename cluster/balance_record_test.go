@@ -10,7 +10,7 @@ import (
 	"quorate/resources"
 )
 
-// record is a recording of two nodes, ten minutes of which db is busy on the first.
+// record returns a load recording of two nodes in which db is busy on the first node for ten minutes.
 func record(t *testing.T) []byte {
 	t.Helper()
 	s := &pb.State{

@@ -47,7 +47,7 @@ func TestBalanceMatchesReference(t *testing.T) {
 	}
 }
 
-// randomLoad gives a random cluster settings and loads.
+// randomLoad adds random load-balancing settings and loads to a random cluster.
 func randomLoad(r *rand.Rand, s *pb.State) map[uint64]NodeLoad {
 	s.Cluster.Balance = &pb.BalanceSettings{Level: pb.BalanceLevel(r.IntN(5))}
 	s.Cluster.Placement.Reserve = uint32(max(0, r.IntN(5)-3))
@@ -94,7 +94,7 @@ func randomLoad(r *rand.Rand, s *pb.State) map[uint64]NodeLoad {
 type balanceTwin struct {
 	*twin
 	load map[uint64]NodeLoad
-	// made are the planned moves, those of rules first.
+	// made are the planned migrations, those caused by rules first.
 	made []twinMove
 }
 
@@ -162,7 +162,7 @@ func (w *balanceTwin) use(id uint64, and ...string) int64 {
 	return max(max(cpu, 0)/int64(f.Cpus), max(memory, 0)*1000/int64(f.MemoryMib))
 }
 
-// gives reports whether VMs may leave a node, takes whether they may come.
+// gives reports whether VMs may migrate off a node, and takes whether they may migrate to it.
 func (w *balanceTwin) gives(id uint64) bool {
 	_, known := w.load[id]
 	n := w.s.Nodes[id]
@@ -181,14 +181,14 @@ func (w *balanceTwin) moves(g *pb.Group) bool {
 	}
 	for _, a := range w.s.Affinities {
 		if together(a) && slices.Contains(a.Groups, g.Name) {
-			return false // the others would have to go too
+			return false // the other VMs of the rule would have to migrate too
 		}
 	}
 	recent := g.BalancedMs != 0 && w.wallMS-g.BalancedMs < 3600_000
 	return g.Type == TypeVM && w.moved[g.Name] == 0 && !recent && g.Desire == pb.Desire_DESIRE_STARTED && g.Status.State == pb.GroupState_GROUP_STATE_ONLINE
 }
 
-// fits reports whether a VM can go to a node.
+// fits reports whether a VM can migrate to a node.
 func (w *balanceTwin) fits(g *pb.Group, id uint64) (scores []int64, fits bool) {
 	if id == g.Owner || !w.takes(id) || w.s.Volumes[g.Volume].Status[id].State != "direct" {
 		return nil, false
@@ -242,7 +242,7 @@ func hasOf(n *pb.Node) resources.Load {
 	return resources.Load{CPUMilli: int64(n.Facts.Cpus) * 1000, MemoryMiB: int64(n.Facts.MemoryMib)}
 }
 
-// measured is what a node is taken to use once rules have moved VMs.
+// measured returns a node's estimated usage after the migrations caused by rules.
 func (w *balanceTwin) measured(id uint64) resources.Load {
 	used := w.load[id].Used
 	for _, m := range w.made {
@@ -256,7 +256,7 @@ func (w *balanceTwin) measured(id uint64) resources.Load {
 	return used
 }
 
-// kept reports whether a rule keeps a VM where it is.
+// kept reports whether a rule keeps a VM on its current node.
 func (w *balanceTwin) kept(g *pb.Group, to uint64) bool {
 	for _, r := range w.s.Cluster.Balance.Rules {
 		if g.Name[:2] == r.Machines[:2] && slices.Contains(w.s.Nodes[g.Owner].Classes, r.Class) && !slices.Contains(w.s.Nodes[to].Classes, r.Class) {
@@ -308,7 +308,7 @@ func (w *balanceTwin) even() {
 			if g.Owner != from || !known || !w.moves(g) {
 				continue
 			}
-			cost := used.MemoryMiB*250/(256*3600) + 1 // copied at 256 MiB/s, at a quarter of the node, by the hour
+			cost := used.MemoryMiB*250/(256*3600) + 1 // the copy runs at 256 MiB/s and uses a quarter of the node, averaged over an hour
 			for _, id := range hosts {
 				scores, fits := w.fits(g, id)
 				here, _ := w.wishes(g, from)
@@ -329,7 +329,7 @@ func (w *balanceTwin) even() {
 	}
 }
 
-// keep drops the moves that would use the failover reserve.
+// keep drops the migrations that would use the failover reserve.
 func (w *balanceTwin) keep() {
 	short := func(moves []twinMove) map[string]uint32 {
 		s := proto.CloneOf(w.s)

@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// BenchmarkApply is what one committed command costs each node.
+// BenchmarkApply measures the cost of applying one committed command on a node.
 func BenchmarkApply(b *testing.B) {
 	d := Found(&pb.Cluster{Id: "c", Name: "c"}, &pb.Node{Id: 1, Name: "s1"})
 	for i := range b.N {

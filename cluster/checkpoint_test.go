@@ -62,8 +62,8 @@ func (d *db) revert(id uint64) {
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
 }
 
-// TestCheckpointsStayATree: after any requests, each checkpoint consists of the layers that it had, as
-// far as they were not merged, and no layer is left that nothing needs.
+// TestCheckpointsStayATree checks that after any sequence of requests each checkpoint keeps its layers, apart
+// from merges, and that no unused layer is left.
 func TestCheckpointsStayATree(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
 		d := newDB(t)
@@ -194,7 +194,7 @@ func TestOldAndLargeCheckpointsAreWarnedOfOnce(t *testing.T) {
 	}
 }
 
-// TestOnlyANewerTreeIsAdopted: an index that is older, or that somebody has damaged, changes nothing.
+// TestOnlyANewerTreeIsAdopted checks that an older or damaged checkpoint index is ignored.
 func TestOnlyANewerTreeIsAdopted(t *testing.T) {
 	adopt := func(cp *pb.Checkpoints) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_CheckpointsAdopt{CheckpointsAdopt: &pb.CheckpointsAdopt{Group: "sql", Checkpoints: cp}}}

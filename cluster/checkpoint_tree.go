@@ -14,7 +14,7 @@ func CheckpointOf(cp *pb.Checkpoints, id uint64) *pb.Checkpoint {
 	return nil
 }
 
-// UsableCheckpoints returns the checkpoints to which a VM can return, the oldest first.
+// UsableCheckpoints returns the checkpoints to which a VM can be reverted, oldest first.
 func UsableCheckpoints(cp *pb.Checkpoints) []*pb.Checkpoint {
 	return slices.DeleteFunc(slices.Clone(cp.GetList()), func(c *pb.Checkpoint) bool { return c.Deleted || !c.Complete })
 }
@@ -100,7 +100,7 @@ func applyMerge(cp *pb.Checkpoints, gone *pb.Checkpoint) {
 	cp.List = slices.DeleteFunc(cp.List, func(c *pb.Checkpoint) bool { return c == gone })
 }
 
-// prune removes the deleted checkpoints on which nothing is based.
+// prune removes the deleted checkpoints that have no children.
 func prune(cp *pb.Checkpoints) {
 	for i := len(cp.List) - 1; i >= 0; i-- { // a child is younger than its parent
 		if c := cp.List[i]; c.Deleted && len(layersAbove(cp, c.Id)) == 0 {

@@ -19,7 +19,7 @@ type ReleaseClaim struct{ Task, Token uint64 }
 // Lane implements Action.
 func (a ReleaseClaim) Lane() string { return "claims" }
 
-// abandonedClaims returns the actions for the claims of a node that no request on it holds.
+// abandonedClaims returns the actions that release a node's claims that no request on that node holds.
 func abandonedClaims(s *pb.State, l Local) (out []Action) {
 	for _, t := range s.Claims {
 		if t.Node == l.Node && !l.Claims[t.Ref] && !mutant.On("claim outlives its holder") {

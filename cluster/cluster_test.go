@@ -166,8 +166,8 @@ func TestMigrationToANodeThatDiesStaysHome(t *testing.T) {
 	}
 }
 
-// TestReplicasAgree applies random commands, many of them nonsense, to two
-// replicas, one of which is snapshotted and restored all the time.
+// TestReplicasAgree applies random commands, many of them invalid, to two replicas, one of which is
+// repeatedly snapshotted and restored.
 func TestReplicasAgree(t *testing.T) {
 	for seed := range uint64(20) {
 		r := rand.New(rand.NewPCG(seed, 2))
@@ -250,7 +250,7 @@ func randomCommand(r *rand.Rand) *pb.Command {
 	return &pb.Command{}
 }
 
-// randomVolumeCommand is about the maintenance, the growth, the removal or the settings of a volume.
+// randomVolumeCommand returns a random command for the maintenance, growth, removal or settings of a volume.
 func randomVolumeCommand(r *rand.Rand, n func() uint64) *pb.Command {
 	return []*pb.Command{
 		maintenance(true, true), maintenance(false, false), hasClosed(n(), n(), n()), hasClosed(n(), n(), n()), hasClosed(n(), n(), n()),
@@ -273,7 +273,8 @@ func randomDrainCommand(r *rand.Rand, n func() uint64) *pb.Command {
 	}[r.IntN(6)]
 }
 
-// randomPolicyCommand changes where a group may run and how it is watched, or answers the watch.
+// randomPolicyCommand returns a random command that changes a group's placement policy or health checks, or
+// responds to a failed check.
 func randomPolicyCommand(r *rand.Rand, n func() uint64) *pb.Command {
 	return []*pb.Command{
 		{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: "sql", Fields: PolicyFields, Policy: &pb.GroupPolicy{Possible: []uint64{n(), n()}, Priority: pb.Priority(n() % 4), Failback: pb.Failback(n() % 3)}}}},
@@ -287,7 +288,7 @@ func randomPolicyCommand(r *rand.Rand, n func() uint64) *pb.Command {
 
 var normal, _ = ProfileNamed("normal")
 
-// input is a leader's view: node 1 leads since long, node 2 was heard at t.
+// input returns a controller input in which node 1 has long been the leader and node 2 was last heard at t.
 func input(d *db, now time.Time, heard Heard) Input {
 	return Input{
 		Now: now, Self: 1, Leader: 1, State: d.State(), Term: 7, LeaderSince: t0, Heard: map[uint64]Heard{1: {Raft: now, Renewed: now, Granted: now}, 2: heard},
@@ -394,7 +395,7 @@ func TestNewLeaderWaitsNoLongerThanTheOldOneWould(t *testing.T) {
 	if want := t0.Add(-in.Quiet + normal.Lease + normal.LeaseMargin()); end != want {
 		t.Fatalf("%v, want %v", end.Sub(t0), want.Sub(t0))
 	}
-	// It knows of the silence before it was elected.
+	// The new leader knows how long the silence lasted before its election.
 	if got := kinds(NewController(normal).Step(in)); got != "" {
 		t.Fatalf("noded may still renew: %s", got)
 	}

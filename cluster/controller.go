@@ -12,17 +12,16 @@ import (
 	"quorate/quorum"
 )
 
-// Heard has the times at which the leader last heard from a node, by each path. The zero time means
-// never.
+// Heard holds the times at which the leader last heard from a node, on each path. The zero time means never.
 type Heard struct {
-	// Raft: a frame from its clusterd, over any network.
+	// Raft is the time of the last frame from the node's clusterd, over any network.
 	Raft time.Time
-	// Renewed: a request for the lease from its noded, at the current epoch of the node.
+	// Renewed is the time of the last lease request from the node's noded, at the node's current epoch.
 	Renewed time.Time
 	// Granted is the start of the node's latest lease renewal. The lease expires at most one lease duration
 	// later.
 	Granted time.Time
-	// DiskFault is why its noded cannot write to the system disk, as of Renewed; empty if it can.
+	// DiskFault is why the node's noded cannot write to the system disk, as of Renewed; empty if it can.
 	DiskFault string
 }
 
@@ -38,17 +37,17 @@ type Input struct {
 	Holdings *Holdings
 	// Term is the term of the leader: its decisions are valid only in this term.
 	Term uint64
-	// LeaderSince is when this node became leader, Quiet for how long before
-	// that no other leader can have had a majority.
+	// LeaderSince is when this node became leader. Quiet is the time before that during which no other leader
+	// can have had a majority.
 	LeaderSince time.Time
 	Quiet       time.Duration
 	Heard       map[uint64]Heard
 	// Gossip has the state of nodes by gossip: "alive", "dead" or "left". It is mentioned in the
 	// reason of a decision, and never causes one.
 	Gossip map[uint64]string
-	// Leader is the voter that leads: that of this node, or the witness that it hosts.
+	// Leader is the leading voter: this node's own voter, or the witness that it hosts.
 	Leader uint64
-	// Conf is the configuration of raft. CaughtUp has the members that answer and are up to date.
+	// Conf is the raft configuration. CaughtUp holds the members that respond and are up to date.
 	Conf     quorum.Configuration
 	CaughtUp map[uint64]bool
 	// Changing is true while a configuration change is in progress and not yet in Conf. Meanwhile no votes
@@ -82,7 +81,7 @@ type Controller struct {
 	drains   drainMemory
 	// failbacks has the last failback of each group.
 	failbacks map[string]sentBack
-	// follows has the last move of each group to the groups that it must run together with.
+	// follows holds each group's last migration to the node of its affinity rule.
 	follows  map[string]sentBack
 	roomNext time.Time // when the reserve is checked next
 	balances balanceMemory
@@ -153,7 +152,7 @@ func (c *Controller) Step(in Input) Decisions {
 	for _, cmd := range d.Commands {
 		cmd.Term = in.Term
 	}
-	// The view is computed in any case, because it remembers which members are away.
+	// The view is always computed, because it tracks which members are unreachable.
 	if view := c.votes.View(in); !in.Changing {
 		d.Changes = quorum.Next(view)
 	}
@@ -193,8 +192,8 @@ func (c *Controller) checkLiveness(in Input, n *pb.Node) []*pb.Command {
 	}
 	keeperSilent, unheard := noLease >= p.Dead, min(noRaft, noLease)
 	if h.Renewed.IsZero() {
-		// A noded that is alive finds a new leader within a few renewals. When its lease is over,
-		// it has stopped its VMs, and nothing is gained by waiting for it.
+		// A live noded finds a new leader within a few renewals. Once its lease has expired it has stopped
+		// its VMs, so there is no reason to wait for it.
 		keeperSilent = noLease >= p.foundWithin() || in.Now.After(c.LeaseEnd(in, n.Id))
 		unheard = min(noRaft, noLease+in.Quiet)
 	}
@@ -285,7 +284,7 @@ func (c *Controller) declareDown(in Input, n *pb.Node, reason string) []*pb.Comm
 	}}}}
 }
 
-// downSilent is down for a node that is no longer heard.
+// downSilent declares a node dead because the leader no longer hears from it.
 func (c *Controller) downSilent(in Input, n *pb.Node, reason string) []*pb.Command {
 	out := c.declareDown(in, n, reason)
 	for _, cmd := range out {
@@ -368,7 +367,7 @@ func removalCommands(in Input) []*pb.Command {
 	return out
 }
 
-// reassignVolumes gives another coordinator to volumes that have lost theirs.
+// reassignVolumes assigns a new coordinator to each volume whose coordinator was lost.
 func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 	var out []*pb.Command
 	var have map[uint64]int
@@ -392,8 +391,8 @@ func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 	return out
 }
 
-// coordinator chooses a node that is up and reaches the disk: the one that coordinates the fewest
-// volumes, and among equals the leader. It counts the new volume in have.
+// coordinator chooses a coordinator among the nodes that are up and reach the disk: the node with the fewest
+// volumes, with ties going to the leader. It counts the new volume in have.
 func (c *Controller) coordinator(in Input, v *pb.Volume, have map[uint64]int) uint64 {
 	return nextCoordinator(in.State, v, have, in.Self, 0)
 }

@@ -21,7 +21,7 @@ const (
 // Database is one replica. It is not safe for concurrent use.
 type Database struct {
 	s *pb.State
-	// recent has the results of s.Recent by the ids of their commands.
+	// recent indexes the results in s.Recent by command ID.
 	recent   map[uint64]*pb.Result
 	holdings *Holdings
 	// term is the raft term of the command being applied.

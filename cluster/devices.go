@@ -24,8 +24,8 @@ func needsDevices(g *pb.Group) bool {
 	return len(g.Cards.GetNetworks())+len(g.Cards.GetHardware()) > 0
 }
 
-// DevicesLacking returns which networks and hardware a VM needs and a node lacks, or an empty
-// string. What the node has not reported is considered present.
+// DevicesLacking describes the networks and hardware that a VM needs and a node lacks, or returns an empty
+// string. A device that the node has not reported on is considered present.
 func DevicesLacking(s *pb.State, g *pb.Group, n *pb.Node) string {
 	var lacks []string
 	if why := NetworkLacks(s, g, n); why != "" {

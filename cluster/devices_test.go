@@ -8,8 +8,9 @@ import (
 	"quorate/resources"
 )
 
-// TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt: the reason names the node and the package. A node that
-// has not said what it can emulate is considered one that can.
+// TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt checks that placement rejects a node without the VM's
+// firmware, with a reason that names the node and the package. A node that has not reported its hardware is
+// accepted.
 func TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt(t *testing.T) {
 	s := &pb.State{}
 	node := func(h *pb.Hardware) *pb.Node { return &pb.Node{Name: "s2", Facts: &pb.NodeFacts{Hardware: h}} }

@@ -9,16 +9,15 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// A disarmed cluster does nothing without a request: it declares no node dead and fences none,
-// takes over, starts and restarts nothing, and pauses drains and balancing. Running VMs and
-// operations continue. Nodes still stop everything when their lease expires, because that keeps a
-// VM from running twice. Quorum is maintained, but no vote is taken away. A volume whose
-// coordinator has reported that it stopped gets another one, because the VMs of all nodes
-// would wait for it.
+// A disarmed cluster does nothing without a request: it does not declare nodes dead, fence them, or take
+// over, start or restart groups, and it pauses drains and load balancing. Running VMs and operations
+// continue. Nodes still stop everything when their lease expires, because that keeps a VM from running twice.
+// Quorum is maintained, but no vote is taken away. A volume whose coordinator has reported that it stopped
+// gets a new coordinator, because the VMs of all nodes would wait for it.
 //
-// The leader counts the remaining time by its own clock, so no two clocks are compared. It commits
-// the remaining time periodically, and a new leader continues from there. Without a leader the time
-// is stalled, and nothing happens anyway.
+// The leader counts the remaining time by its own clock, so no two clocks are compared. It commits the
+// remaining time periodically, and a new leader continues from there. Without a leader the countdown is
+// paused, which is harmless because no decisions are made.
 
 const (
 	// DisarmedAtMost is the longest time for which a cluster can be disarmed by one command.
@@ -112,14 +111,13 @@ func StartHeld(s *pb.State, g *pb.Group) string {
 	return cmp.Or(replicaHolds(s, g.Name), placing{s: s}.barsStart(g), startsAfter(s, g))
 }
 
-// countdown is when a disarmed time ends, by the clock of the leader.
+// countdown holds the end of the disarm period, by the leader's clock.
 type countdown struct {
 	id   uint64
 	ends time.Time
 }
 
-// disarmed reports whether the cluster is disarmed, and returns what must be committed about the
-// remaining time.
+// disarmed reports whether the cluster is disarmed, and returns the commands that record the remaining time.
 func (c *Controller) disarmed(in Input) (held bool, out []*pb.Command) {
 	x := disarmed(in.State)
 	if x == nil {

@@ -36,13 +36,13 @@ const (
 // migration is still retried.
 const maxSetbacks = 3
 
-// Leave is what a drain does with one group or volume of a node.
+// Leave describes how a drain handles one group or volume of a node.
 type Leave struct {
 	Name string // of a group or a volume
 	Kind string // "machine", "group", "address", "volume"
 	How  string
-	To   uint64 // the node that it would move to now; 0: none
-	Why  string // why it waits, cannot leave, or stays
+	To   uint64 // the node that the group or volume would move to now; 0: none
+	Why  string // why the group or volume waits, cannot leave, or stays
 }
 
 // DrainPlan returns what a drain would do now with everything on a node, in order: VMs, then
@@ -89,7 +89,7 @@ func drainPlan(s *pb.State, h *Holdings, node uint64, groups []*pb.Group, wallMS
 	return out
 }
 
-// inOrder sorts the VMs of a node as they leave it: running VMs first, then by priority.
+// inOrder sorts a node's VMs in drain order: running VMs first, then by priority.
 func inOrder(groups []*pb.Group) []*pb.Group {
 	runs := func(g *pb.Group) int {
 		if g.Desire == pb.Desire_DESIRE_STARTED {
@@ -174,7 +174,7 @@ func (p *planner) leave(g *pb.Group) Leave {
 	return l
 }
 
-// place chooses the node for a VM. A node to which its move has failed is the last choice.
+// place chooses the node for a VM. A node to which the VM's migration has failed is the last choice.
 func (p *planner) place(g *pb.Group, how string) (as string, to uint64, why string) {
 	need := needOf(g)
 	set := slices.Clone(p.nodes)

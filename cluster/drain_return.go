@@ -100,7 +100,8 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	return startMove(g.Name, n.Id), ""
 }
 
-// volumesBack moves the coordination of volumes back. more: some are still moving, or will move.
+// volumesBack fails the coordinator roles of volumes back to a node. more is true if some roles are still
+// moving or have yet to move.
 func volumesBack(s *pb.State, n *pb.Node, over bool) (out []*pb.Command, stay []string, more bool) {
 	for _, name := range n.Returning.Volumes {
 		v := s.Volumes[name]

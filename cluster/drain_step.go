@@ -10,12 +10,12 @@ import (
 	"quorate/resources"
 )
 
-// beingDrained is the reason why a node that is being drained accepts nothing.
+// beingDrained is the reason why placement rejects a node that is being drained.
 const beingDrained = "it is being drained"
 
 // Times of a drain, by the clock of the leader.
 const (
-	// setbackPause, times the number of failed moves, is the delay before the next attempt.
+	// setbackPause, times the number of failed migrations, is the delay before the next attempt.
 	setbackPause = 10 * time.Second
 	// forceAfter is how long a VM must be unable to leave before it is stopped or saved: the
 	// lack of capacity may be temporary.
@@ -35,7 +35,7 @@ const (
 	failbackTimeout = 10 * time.Minute
 )
 
-// drainMemory is what a leader remembers of drains.
+// drainMemory is the leader's in-memory state for drains.
 type drainMemory struct {
 	setbacks map[string]setbackSeen
 	stuck    map[string]time.Time
@@ -68,7 +68,7 @@ func newDrainMemory() drainMemory {
 	}
 }
 
-// drain advances all drains, and returns after drains, by one step.
+// drain advances all drains, and all failbacks after drains, by one step.
 func (c *Controller) drain(in Input) []*pb.Command {
 	var ids []uint64 // usually empty
 	for id, n := range in.State.Nodes {
@@ -175,7 +175,7 @@ func restartHeld(in Input, n *pb.Node) []*pb.Command {
 	return out
 }
 
-// leave returns the command by which something leaves a node, or why it does not leave now.
+// leave returns the command that moves a group or volume off a node, or the reason why it cannot move now.
 func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.Command, why string) {
 	g := in.State.Groups[l.Name]
 	set := n.Drain.Setbacks[l.Name]
@@ -189,7 +189,7 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 	case l.How == LeaveLive && set.GetTimes() < maxSetbacks || l.How == LeaveLive && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 		delete(c.drains.stuck, l.Name)
 		if set != nil {
-			why = fmt.Sprintf("its move to %s failed %s, and will be retried: %s", nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
+			why = fmt.Sprintf("its migration to %s failed %s, and will be retried: %s", nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
 		}
 		if c.pauses(in, l.Name, set) || *moving >= MovesOut(in.State) {
 			return nil, why
@@ -199,7 +199,7 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 	case l.How == LeaveLive:
 		return c.force(in, n, g, set.Why)
 	case l.How == LeaveNot && l.Kind == kindVolume && LostToAll(in.State, in.State.Volumes[l.Name]):
-		return nil, "" // it stays, and does not block the drain
+		return nil, "" // the group stays, and does not block the drain
 	case l.How == LeaveNot && l.Kind == kindMachine:
 		return c.force(in, n, g, l.Why)
 	case l.How == LeaveNot && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
@@ -220,7 +220,7 @@ func startMove(name string, to uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: name, To: to, Drain: true}}}
 }
 
-// pauses reports whether a failed move still waits for its next attempt.
+// pauses reports whether a failed migration is still waiting for its retry.
 func (c *Controller) pauses(in Input, name string, set *pb.Setback) bool {
 	if set == nil {
 		delete(c.drains.setbacks, name)

@@ -19,7 +19,7 @@ type town struct {
 	now time.Time
 	// refuses are the nodes to which every migration fails.
 	refuses map[uint64]bool
-	// most is how many VMs were seen to move from the second node at once.
+	// most is the highest number of concurrent migrations seen from the second node.
 	most int
 }
 
@@ -57,7 +57,7 @@ func (w *town) room(mib ...uint64) {
 	}
 }
 
-// step has the leader decide, and time pass.
+// step applies the leader's decisions and advances the clock.
 func (w *town) step() string {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
@@ -88,7 +88,7 @@ func (w *town) serve() {
 	}
 }
 
-// work does what all nodes would.
+// work simulates the actions of all nodes.
 func (w *town) work() {
 	w.t.Helper()
 	w.serve()
@@ -328,8 +328,8 @@ func TestStoppedMachineStartsWhereThereIsRoom(t *testing.T) {
 	}
 }
 
-// TestMachineThatCannotMoveStartsElsewhere: what runs with a CPU that no other
-// node has is stopped, and starts with another.
+// TestMachineThatCannotMoveStartsElsewhere checks that a VM with a CPU model that no other node supports is
+// stopped, and restarts elsewhere with another model.
 func TestMachineThatCannotMoveStartsElsewhere(t *testing.T) {
 	w := newTown(t)
 	w.refuses[1], w.refuses[3] = true, true
@@ -403,7 +403,7 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 			t.Fatalf("it gets what was others': %s", got)
 		}
 	}
-	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // with the volume that it coordinates
+	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // the node returns with the volume that it coordinates
 }
 
 // TestDrainedIsNotStatedBeforeItIsSo checks that NodeDrained is refused while something is left on the node.
@@ -525,7 +525,7 @@ func TestSavedMachineDoesNotStayOnADrainedNode(t *testing.T) {
 	}
 	w.drain(pb.DrainForce_DRAIN_FORCE_SAVE)
 	w.until(60, "drained", w.isDrained)
-	w.State().Groups["web"].Desire = pb.Desire_DESIRE_STARTED // as by the end of its volume's maintenance
+	w.State().Groups["web"].Desire = pb.Desire_DESIRE_STARTED // as when the maintenance of its volume ends
 	w.until(5, "it stays off", func() bool { return w.State().Groups["web"].Status.State == pb.GroupState_GROUP_STATE_OFFLINE })
 	w.must(&pb.Command{Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: 3}}})
 	w.until(10, "it goes on at s3", func() bool {

@@ -8,8 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestStoppedGroupOfALostNode: a VM that is to be stopped, whose node is lost and which
-// no other node may have, is offline, and is not shown as what it was last.
+// TestStoppedGroupOfALostNode checks that a stopping VM is shown as offline, not in its last state, if its
+// node is lost and no other node can own it.
 func TestStoppedGroupOfALostNode(t *testing.T) {
 	for _, last := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_FAILED} {
 		d := newDB(t)

@@ -41,8 +41,8 @@ func within24(hour, from, until uint32) bool {
 	return hour >= from || hour < until
 }
 
-// failbackTargets returns the nodes to which a group can go back, the best first: those that its
-// policy prefers to the current one, or, without preferred nodes, the former one.
+// failbackTargets returns the nodes to which a group can fail back, best first: the nodes that its policy
+// prefers to the current owner or, without preferred nodes, the previous owner.
 func failbackTargets(g *pb.Group) []uint64 {
 	preferred := g.Policy.GetPreferred()
 	if len(preferred) == 0 {

@@ -11,7 +11,7 @@ type FailoverPart struct {
 	// What is arbitrate, detect, fence, place, start or whole; Group is empty if the part concerns
 	// the node.
 	What, Group string
-	// Took is what was measured, Target what the profile allows for it.
+	// Took is the measured duration, and Target the duration that the profile allows.
 	Took, Target time.Duration
 	// Clocks is true if the start and end were measured by different nodes' clocks.
 	Clocks bool
@@ -46,8 +46,8 @@ func FailoverParts(r *pb.FailoverRecord, otherwise Profile) []FailoverPart {
 	return out
 }
 
-// FailoverProfile returns the profile that the cluster used when the node was lost. otherwise is
-// its current one.
+// FailoverProfile returns the profile that the cluster used when the node was lost. otherwise is the
+// cluster's current profile.
 func FailoverProfile(r *pb.FailoverRecord, otherwise Profile) Profile {
 	if p, err := ProfileNamed(r.Profile); err == nil && p.Name != otherwise.Name {
 		return p

@@ -8,8 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestFailoverIsRecorded: a node is lost with two VMs, one of which is stopped before
-// it runs elsewhere.
+// TestFailoverIsRecorded checks the failover record of a lost node with two VMs, one of which is stopped
+// before it restarts.
 func TestFailoverIsRecorded(t *testing.T) {
 	p := newPlay(t)
 	for _, line := range []string{
@@ -50,7 +50,8 @@ func TestFailoverIsRecorded(t *testing.T) {
 	}
 }
 
-// TestFailoverRecordsAreBounded: the newest are kept, and of many VMs the first.
+// TestFailoverRecordsAreBounded checks that only the newest records are kept, each with a limited number of
+// VMs.
 func TestFailoverRecordsAreBounded(t *testing.T) {
 	p := newPlay(t)
 	p.line("cluster s1=8192 s2=8192")

@@ -37,8 +37,8 @@ func CannotWriteTo(f *pb.Fence, disk string) bool {
 	return provesStopped(f) || proves(f, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, disk)
 }
 
-// mayTakeDisk reports whether another node may take over what a node had on a disk: the node cannot
-// write there, and its lease has expired. Before that, it could register its key again, if the
+// mayTakeDisk reports whether another node may take over a lost node's groups and volumes on a disk: the lost
+// node cannot write there, and its lease has expired. Until then it could register its key again, if the
 // target restarts and forgets the removal.
 func mayTakeDisk(f *pb.Fence, disk string) bool { return CannotWriteTo(f, disk) && DoesNotAnswer(f) }
 

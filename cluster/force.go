@@ -101,8 +101,8 @@ func IncarnationOf(snapshot []byte, promised uint64) (uint64, error) {
 	return has, nil
 }
 
-// ForceWarnings returns what may be lost or go wrong if quorum is forced on a node. reached are the
-// nodes that answer now.
+// ForceWarnings returns the risks, such as lost changes, of forcing quorum on a node. reached are the nodes
+// that respond now.
 func ForceWarnings(s *pb.State, node uint64, reached map[uint64]bool) []string {
 	var out []string
 	say := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }

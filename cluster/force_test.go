@@ -8,8 +8,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestForceBeginsANewIncarnation: the others are considered down and are fenced as any
-// dead node, and the witness is a new voter.
+// TestForceBeginsANewIncarnation checks that after Force the other nodes are down and must be fenced, and
+// that the witness is a new voter.
 func TestForceBeginsANewIncarnation(t *testing.T) {
 	d := newDB(t)
 	voter := d.State().Quorum.WitnessVoter
@@ -72,7 +72,7 @@ func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
 	}
 }
 
-// TestForceCallsMovesOff: no move to or from a node continues beyond a force.
+// TestForceCallsMovesOff checks that Force cancels all migrations.
 func TestForceCallsMovesOff(t *testing.T) {
 	for to, from := range map[uint64]uint64{1: 2, 2: 1} {
 		d := newDB(t)

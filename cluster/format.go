@@ -222,7 +222,7 @@ func messageFormat(m protoreflect.Message, keeps bool) (format uint32, err error
 	return format, err
 }
 
-// valueFormat is demanded for one value of a field.
+// valueFormat is like messageFormat, for one value of a field.
 func valueFormat(f protoreflect.FieldDescriptor, v protoreflect.Value, keeps bool) (format uint32, err error) {
 	switch {
 	case f.Enum() != nil:

@@ -23,8 +23,7 @@ import (
 
 var update = flag.Bool("update", false, "take what came with the newest format into testdata/formats.txt")
 
-// formats are all fields and values of which a command is made, each with the format in
-// which it came.
+// formats returns all fields and enum values of commands, each with the format that introduced it.
 func formats(m protoreflect.MessageDescriptor, at uint32, seen map[protoreflect.FullName]uint32) {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
@@ -49,8 +48,8 @@ func formats(m protoreflect.MessageDescriptor, at uint32, seen map[protoreflect.
 	}
 }
 
-// settings are the names that commands have as texts, each with the format in which it came:
-// of fields that a command sets, and of resources' types and their settings.
+// settings returns the names that commands carry as strings, each with the format that introduced it:
+// field-mask names, resource types and resource settings.
 func settings(seen map[protoreflect.FullName]uint32) {
 	for list, names := range setBy {
 		for name, came := range names {
@@ -72,7 +71,7 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 	seen := map[protoreflect.FullName]uint32{}
 	formats((&pb.Command{}).ProtoReflect().Descriptor(), OldestFormat, seen)
 	settings(seen)
-	delete(seen, "quorate.cluster.v1.Command.cluster_upgrade") // it is what moves the format
+	delete(seen, "quorate.cluster.v1.Command.cluster_upgrade") // this command changes the format itself
 	delete(seen, "quorate.cluster.v1.ClusterUpgrade.format")
 	const file = "testdata/formats.txt"
 	text, err := os.ReadFile(file)
@@ -108,9 +107,9 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 	}
 }
 
-// TestEverySettingOfAMachineHasItsFormat: the settings of a VM go with it to other nodes,
-// and one of an older version refuses what it does not know. So a new setting declares with the
-// tag since in which format it comes, and resources.AsOf leaves it out before.
+// TestEverySettingOfAMachineHasItsFormat checks that each new VM setting declares its format with the tag
+// since. A VM's settings are sent to other nodes, and an older node rejects unknown settings, so
+// resources.AsOf must omit them in earlier formats.
 func TestEverySettingOfAMachineHasItsFormat(t *testing.T) {
 	const file = "testdata/settings.txt"
 	text, err := os.ReadFile(file)
@@ -159,8 +158,8 @@ func TestNamesOfFieldsAreThoseOfTheirLists(t *testing.T) {
 	}
 }
 
-// TestLaterNamesWaitForTheirFormat: names that commands have as texts are bound to formats as
-// fields are. An older node would refuse what a newer one applies.
+// TestLaterNamesWaitForTheirFormat checks that names that commands carry as strings are gated by format, like
+// fields. Otherwise an older node would refuse a command that a newer node applies.
 func TestLaterNamesWaitForTheirFormat(t *testing.T) {
 	names := setBy["quorate.cluster.v1.GroupPolicySet.fields"]
 	was := names["watch"]
@@ -221,9 +220,8 @@ func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 	newDB(t).refused(&pb.Command{}, "has no kind") // in every version
 }
 
-// withUnknownValues are commands each of which has one value of an enum that no version
-// has: every enum that a command can reach is in one of them. at wraps a message into
-// the command that carries it.
+// withUnknownValues returns one command for each enum that a command can contain, with an unknown value of
+// that enum. at wraps a message into the command that carries it.
 func withUnknownValues(d protoreflect.MessageDescriptor, way []protoreflect.FieldDescriptor, seen map[protoreflect.FullName]bool, out map[string]*pb.Command) {
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)
@@ -242,7 +240,7 @@ func withUnknownValues(d protoreflect.MessageDescriptor, way []protoreflect.Fiel
 	}
 }
 
-// nested is a command with the value 77 at the end of a way through its fields.
+// nested returns a command with the value 77 at the end of a field path.
 func nested(way []protoreflect.FieldDescriptor) *pb.Command {
 	c := &pb.Command{Id: 99}
 	at := c.ProtoReflect()
@@ -298,8 +296,7 @@ func TestDatabaseOfBeforeTheFirstReleaseIsRefused(t *testing.T) {
 	}
 }
 
-// TestDatabaseOfALaterFormatIsRefused: a snapshot too ends the replica of a node that
-// is too old for it.
+// TestDatabaseOfALaterFormatIsRefused checks that a snapshot of a later format stops the replica.
 func TestDatabaseOfALaterFormatIsRefused(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = Format + 1
@@ -313,8 +310,8 @@ func TestDatabaseOfALaterFormatIsRefused(t *testing.T) {
 	}
 }
 
-// TestWhatAnOlderNodeDoesNotKnowSurvivesIt: a snapshot, and what a command brings to be
-// kept, pass through an older node without loss.
+// TestWhatAnOlderNodeDoesNotKnowSurvivesIt checks that an older node preserves unknown fields in snapshots
+// and in messages that commands store.
 func TestWhatAnOlderNodeDoesNotKnowSurvivesIt(t *testing.T) {
 	d := newDB(t)
 	facts := &pb.NodeFacts{Version: "later"}

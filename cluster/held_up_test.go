@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// heldUpDB has more nodes, all with the volume; node 2 coordinates it.
+// heldUpDB returns a database with additional nodes that all have the volume. Node 2 coordinates it.
 func heldUpDB(t *testing.T, nodes uint64) *db {
 	d := newDB(t)
 	for id := uint64(3); id <= nodes; id++ {
@@ -28,7 +28,7 @@ func owing(d *db, of map[uint64]time.Duration) {
 	reportVolumes(d, l)
 }
 
-// reportVolumes has a node report what it sees of its volumes.
+// reportVolumes makes a node report the status of its volumes.
 func reportVolumes(d *db, l Local) {
 	for _, a := range Act(d.State(), l) {
 		if r, ok := a.(Report); ok && r.Command.GetVolumeReport() != nil {
@@ -37,7 +37,7 @@ func reportVolumes(d *db, l Local) {
 	}
 }
 
-// downs are the nodes that the leader takes down, with the reason.
+// downs returns the nodes that the leader declares dead, with the reasons.
 func downs(d *db) map[uint64]string {
 	now := t0.Add(time.Hour)
 	in := input(d, now, Heard{Raft: now, Renewed: now, Granted: now})

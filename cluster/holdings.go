@@ -9,18 +9,18 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// Holdings index the groups of a database for frequent questions: which groups a node has, what
-// they need, and which may have to move. A command changes few of the thousands of groups in a
-// cluster, so a Database updates the index with each command.
+// Holdings index the groups of a database for frequent queries: which groups a node has, how much capacity
+// they need, and which may have to move. A command changes few of the thousands of groups in a cluster, so a
+// Database updates the index with each command.
 type Holdings struct {
 	counted map[string]entry // by name
 	nodes   map[uint64]*holding
-	// suspect are groups that may need another owner though theirs is up. moving are those with a
-	// migration. away are those that must go back to a former node.
+	// suspect are the groups that may need another owner although their owner is up. moving are the groups
+	// with a migration. away are the groups that must fail back to a previous node.
 	suspect, moving, away map[string]bool
 }
 
-// entry is a group as it is in the index.
+// entry is a group's entry in the index.
 type entry struct {
 	g                             *pb.Group
 	owner, from, memory, cpus     uint64

@@ -45,7 +45,7 @@ func TestHoldingsFollowMigrations(t *testing.T) {
 	has(1, 0)
 }
 
-// large is a cluster of many nodes with many groups, all well.
+// large returns a healthy cluster with many nodes and groups.
 func large(tb testing.TB, nodes, groups int) *Database {
 	tb.Helper()
 	d := Found(&pb.Cluster{Id: "c1", Name: "cl"}, &pb.Node{Id: 1, Name: "s1"})
@@ -81,7 +81,7 @@ func TestPlanChangesNothing(t *testing.T) {
 	planned := 0
 	for seed := range uint64(1000) {
 		s := randomCluster(rand.New(rand.NewPCG(seed, 13)))
-		for _, g := range s.Groups { // some are on their way, or being saved
+		for _, g := range s.Groups { // some groups are migrating or being saved
 			switch seed % 3 {
 			case 0:
 				g.Migration = &pb.Migration{Id: 1, From: g.Owner, To: 1}
@@ -103,8 +103,8 @@ func TestPlanChangesNothing(t *testing.T) {
 	}
 }
 
-// BenchmarkPlan is to plan for the loss of one of 64 nodes with 8,000 groups, and 400 rules that
-// keep four of them apart.
+// BenchmarkPlan measures planning for the loss of one of 64 nodes, with 8,000 groups and 400 anti-affinity
+// rules of four groups each.
 func BenchmarkPlan(b *testing.B) {
 	d := large(b, 64, 8000)
 	d.State().Cluster.Format = Format
@@ -125,8 +125,8 @@ func BenchmarkPlan(b *testing.B) {
 	}
 }
 
-// BenchmarkLarge is what a cluster of 64 nodes with 4,000 groups, all well, costs: a
-// step of the controller, and a look of one node's agent.
+// BenchmarkLarge measures one controller step and one agent reconcile pass in a healthy cluster of 64 nodes
+// with 4,000 groups.
 func BenchmarkLarge(b *testing.B) {
 	d := large(b, 64, 4000)
 	now := t0.Add(time.Hour)

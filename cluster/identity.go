@@ -23,7 +23,8 @@ func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
 	return nil
 }
 
-// sharedIdentity names what two identities have in common, or is empty.
+// sharedIdentity names the UUID or MAC address that two VM identities have in common, or returns an empty
+// string.
 func sharedIdentity(a, b *pb.MachineIdentity) string {
 	if a.GetUuid() != "" && a.GetUuid() == b.GetUuid() {
 		return "the UUID " + a.Uuid
@@ -36,7 +37,7 @@ func sharedIdentity(a, b *pb.MachineIdentity) string {
 	return ""
 }
 
-// mayHaveProcess reports whether a VM has a process, or its owner is making one.
+// mayHaveProcess reports whether a VM has a process, or its owner is starting one.
 func mayHaveProcess(g *pb.Group) bool {
 	state := g.Status.GetState()
 	return g.Migration != nil || state != pb.GroupState_GROUP_STATE_OFFLINE && state != pb.GroupState_GROUP_STATE_FAILED

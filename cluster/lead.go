@@ -8,7 +8,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// Leadership is what a voter knows of its own leadership.
+// Leadership describes a voter's own leader term.
 type Leadership struct {
 	Leads                 bool
 	Term, Applied, Commit uint64
@@ -40,7 +40,7 @@ func (l Leadership) MayDecide(now time.Time, p Profile) bool {
 	return l.Leads && l.Applied >= l.Commit && now.Sub(l.LastQuorum) < p.Election/2
 }
 
-// caughtUpWithin is the number of entries by which a member may lag and still are considered up to date.
+// caughtUpWithin is the number of entries by which a member may lag and still be considered up to date.
 const caughtUpWithin = 64
 
 // CaughtUp reports whether a member other than the leader is up to date. active: it was heard
@@ -91,7 +91,7 @@ type Leases struct {
 	term    uint64
 	renewed map[uint64]time.Time // last request of each node
 	granted map[uint64]time.Time // from when the last renewal of each node runs
-	// diskFaults has what the last request of each node said about its system disk.
+	// diskFaults holds the system disk fault that each node reported in its last request.
 	diskFaults map[uint64]string
 }
 
@@ -100,7 +100,7 @@ func NewLeases(p Profile) *Leases {
 	return &Leases{profile: p, renewed: map[uint64]time.Time{}, granted: map[uint64]time.Time{}, diskFaults: map[uint64]string{}}
 }
 
-// LeaseAnswer is the answer to a request for a lease.
+// LeaseAnswer is the response to a lease request.
 type LeaseAnswer struct {
 	// Reason is why the lease is not granted, or empty.
 	Reason string
@@ -148,7 +148,8 @@ func (l *Leases) begin(term uint64) {
 	}
 }
 
-// Heard returns what the controller needs about a node. raft is when its clusterd was last heard.
+// Heard returns the times at which the leader last heard from a node. raft is the time of the last frame from
+// its clusterd.
 func (l *Leases) Heard(term, node uint64, raft time.Time) Heard {
 	l.begin(term)
 	return Heard{Raft: raft, Renewed: l.renewed[node], Granted: l.granted[node], DiskFault: l.diskFaults[node]}

@@ -51,10 +51,10 @@ func TestNodeLeaves(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}}, "is being removed from the cluster")
 	noVote := []quorum.Change{{Kind: quorum.Demote, ID: 2}, {Kind: quorum.Demote, ID: FirstWitness}}
 	step("VolumeAssign", noVote...)
-	step("", noVote...) // it would be removed with its vote
+	step("", noVote...) // the node still has its vote, so it is not removed
 	conf.Outgoing, conf.Voters, conf.Learners = conf.Voters, []uint64{1}, []uint64{2, FirstWitness}
 	step("")
-	conf.Outgoing, changing = nil, true // somebody may be getting one
+	conf.Outgoing, changing = nil, true // a node may be getting a vote
 	step("")
 	changing = false
 	step("NodeRemove")
@@ -71,7 +71,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	d.must(leave(2, false))
 	d.refused(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}}, "has ")
 	now := t0.Add(time.Minute)
-	for range 4 { // lease over, then VM and volume go, then the node
+	for range 4 { // the lease expires, the VM and the volume move, and then the node is removed
 		for _, cmd := range c.Step(input(d, now, Heard{})).Commands {
 			d.must(cmd)
 		}
@@ -92,7 +92,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	}
 }
 
-// TestLeavingIsGivenUp: a node that could not be removed continues.
+// TestLeavingIsGivenUp checks that a node stays in service after its removal is cancelled.
 func TestLeavingIsGivenUp(t *testing.T) {
 	d := newDB(t)
 	d.must(down(2, 1))
@@ -103,8 +103,8 @@ func TestLeavingIsGivenUp(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 }
 
-// TestCoordinatorIsToldOfAFenceAfterItBegan: one that began while another node was
-// being fenced would wait for it for ever.
+// TestCoordinatorIsToldOfAFenceAfterItBegan checks that a coordinator that started while another node was
+// being fenced learns of the fence. Otherwise it would wait for that node forever.
 func TestCoordinatorIsToldOfAFenceAfterItBegan(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2}}})

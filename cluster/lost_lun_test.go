@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// dbWithTwoDisks has Volume2 on a disk of its own, coordinated by s1.
+// dbWithTwoDisks returns a database with Volume2 on its own disk, coordinated by s1.
 func dbWithTwoDisks(t *testing.T) *db {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "w", Size: 1 << 30}}}})
@@ -39,8 +39,8 @@ func TestGroupWaitsForTheFenceOnItsOwnDisks(t *testing.T) {
 	d.refused(assign(1, 1), "not yet fenced")
 }
 
-// TestNodeIsFencedWhereALUNIsReached: a node comes back, or is removed, before it is fenced
-// everywhere only where no node reaches the LUN that is left.
+// TestNodeIsFencedWhereALUNIsReached checks that a partly fenced node can return or be removed only if no
+// node reaches the remaining LUN.
 func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(volumeSeen("Volume2", 1, 1, "direct"))
@@ -88,8 +88,8 @@ func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
 	d.must(assign(1, 1))
 }
 
-// TestMachineOnALostLUNCanBeGivenUp: its node is dead, and no other can take it. An administrator
-// can stop and remove it anyway, and then its volume.
+// TestMachineOnALostLUNCanBeGivenUp checks that an administrator can stop and remove a VM, and then its
+// volume, although its node is dead and no other node can take it over.
 func TestMachineOnALostLUNCanBeGivenUp(t *testing.T) {
 	remove := &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}
 	for _, evicted := range []bool{false, true} {
@@ -97,7 +97,7 @@ func TestMachineOnALostLUNCanBeGivenUp(t *testing.T) {
 		d.must(volumeSeen("Volume1", 1, 1, PathLost))
 		d.must(down(2, 1))
 		d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
-		d.refused(remove, "not off") // its node may still run it
+		d.refused(remove, "not off") // the VM may still run on its node
 		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 		if evicted {
 			d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
@@ -114,8 +114,8 @@ func TestMachineOnALostLUNCanBeGivenUp(t *testing.T) {
 	}
 }
 
-// TestNoVolumeIsRemovedWhileNoNodeIsUp: then nobody knows whether its LUN is gone, and the keys of
-// the nodes are still to be removed there.
+// TestNoVolumeIsRemovedWhileNoNodeIsUp checks that a volume is kept while all nodes are down, because its LUN
+// may still exist and hold the nodes' keys.
 func TestNoVolumeIsRemovedWhileNoNodeIsUp(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(&pb.Command{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume2"}}})

@@ -6,9 +6,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// SizeFormat is the first database format in which placement counts the memory and
-// CPUs that a VM was started with, and a stop command can give the guest more time than
-// its settings.
+// SizeFormat is the first database format in which placement counts the memory and CPUs that a VM was started
+// with, and a stop command can override the VM's shutdown timeout with a longer one.
 const SizeFormat = 11
 
 // resize sets the memory and vCPUs that a group's VM needs.
@@ -60,9 +59,9 @@ func (d *Database) setStartSize(g *pb.Group, k *pb.GroupDesire) {
 	}
 }
 
-// localSize returns what a node reports about the size of a VM: that of its process, and that
-// of its next start if it differs. For a VM that is off it is the size of its settings. If the
-// node has not read them yet, the last report stays valid.
+// localSize returns the sizes that a node reports for a VM: the size of its process, and the size for its
+// next start if that differs. A VM that is off has the size in its settings. If the node has not read the
+// settings yet, the last report stays valid.
 func localSize(l Local, g *pb.Group) (size, next *pb.MachineSize) {
 	m, here := l.Machines[g.Name]
 	size = l.Settings[g.Name]

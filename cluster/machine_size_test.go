@@ -12,7 +12,7 @@ func sizeOf(memory uint64, networks ...string) *pb.MachineSize {
 	return &pb.MachineSize{MemoryMib: memory, Cpus: uint32(memory / 512), Cards: &pb.Cards{Networks: networks}}
 }
 
-// sized is a report on sql with what it has, and what it gets at its next start.
+// sized returns a status report for sql with its current size and the size for its next start.
 func sized(node, epoch uint64, st pb.GroupState, size, next *pb.MachineSize) *pb.Command {
 	c := status(node, epoch, st)
 	c.GetGroupReport().Status.Size, c.GetGroupReport().Status.Next = size, next
@@ -74,7 +74,7 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	starts.GetGroupReport().Saved = 7
 	d.must(starts)
 	has("it is about to go on")
-	g.Saved = nil // which it has used up
+	g.Saved = nil // the saved state has been used
 	d.must(sized(1, 2, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
 	if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1<<20 {
 		t.Errorf("it went on, and counts with %d MiB, and then with %d", g.MemoryMib, n.MemoryMiB)
@@ -98,7 +98,7 @@ func TestSizesCountFromTheirFormatOn(t *testing.T) {
 	}
 }
 
-// reportsOf are the reports on sql that a node makes.
+// reportsOf returns a node's status reports for sql.
 func reportsOf(d *db, l Local) (out []*pb.GroupStatus) {
 	for _, a := range Act(d.State(), l) {
 		if r, is := a.(Report); is && r.Command.GetGroupReport() != nil {
@@ -109,8 +109,8 @@ func reportsOf(d *db, l Local) (out []*pb.GroupStatus) {
 	return out
 }
 
-// TestChangedSettingsAreReportedOnce, of a VM that runs and of one that is off; how it came to be off
-// stays known.
+// TestChangedSettingsAreReportedOnce checks that changed settings of a running or stopped VM are reported
+// once, and that the reason why the VM is off is kept.
 func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	d := newDB(t)
 	l := Local{

@@ -9,7 +9,7 @@ import (
 	"quorate/quorum"
 )
 
-// many is what the controller sees of 64 nodes with 4,000 groups that are all well.
+// many returns the controller input for a healthy cluster of 64 nodes with 4,000 groups.
 func many() Input {
 	s := Found(&pb.Cluster{Id: "c1", Name: "cl"}, &pb.Node{Id: 1, Name: "s1"}).State()
 	in := Input{Self: 1, Leader: 1, State: s, Term: 7, LeaderSince: t0, Now: t0.Add(time.Hour), Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}}
@@ -51,8 +51,8 @@ func lose(in Input, from, n uint64) {
 	}
 }
 
-// TestStepAssignsABoundedNumberOfGroups: what a site has lost is given to others a part
-// at a time, each group once, until nothing is left.
+// TestStepAssignsABoundedNumberOfGroups checks that the groups of a lost site are reassigned in batches, each
+// group once, until none is left.
 func TestStepAssignsABoundedNumberOfGroups(t *testing.T) {
 	in, c := many(), NewController(normal)
 	lose(in, 40, 21)
@@ -99,7 +99,7 @@ func TestAssignmentIsNotProposedTwice(t *testing.T) {
 	}
 }
 
-// BenchmarkController64 is one step where all is healthy.
+// BenchmarkController64 measures one controller step in a healthy cluster.
 func BenchmarkController64(b *testing.B) {
 	in, c := many(), NewController(normal)
 	for b.Loop() {
@@ -109,7 +109,7 @@ func BenchmarkController64(b *testing.B) {
 	}
 }
 
-// BenchmarkNodeLost64 is the first step after a node was fenced.
+// BenchmarkNodeLost64 measures the first controller step after a node was fenced.
 func BenchmarkNodeLost64(b *testing.B) {
 	in, c := many(), NewController(normal)
 	lose(in, 40, 1)
@@ -120,7 +120,7 @@ func BenchmarkNodeLost64(b *testing.B) {
 	}
 }
 
-// BenchmarkSiteLost64 is the first step after a third of the nodes were.
+// BenchmarkSiteLost64 measures the first controller step after a third of the nodes were fenced.
 func BenchmarkSiteLost64(b *testing.B) {
 	in, c := many(), NewController(normal)
 	lose(in, 40, 21)

@@ -44,7 +44,7 @@ func OwnerAtTarget(g *pb.Group, node, epoch, id uint64) migration.Owner {
 func OwnerOfLeftover(g *pb.Group, node uint64, incoming bool) migration.Owner {
 	switch {
 	case g.GetSaved() != nil:
-		return migration.OwnerElse // its memory is in a file: the process was saved, or was to load the state
+		return migration.OwnerElse // the VM's memory is in a file: the process was saved, or was about to load the state
 	case g.GetOwner() == node && incoming && !ownerReportedRunning(g):
 		return migration.OwnerElse // the VM failed over to here: see OwnerAtTarget
 	case g.GetOwner() == node:

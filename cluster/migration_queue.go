@@ -56,7 +56,7 @@ const maxRate = 1 << 40
 type Queued struct {
 	Group     string
 	Migration *pb.Migration
-	// Waits is why it cannot begin now; empty if it is in progress or may begin.
+	// Waits is why the migration cannot begin now; empty if it is in progress or may begin.
 	Waits string
 }
 
@@ -128,9 +128,9 @@ func (q *queue) blocked(m *pb.Migration) string {
 	return ""
 }
 
-// turns returns the waiting migrations from a node that may begin, by VM, and the next one of
-// the others, whose target may be prepared while it waits. There is no next one if a prepared
-// migration already waits.
+// turns returns the queued migrations from a node that may begin, by VM, and the next migration in the queue,
+// whose target may be prepared while it waits. No next migration is returned if a prepared one is already
+// waiting.
 func turns(s *pb.State, h *Holdings, l Local) (begin map[string]*pb.Migration, next string) {
 	begin = map[string]*pb.Migration{}
 	prepared := false

@@ -10,8 +10,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// movers is a cluster with three nodes and VMs m0 to m7 that run on
-// node 2, all of which are to move, the first four to node 1 and the others to node 3.
+// movers returns a cluster of three nodes with the VMs m0 to m7 on node 2. Migrations are queued for the
+// first four to node 1, and for the others to node 3.
 func movers(t *testing.T, set *pb.MigrationSettings) *db {
 	d := newDB(t)
 	d.s.Nodes[3] = &pb.Node{Id: 3, Name: "s3", Epoch: 1, State: pb.NodeState_NODE_STATE_UP}
@@ -97,8 +97,8 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: "m7", Id: 8}}}, "has ended")
 }
 
-// TestMigrationsDoNotBlockOthers: one that waits for its target lets those to another
-// node go ahead.
+// TestMigrationsDoNotBlockOthers checks that a migration that waits for its target does not block migrations
+// to other nodes.
 func TestMigrationsDoNotBlockOthers(t *testing.T) {
 	d := movers(t, &pb.MigrationSettings{Out: 3, In: 1})
 	if got := moves(d); got != "m0? m7?" {
@@ -157,7 +157,7 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 	}
 }
 
-// TestNetworksForMigrationHaveAnOrder: each number is one network's.
+// TestNetworksForMigrationHaveAnOrder checks that no two networks can have the same migration order.
 func TestNetworksForMigrationHaveAnOrder(t *testing.T) {
 	d := newDB(t)
 	d.s.Networks = map[string]*pb.Network{"10.0.0.0/24": {Subnet: "10.0.0.0/24", Name: "A"}, "10.0.1.0/24": {Subnet: "10.0.1.0/24", Name: "B"}}

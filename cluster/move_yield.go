@@ -112,7 +112,8 @@ func (d *Database) requeueMigration(c *pb.Command, g *pb.Group, job uint64) {
 		g.Name, d.nodeName(g.Migration.To))
 }
 
-// queuedBehind returns why a queued move waits: an operation on its VM, or a move of another VM that has the turn.
+// queuedBehind returns why a queued migration or storage move waits: for an operation on its VM, or for
+// another VM that is ahead in the queue.
 func queuedBehind(s *pb.State, g *pb.Group, op pb.Operation) string {
 	if a, kept := keepsInQueue(s, g, op); kept {
 		return a.describe()

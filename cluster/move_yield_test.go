@@ -9,7 +9,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// queued returns a database in which a move of sql was asked for and has not begun.
+// queued returns a database with a queued migration or storage move of sql.
 func queued(t *testing.T, op pb.Operation) *db {
 	d := withTarget(t)
 	d.checkpoint("first")

@@ -13,8 +13,8 @@ import (
 // spaces, and two things of a kind cannot have names that differ only in case.
 const formatNames = 11
 
-// CheckName refuses what cannot be the name of a cluster, a node or a CPU model. Programs
-// read these names: DNS, certificates, command lines.
+// CheckName validates the name of a cluster, a node or a CPU model. These names are used in DNS, certificates
+// and command lines.
 func CheckName(what, name string) error {
 	if name == "" || len(name) > maxName {
 		return fmt.Errorf("the name of a %s has 1 to %d characters, %q has %d", what, maxName, name, len(name))
@@ -42,8 +42,7 @@ func CheckLabel(s *pb.State, what, name string) error {
 	return nil
 }
 
-// CheckNewLabel is CheckLabel for something new: it also refuses a name that is in have, in any
-// case.
+// CheckNewLabel is CheckLabel for a new object: it also refuses a name that is in have, ignoring case.
 func CheckNewLabel(s *pb.State, what, name string, have iter.Seq[string]) error {
 	if err := CheckLabel(s, what, name); err != nil {
 		return err

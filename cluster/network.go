@@ -134,8 +134,8 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 	return ok()
 }
 
-// mayHaveRole refuses a role that would leave two nodes without a common network, or the address of
-// the cluster without clients.
+// mayHaveRole refuses a network role that would leave two nodes without a common network, or make the cluster
+// address unreachable for clients.
 func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	if OnNetwork(n.Subnet, d.s.Cluster.Address) && role != pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT {
 		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s is on %s, so its role must be cluster-and-client: move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
@@ -168,8 +168,8 @@ func hasAddress(n *pb.Node, subnet string) bool {
 	return slices.ContainsFunc(n.GetAddresses(), func(a *pb.NodeAddress) bool { return a.Network == subnet })
 }
 
-// pathsReport records which paths to other nodes a node has lost. The first report that a node is
-// lost on a network is an event, and so is the end of the last one.
+// pathsReport records which paths to other nodes a node has lost. It logs an event when a node is first
+// reported lost on a network, and when the last such report is withdrawn.
 func (d *Database) pathsReport(c *pb.Command, k *pb.PathsReport) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
@@ -236,7 +236,7 @@ func Networks(s *pb.State) []*pb.Network {
 	})
 }
 
-// LostPaths returns the lost paths on a network in words.
+// LostPaths describes the lost paths on a network.
 func LostPaths(s *pb.State, subnet string) []string {
 	var out []string
 	lost := lostPaths(s)

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// networked is a database of three nodes: two on three networks, one on two.
+// networked returns a database of three nodes. Two are on three networks, and the third is on two.
 func networked(t *testing.T) *db {
 	at := func(hosts ...string) *pb.Node {
 		n := &pb.Node{ApiPort: 7400}
@@ -41,7 +41,7 @@ func endpoints(d *db, node uint64) []string {
 func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 	d := networked(t)
 	for subnet, want := range map[string]pb.NetworkRole{
-		"192.168.0.0/24":   pb.NetworkRole_NETWORK_ROLE_NONE, // the SAN's
+		"192.168.0.0/24":   pb.NetworkRole_NETWORK_ROLE_NONE, // the SAN network
 		"192.168.100.0/24": pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT,
 		"192.168.101.0/24": pb.NetworkRole_NETWORK_ROLE_CLUSTER,
 	} {
@@ -52,7 +52,7 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.101.11:7400", "192.168.100.11:7400"}) {
 		t.Errorf("s1 is reached at %v", got)
 	}
-	// Another address, and one network less.
+	// A node gets another address and leaves one network.
 	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "10.1.0.0/16", Host: "10.1.0.3"}}}}})
 	if n := d.State().Networks["10.1.0.0/16"]; n.GetRole() != pb.NetworkRole_NETWORK_ROLE_CLUSTER {
 		t.Fatalf("the new network is %v", n)
@@ -61,7 +61,7 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 	if n := d.State().Networks["10.1.0.0/16"]; n != nil {
 		t.Fatalf("nobody is on %v any more", n)
 	}
-	// Nodes that are on no network of the cluster are reached where they are.
+	// A node that is on no cluster network is reached at any of its addresses.
 	if got := Addresses(d.State(), &pb.Node{Addresses: []*pb.NodeAddress{{Network: "192.168.0.0/24", Host: "192.168.0.9"}}}); len(got) != 1 {
 		t.Errorf("it is reached at %v", got)
 	}
@@ -73,7 +73,7 @@ func TestNetworkIsSet(t *testing.T) {
 	d.refused(netset("Cluster Network 9", "", 0, 1), "no network")
 	d.refused(netset("192.168.100.0/24", "", none, 0), "192.168.100.200 is on")
 	d.State().Cluster.Address = ""
-	d.refused(netset("192.168.100.0/24", "", none, 0), "no other network for the cluster") // s3 has this one alone
+	d.refused(netset("192.168.100.0/24", "", none, 0), "no other network for the cluster") // this is the only cluster network of s3
 	d.must(netset("192.168.101.0/24", "Migration", 0, 20000))
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.100.11:7400", "192.168.101.11:7400"}) {
 		t.Errorf("s1 is reached at %v", got)
@@ -83,7 +83,7 @@ func TestNetworkIsSet(t *testing.T) {
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.100.11:7400"}) {
 		t.Errorf("s1 is reached at %v", got)
 	}
-	// What was set stays, whatever is found later.
+	// An administrator's settings survive later network discovery.
 	d.must(&pb.Command{Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: "192.168.100.1:3260"}}})
 	if n := d.State().Networks["192.168.101.0/24"]; n.Role != none || n.Metric != 20000 {
 		t.Errorf("network = %v, want its role and metric kept", n)
@@ -120,7 +120,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	if kinds("network-path-restored") != 1 {
 		t.Fatalf("events = %v, want one network-path-restored", d.State().Events)
 	}
-	// A node that is down is no network's fault.
+	// A node that is down is not reported as a network fault.
 	d.must(report(1, 2))
 	d.must(down(2, 1))
 	if lost := LostPaths(d.State(), "192.168.100.0/24"); len(lost) != 0 {
@@ -129,8 +129,8 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	d.refused(report(2), "epoch")
 }
 
-// TestNodedIsToldWhomToAsk: noded is configured again when nodes or addresses
-// change, not only with a new epoch.
+// TestNodedIsToldWhomToAsk checks that noded is reconfigured when nodes or addresses change, not only at a
+// new epoch.
 func TestNodedIsToldWhomToAsk(t *testing.T) {
 	d := networked(t)
 	peers := LeasePeers(d.State())

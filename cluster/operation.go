@@ -31,7 +31,7 @@ const (
 	opDiskChange      = pb.Operation_OPERATION_DISK_CHANGE
 )
 
-// Overlap is what happens to a new operation on a VM while another one is in progress.
+// Overlap says how a new operation on a VM is handled while another operation is in progress.
 type Overlap byte
 
 // The entries of the overlap table, each with its letter.
@@ -57,7 +57,7 @@ type operation struct {
 	kind     operationKind
 }
 
-// operationKind says who runs an operation.
+// operationKind says which component runs an operation.
 type operationKind int
 
 const (

@@ -40,7 +40,7 @@ func TestManualHasTheTableOfOperations(t *testing.T) {
 	for _, running := range allOperations() {
 		by := map[Overlap][]string{}
 		for _, next := range allOperations() {
-			if next != opStorageCleanup { // nobody asks for it
+			if next != opStorageCleanup { // the cleanup cannot be requested
 				by[OverlapOf(running, next)] = append(by[OverlapOf(running, next)], OperationName(next))
 			}
 		}
@@ -52,12 +52,12 @@ func TestManualHasTheTableOfOperations(t *testing.T) {
 	}
 }
 
-// player asks for one kind of operation on the VM sql, which has one checkpoint.
+// player requests one kind of operation on the VM sql, which has one checkpoint.
 type player struct {
-	// running and off are the states of the VM in which it can be asked for.
+	// running and off are the VM states in which the operation can be requested.
 	running, off bool
 	ask          func(d *db) *pb.Command
-	// begin commits what the owner does first, so that the operation is in its middle.
+	// begin commits the owner's first step, so that the operation is in progress.
 	begin func(d *db)
 	// begins reports whether an action of the owner carries the operation out.
 	begins func(a Action) bool
@@ -78,7 +78,7 @@ func beginAttempt(d *db) {
 	d.must(beginBackup(RunBackup{Group: "sql", Job: g.Backups.Jobs[0].Id, Epoch: 1, Off: isStopped(g)}))
 }
 
-// leaveQueue returns the command with which the migration or the storage move of sql gets its turn.
+// leaveQueue returns the command that takes the migration or storage move of sql out of the queue.
 func leaveQueue(d *db) *pb.Command {
 	if m := d.s.Groups["sql"].Migration; m != nil {
 		return &pb.Command{AtMs: 1, Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: "sql", Id: m.Id}}}
@@ -140,7 +140,7 @@ var players = map[pb.Operation]player{
 	opDiskChange:      claimer(opDiskChange, true, true),
 }
 
-// during returns a database in which an operation is in its middle, and its task.
+// during returns a database in which an operation is in progress, and the operation's task.
 func during(t *testing.T, op pb.Operation, runs bool) (*db, *pb.Task) {
 	d := withTarget(t)
 	d.checkpoint("first")
@@ -221,7 +221,8 @@ func checkPair(t *testing.T, first, second pb.Operation, runs bool) {
 	}
 	exists := d.s.Groups["sql"] != nil
 	names := strings.Contains(res.Message, fmt.Sprintf("(task %d, begun by ", task.Id))
-	// It is refused for the VM's state before the table is asked, or the VM is already in the state that is asked for.
+	// The request is refused because of the VM's state before the overlap table is consulted, or the VM is
+	// already in the requested state.
 	unfit := runs && !next.running || !runs && !next.off || !exists || first == opStart || first == opStop || first == opRevert
 	switch {
 	case answer == Refused && res.Code == pb.Code_CODE_OK:
@@ -248,11 +249,12 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 	case operations[second].kind != byOwner:
 		begins = !d.taskOf(second).Waiting
 	case next.begins == nil, second == opStart && first != opCheckpoint && operations[first].kind == byOwner, second == opStop:
-		begins = answer == Beside // they share the VM's lane on its owner, or have no action of their own
+		begins = answer == Beside // the operations share the VM's lane on its owner, or have no action of their own
 	case takesTurn: // the agent's storage move waits for the end of the attempt, which the simulator checks
 		begins = slices.ContainsFunc(acts, is[MoveMachine])
 	case first == opMerge && (second == opCheckpoint || second == opMigration):
-		// The action for checkpoints is that of the merge until that has yielded, and a migration may leave its queue meanwhile.
+		// The checkpoint action belongs to the merge until the merge has yielded, and a migration may leave
+		// its queue meanwhile.
 	default:
 		begins = slices.ContainsFunc(acts, next.begins)
 	}

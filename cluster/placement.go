@@ -61,8 +61,8 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 	return out
 }
 
-// endedWithOwner reports a group offline that was to be stopped when its owner was lost, if no
-// other node may have it: no node would report it otherwise.
+// endedWithOwner reports a group offline if it was being stopped when its owner was lost and no other node
+// can own it. Otherwise no node would report its state.
 func endedWithOwner(s *pb.State, g *pb.Group) []*pb.Command {
 	st := g.Status
 	known := st.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && st.Epoch == g.Epoch && st.Node == g.Owner
@@ -182,18 +182,18 @@ func candidatesOf(s *pb.State, h *Holdings) []resources.Candidate {
 	return out
 }
 
-// NeedOf returns what a group needs of a node.
+// NeedOf returns the capacity and the volume that a group needs on a node.
 func NeedOf(g *pb.Group) resources.Need { return needOf(g) }
 
 func needOf(g *pb.Group) resources.Need {
 	return resources.Need{Group: g.Name, Volume: g.Volume, MemoryMiB: g.MemoryMib, CPUs: uint64(g.Cpus)}
 }
 
-// needNow returns what a group will need at its next start. A group that stays off needs no memory
-// and no CPUs.
+// needNow returns a group's requirements for its next start. A group that stays off needs no memory and no
+// CPUs.
 func needNow(g *pb.Group) resources.Need {
 	n := needOf(g)
-	if next := g.Next; next != nil && g.Saved == nil { // its settings were changed while it ran
+	if next := g.Next; next != nil && g.Saved == nil { // the VM's settings were changed while it ran
 		n.MemoryMiB, n.CPUs = next.MemoryMib, uint64(next.Cpus)
 	}
 	if g.Desire != pb.Desire_DESIRE_STARTED && g.Type != TypeCluster {
@@ -202,7 +202,7 @@ func needNow(g *pb.Group) resources.Need {
 	return n
 }
 
-// percentOf returns a percentage of what a node has, at least 1 unless it has nothing.
+// percentOf returns a percentage of a node's capacity. The result is at least 1 unless the capacity is 0.
 func percentOf(has uint64, percent uint32) uint64 {
 	if has == 0 || percent == 0 {
 		return 0
@@ -210,7 +210,7 @@ func percentOf(has uint64, percent uint32) uint64 {
 	return max(has*uint64(percent)/100, 1)
 }
 
-// MemoryShare returns how many percent of the memory of a node its groups may need together.
+// MemoryShare returns the percentage of a node's memory that can be allocated to groups.
 func MemoryShare(s *pb.State) uint32 {
 	if p := s.Cluster.GetPlacement().GetMemoryPercent(); p != 0 {
 		return p

@@ -57,7 +57,7 @@ func TestPlacementMatchesReference(t *testing.T) {
 	}
 }
 
-// randomCluster has some nodes that are lost, and rules of every kind.
+// randomCluster returns a random cluster with some lost nodes and rules of every kind.
 func randomCluster(r *rand.Rand) *pb.State {
 	s := &pb.State{Cluster: &pb.Cluster{Id: "c", Format: Format, Placement: &pb.PlacementSettings{}}, Nodes: map[uint64]*pb.Node{}, Groups: map[string]*pb.Group{}, Volumes: map[string]*pb.Volume{}, Affinities: map[string]*pb.Affinity{}}
 	if r.IntN(2) == 0 {
@@ -104,7 +104,7 @@ func randomCluster(r *rand.Rand) *pb.State {
 	return s
 }
 
-// randomNode is the node at this place. The first is always up.
+// randomNode returns a random node for the given index. The first node is always up.
 func randomNode(r *rand.Rand, i int) *pb.Node {
 	id := uint64(i + 1)
 	n := &pb.Node{Id: id, Name: fmt.Sprintf("s%d", id), Epoch: 3, State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: uint64(1024 * (2 + r.IntN(6))), Cpus: uint64(2 + r.IntN(6))}}
@@ -159,7 +159,7 @@ type twin struct {
 	s      *pb.State
 	wallMS int64
 	moved  map[string]uint64
-	lost   map[uint64]bool // taken for lost though they are not
+	lost   map[uint64]bool // nodes that are treated as lost although they are up
 }
 
 func (w *twin) dead(id uint64) bool {
@@ -196,7 +196,7 @@ func (w *twin) homeless() []*pb.Group {
 	return append(on, off...)
 }
 
-// where is on which node a group is, or is to be; 0 where it is off or lost.
+// where returns the node that a group is on or assigned to, or 0 if the group is off or its node is lost.
 func (w *twin) where(g *pb.Group) uint64 {
 	if to := w.moved[g.Name]; to != 0 {
 		return to
@@ -280,8 +280,8 @@ func (w *twin) scores(g *pb.Group, id uint64) (scores []int64, fits, room bool) 
 	return append(wishes, int64(limit)-int64(memory), -int64(groups), -int64(id)), true, true
 }
 
-// wishes are the scores that say where a group is wanted, whatever capacity there is. barred: a
-// strict rule keeps it off.
+// wishes returns the placement preference scores of a node for a group, regardless of capacity. barred is
+// true if a strict rule excludes the node.
 func (w *twin) wishes(g *pb.Group, id uint64) (scores []int64, barred bool) {
 	var apart, beside, failed int64
 	for _, a := range w.s.Affinities {
@@ -324,14 +324,14 @@ func (w *twin) is(g *pb.Group) uint64 {
 	return g.Owner
 }
 
-// well reports whether a group that is to run can stay where it is.
+// well reports whether a group that should run can stay on its node.
 func (w *twin) well(g *pb.Group) bool {
 	n := w.s.Nodes[g.Owner]
 	return w.moved[g.Name] != 0 || !w.dead(g.Owner) && !n.Leaving && n.Drain == nil && g.Restarts < maxRestarts
 }
 
-// requiredNode is where a group has to be, for others are there that it must be together with; 0
-// where all of them have yet to be placed.
+// requiredNode returns the node that a group must run on because of an affinity rule, or 0 if no group of the
+// rule is placed yet.
 func (w *twin) keptAt(a *pb.Affinity, g *pb.Group) uint64 {
 	var placed, last, first uint64
 	for _, name := range slices.Backward(a.Groups) {
@@ -354,7 +354,7 @@ func (w *twin) keptAt(a *pb.Affinity, g *pb.Group) uint64 {
 	return 0
 }
 
-// canCome reports whether a group could come to a node after another, whatever capacity that has.
+// canCome reports whether a group could follow another group to a node, regardless of capacity.
 func (w *twin) canCome(g *pb.Group, id uint64) bool {
 	if p := g.Policy.GetPossible(); len(p) > 0 && !slices.Contains(p, id) {
 		return false
@@ -363,7 +363,7 @@ func (w *twin) canCome(g *pb.Group, id uint64) bool {
 	return !barred && w.reaches(g, id)
 }
 
-// reaches reports whether a node has a way to the disks of a group: to its volume, or its LUN.
+// reaches reports whether a node has a path to a group's volume or LUN.
 func (w *twin) reaches(g *pb.Group, id uint64) bool {
 	if g.Volume != "" {
 		return slices.Contains([]string{"direct", "redirected", "paused"}, w.s.Volumes[g.Volume].Status[id].State)
@@ -372,13 +372,13 @@ func (w *twin) reaches(g *pb.Group, id uint64) bool {
 	return !slices.Contains(w.s.Nodes[id].Facts.UnreachedDisks, lun)
 }
 
-// place is the node for a group, or 0.
+// place returns the node for a group, or 0.
 func (w *twin) place(g *pb.Group) uint64 {
 	var best uint64
 	var bestScores []int64
 	for _, id := range sortedIDs(w.s.Nodes) {
 		if w.s.Nodes[id].State == pb.NodeState_NODE_STATE_UP && !w.lost[id] && id == g.Owner && g.Restarts >= maxRestarts {
-			continue // it failed there
+			continue // the group failed on this node
 		}
 		if scores, fits, _ := w.scores(g, id); fits && (best == 0 || slices.Compare(scores, bestScores) > 0) {
 			best, bestScores = id, scores

@@ -13,7 +13,7 @@ import (
 	"quorate/resources"
 )
 
-// Loss is what happens to one group or volume of a lost node.
+// Loss describes the outcome for one group or volume of a lost node.
 type Loss struct {
 	Group, Volume string // exactly one is set
 	From, To      uint64 // nodes; To is 0 if no other node takes it
@@ -154,7 +154,7 @@ func (p *planned) groups() []Loss {
 	return out
 }
 
-// left returns the groups that no node takes.
+// left returns the groups that could not be placed on any node.
 func (p *planned) left(lost []uint64) []Loss {
 	var out []Loss
 	for _, g := range p.d.holdings.needingOwner(p.d.s) {

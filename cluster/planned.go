@@ -10,7 +10,7 @@ import (
 // plannedFormat is the format from which planned actions are info events, and faults of system disks are recorded.
 const plannedFormat = 16
 
-// ReasonDrainedStop is the reason why a node is down that stopped while it was drained.
+// ReasonDrainedStop is the down reason of a node that stopped while it was drained.
 const ReasonDrainedStop = "it stopped after it was drained"
 
 // warningUnlessPlanned returns the level Info for a planned action, and otherwise Warning.

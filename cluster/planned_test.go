@@ -24,7 +24,7 @@ func (d *db) alarms() func() string {
 	}
 }
 
-// townOfFormat returns a town whose database has this format.
+// townOfFormat returns a test cluster whose database has the given format.
 func townOfFormat(t *testing.T, format uint32) *town {
 	w := newTown(t)
 	w.State().Cluster.Format = format
@@ -124,7 +124,7 @@ func TestWaitingForACoordinatorRaisesNoAlarm(t *testing.T) {
 }
 
 func TestNodeResumesAfterNodedWasRestarted(t *testing.T) {
-	w := townOfFormat(t, 15) // it needs no upgrade of the database
+	w := townOfFormat(t, 15) // this behaviour needs no database upgrade
 	w.drainForShutdown()
 	resumes := func(epoch uint64, startedMS int64) bool {
 		l := Local{Node: 2, Keeper: true, KeeperState: "active", KeeperEpoch: epoch, Lease: true, KeeperStartedMS: startedMS}

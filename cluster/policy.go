@@ -202,8 +202,8 @@ func notPossible(g *pb.Group, node uint64) string {
 // string.
 func Barred(s *pb.State, g *pb.Group, node uint64) string { return placing{s: s}.bars(g, node) }
 
-// applyPolicy adds to the candidates for a group what its policy and its rules say about them. It
-// changes set.
+// applyPolicy annotates the candidates for a group with the constraints and preferences of its policy and
+// rules. It changes set.
 func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
 	p.preferKVM(g, set)
 	if len(g.Resources) > 0 {

@@ -12,12 +12,12 @@ import (
 	"quorate/resources"
 )
 
-// priorities are the priorities of groups, as administrators name them.
+// priorities are the names of the group priorities.
 var priorities = map[string]pb.Priority{
 	"high": pb.Priority_PRIORITY_HIGH, "medium": pb.Priority_PRIORITY_MEDIUM, "low": pb.Priority_PRIORITY_LOW, "no-auto-start": pb.Priority_PRIORITY_NO_AUTO_START,
 }
 
-// ParsePriority reads an administrator's word for a priority.
+// ParsePriority parses the name of a priority.
 func ParsePriority(word string) (pb.Priority, error) {
 	p, known := priorities[word]
 	if !known {
@@ -36,7 +36,7 @@ func PriorityOf(p pb.Priority) string {
 	return "unknown"
 }
 
-// ParseFailback reads never, at-once, or hours of the day as in 22-6, into a policy.
+// ParseFailback parses "never", "at-once", or hours of the day such as "22-6" into a policy.
 func ParseFailback(word string, p *pb.GroupPolicy) error {
 	switch word {
 	case "never":

@@ -50,7 +50,7 @@ func CheckPowerSwitch(p *pb.PowerSwitch) error {
 	return nil
 }
 
-// powerSet sets how a node is switched off.
+// powerSet sets a node's fence agent.
 func (d *Database) powerSet(c *pb.Command, k *pb.PowerSet) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {

@@ -54,7 +54,7 @@ func ProcessorOf(n *pb.Node) migration.Processor {
 		p.Models[m.Name] = m.Missing
 	}
 	if p.Guards == nil && FormatOfNode(n) >= autoFormat && len(p.Models) > 0 {
-		p.Guards = []string{} // it has reported that it has none
+		p.Guards = []string{} // the node has reported that it has no mitigation features
 	}
 	return p
 }
@@ -75,8 +75,8 @@ func Processors(s *pb.State) []migration.Processor {
 	return out
 }
 
-// CannotRun returns what a node lacks of the CPU model of a running VM, as far as it is
-// known: moving the VM there would fail. It is empty if nothing is missing.
+// CannotRun describes the known features of a running VM's CPU model that a node lacks, which would make a
+// migration there fail. It returns an empty string if none is missing.
 func CannotRun(g *pb.Group, n *pb.Node) string { return cannotRun(g, n, FormatOfNode(n)) }
 
 // laterModels are the models that nodes report since autoFormat.

@@ -30,8 +30,8 @@ func TestClusterHasAProcessorModel(t *testing.T) {
 	}
 }
 
-// TestAutoFollowsTheNodes: a VM that starts gets what all nodes have then, and one that runs keeps
-// what it has, and cannot go where something of that is lacking.
+// TestAutoFollowsTheNodes checks that a starting VM gets the CPU features that all nodes have, and that a
+// running VM keeps its features and cannot migrate to a node that lacks any.
 func TestAutoFollowsTheNodes(t *testing.T) {
 	node := func(id uint64, name string, models []string, guards ...string) *pb.Node {
 		f := &pb.NodeFacts{Accelerator: "kvm", CpuVendor: "GenuineIntel", Format: 11, CpuGuards: guards}
@@ -63,7 +63,7 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	if got := Notes(s, runs, time.Time{}); len(got) != 1 || !strings.Contains(got[0], "s2 lacks ssbd: it cannot move there until") {
 		t.Errorf("`explain` says %q", got)
 	}
-	// Replicas of an earlier version, which apply the same commands, judge by less.
+	// Replicas of an earlier version apply the same commands, but check fewer CPU models.
 	if got := cannotRun(runs, s.Nodes[2], 10); got != "" {
 		t.Errorf("in a database of format 10: %q", got)
 	}
@@ -89,8 +89,8 @@ func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
 	}
 }
 
-// TestProcessorThatAMachineWasStartedWithIsReported, and again where it is another,
-// after a move or a start.
+// TestProcessorThatAMachineWasStartedWithIsReported checks that a VM's CPU model is reported, and reported
+// again if it differs after a migration or a start.
 func TestProcessorThatAMachineWasStartedWithIsReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true, CPUModel: "EPYC", CPUFrom: CPUFromCluster}}}

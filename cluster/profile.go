@@ -45,10 +45,10 @@ func (p Profile) At(format uint32) Profile {
 	return p
 }
 
-// Profiles returns the named profiles, as the first format has them: see Profile.At.
+// Profiles returns the named profiles, with the timings of the first database format: see Profile.At.
 func Profiles() []Profile { return slices.Clone(profiles[:]) }
 
-// ProfileNamed returns a profile, as the first format has it: see ProfileOf.
+// ProfileNamed returns a profile, with the timings of the first database format: see ProfileOf.
 func ProfileNamed(name string) (Profile, error) {
 	for _, p := range profiles {
 		if p.Name == name {
@@ -87,11 +87,11 @@ func (p Profile) Validate() error {
 // others wait: longer than a node needs to find another path to the LUN.
 func (p Profile) HeldUp() time.Duration { return p.PathLost * 5 / 2 }
 
-// LeaseMargin is what the leader adds to a lease because clocks drift. It is more than what the
-// nodes subtract.
+// LeaseMargin is the time that the leader adds to a lease to allow for clock drift. It exceeds the margin
+// that the nodes subtract.
 func (p Profile) LeaseMargin() time.Duration { return p.Lease/200 + 20*time.Millisecond }
 
-// Budget is what each part of a failover may take.
+// Budget holds the time allowed for each phase of a failover.
 type Budget struct {
 	// The phases are: Arbitrate, electing a new leader if the lost node was the leader; Detect, declaring the
 	// node dead; Fence, fencing it; Place, assigning its groups to other nodes; Start, starting a VM's

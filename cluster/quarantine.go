@@ -29,7 +29,7 @@ const (
 	quarantineShare = 4
 )
 
-// inQuarantine is the reason why a node gets only what no other node can run.
+// inQuarantine is the reason why a quarantined node gets only the groups that no other node can run.
 const inQuarantine = "it is quarantined"
 
 func quarantined(n *pb.Node) bool { return n.GetQuarantinedMs() != 0 }
@@ -65,8 +65,8 @@ func (d *Database) recordNodeFailure(c *pb.Command, n *pb.Node) {
 	}
 }
 
-// quarantineEnd ends a quarantine, by an administrator or by the leader when its time is over.
-// Earlier losses no longer count.
+// quarantineEnd ends a quarantine, at an administrator's request or because it has expired. Earlier failures
+// of the node are forgotten.
 func (d *Database) quarantineEnd(c *pb.Command, k *pb.QuarantineEnd) *pb.Result {
 	n := d.s.Nodes[k.Node]
 	switch {
@@ -86,7 +86,7 @@ func (d *Database) quarantineEnd(c *pb.Command, k *pb.QuarantineEnd) *pb.Result 
 	return ok()
 }
 
-// quarantinesOver ends the quarantines whose time is over.
+// quarantinesOver ends the quarantines that have expired.
 func quarantinesOver(in Input) []*pb.Command {
 	var out []*pb.Command
 	for _, id := range slices.Sorted(maps.Keys(in.State.Nodes)) {
@@ -128,7 +128,8 @@ func takeoverPending(s *pb.State, h *Holdings, n *pb.Node, wallMS int64) bool {
 	return false
 }
 
-// Quarantine returns until when a node is quarantined, in ms since 1970, and why; 0: it is not.
+// Quarantine returns the end of a node's quarantine, in ms since 1970, and its reason. The time is 0 if the
+// node is not quarantined.
 func Quarantine(n *pb.Node) (untilMS int64, why string) {
 	if !quarantined(n) {
 		return 0, ""

@@ -4,8 +4,8 @@ import (
 	"testing"
 )
 
-// TestQuarantinedNodeLeavesItsGroupsToOthers: it does not come up while one of them is
-// about to take a VM of its own, for it would start it itself.
+// TestQuarantinedNodeLeavesItsGroupsToOthers checks that a quarantined node does not come up while another
+// node is about to take over one of its VMs, because it would start the VM itself.
 func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	p := newPlay(t)
 	for _, line := range []string{"cluster s1=1024 s2=8192 s3=1024", "vm web 512 s2", "kill s2", "wait 4s"} {

@@ -54,7 +54,7 @@ func (d *Database) addToSchedules(c *pb.Command, g *pb.Group, uuid string) {
 		b := d.s.BackupSchedules[name]
 		switch was := b.Removed[g.Name]; {
 		case !slices.Contains(b.Except, g.Name), was != "" && strings.EqualFold(was, uuid):
-		case was == "" || uuid == "": // an earlier version has removed it, or its settings could not be read
+		case was == "" || uuid == "": // an earlier version removed the VM, or its settings could not be read
 			doubtful = b
 		default:
 			endException(b, g.Name)

@@ -14,7 +14,8 @@ func rename(name, next string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupRename{GroupRename: &pb.GroupRename{Name: name, NewName: next}}}
 }
 
-// TestRenamedMachineIsKnownEverywhere by its new name only: rules, the order of starts and drains name it.
+// TestRenamedMachineIsKnownEverywhere checks that rules, start dependencies and drains use only the new name
+// of a renamed VM.
 func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 	d := newDB(t)
 	for _, name := range []string{"app", "web"} {

@@ -40,10 +40,11 @@ const (
 	ended   = pb.ReplicaRole_REPLICA_ROLE_ENDED
 )
 
-// replicaPrefix begins the target of the backup jobs that send a point to a peer. No name of a target has a slash.
+// replicaPrefix is the prefix of the target of backup jobs that send a restore point to a peer. The name of a
+// real backup target cannot contain a slash.
 const replicaPrefix = "replica/"
 
-// IsReplicaTarget reports whether the jobs with this target send points to a peer.
+// IsReplicaTarget reports whether the jobs with this target send restore points to a peer.
 func IsReplicaTarget(target string) bool { return strings.HasPrefix(target, replicaPrefix) }
 
 // Sends reports whether this cluster sends the restore points of a VM.
@@ -63,7 +64,8 @@ func replicaHolds(s *pb.State, name string) string {
 	return ""
 }
 
-// Standings returns what a cluster tells a peer about the VMs that they share, sorted by name.
+// Standings returns the statuses that a cluster reports to a peer for the VMs that they share, sorted by
+// name.
 func Standings(s *pb.State, peer string) (out []*pb.ReplicaStanding) {
 	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {
 		if r := s.Replicas[name]; r.Peer == peer {
@@ -73,7 +75,7 @@ func Standings(s *pb.State, peer string) (out []*pb.ReplicaStanding) {
 	return out
 }
 
-// StandingOf returns what a cluster tells its peer about one VM.
+// StandingOf returns the status that a cluster reports to its peer for one VM.
 func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 	g := s.Groups[r.Machine]
 	return &pb.ReplicaStanding{
@@ -82,8 +84,8 @@ func StandingOf(s *pb.State, r *pb.Replica) *pb.ReplicaStanding {
 	}
 }
 
-// ReplicaLag returns how old the newest restore point of a replicated VM is, and from which age on it is late.
-// Before the first restore point, the time counts from when it was enabled.
+// ReplicaLag returns the age of a replicated VM's newest restore point, and the age at which the replica is
+// considered late. Before the first restore point, the age is measured from when replication was enabled.
 func ReplicaLag(r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
 	every := time.Duration(r.EveryMs) * time.Millisecond
 	if r.Off {
@@ -92,7 +94,7 @@ func ReplicaLag(r *pb.Replica, nowMS int64) (lag, limit time.Duration) {
 	return time.Duration(max(0, nowMS-max(r.Point.GetAtMs(), r.SinceMs))) * time.Millisecond, 2*every + replicaSlack
 }
 
-// replicaDue reports whether the next restore point of a VM is to be sent.
+// replicaDue reports whether the next restore point of a VM is due.
 func replicaDue(s *pb.State, r *pb.Replica, nowMS int64) bool {
 	g := s.Groups[r.Machine]
 	if g == nil || !Sends(r) || r.Final || firstFor(g, replicaPrefix+r.Peer) != nil {
@@ -111,7 +113,7 @@ func replicaDue(s *pb.State, r *pb.Replica, nowMS int64) bool {
 	return since >= every.Milliseconds() || since < -OutageAfter.Milliseconds() // a clock was changed
 }
 
-// replicaCommands returns what the leader must commit for replicated VMs.
+// replicaCommands returns the commands that the leader must commit for replicated VMs.
 func replicaCommands(in Input) (out []*pb.Command) {
 	s, alive := in.State, false
 	for _, name := range slices.Sorted(maps.Keys(s.Replicas)) {

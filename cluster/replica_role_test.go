@@ -26,7 +26,7 @@ func (s *site) alive() {
 	s.must(s.at(&pb.Command{Kind: &pb.Command_SiteAlive{SiteAlive: &pb.SiteAlive{}}}))
 }
 
-// hear asks the other site, which hears this one first.
+// hear exchanges statuses with the other site, which receives this site's status first.
 func (s *site) hear(other *site) {
 	other.must(other.at(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: &pb.PeerHeard{Peer: other.peer, Machines: Standings(s.State(), s.peer)}}}))
 	heard := &pb.PeerHeard{Peer: s.peer, Machines: Standings(other.State(), other.peer), Asked: true, Outage: s.State().Peers[s.peer].Unconfirmed}
@@ -35,7 +35,7 @@ func (s *site) hear(other *site) {
 	}
 }
 
-// send makes a restore point, and reports whether the other site has taken it.
+// send creates a restore point, and reports whether the other site accepted it.
 func (s *site) send(other *site) bool {
 	g := s.State().Groups["sql"]
 	job := s.must(s.at(&pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: "sql"}}})).Number
@@ -77,7 +77,7 @@ func (s *site) mayStart() bool {
 	return s.do(desire("sql", pb.Desire_DESIRE_STARTED)).Code == pb.Code_CODE_OK && s.do(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)).Code == pb.Code_CODE_OK
 }
 
-// twoSites are a, which replicates its VM, and b, which has one restore point of it.
+// twoSites returns site a, which replicates its VM, and site b, which has one restore point of that VM.
 func twoSites(t *testing.T) (a, b *site) {
 	a, b = &site{newDB(t), "b", 1e6}, &site{newDB(t), "a", 1e6}
 	b.stop()
@@ -131,7 +131,8 @@ func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 	})
 }
 
-// TestFormerPrimaryLearnsOfAFailover, also if the replication was ended at the other site meanwhile.
+// TestFormerPrimaryLearnsOfAFailover checks that the former primary learns of a failover, even if the other
+// site has disabled replication meanwhile.
 func TestFormerPrimaryLearnsOfAFailover(t *testing.T) {
 	a, b := twoSites(t)
 	b.take()
@@ -219,8 +220,8 @@ func TestInvitationWorksOnce(t *testing.T) {
 	d.refused(add("c", "s", 1), "already used, or has expired")
 }
 
-// TestPointsOfAReplicaAreThinned: after a day of restore points every five minutes, there are those of the last
-// hour and one of each hour before.
+// TestPointsOfAReplicaAreThinned checks that after a day of restore points every five minutes, all from the
+// last hour and one from each earlier hour are kept.
 func TestPointsOfAReplicaAreThinned(t *testing.T) {
 	var times []time.Time
 	start := time.Date(2026, 1, 1, 0, 2, 0, 0, time.UTC)

@@ -51,7 +51,7 @@ type LocalRole struct {
 	Resources []*pb.ResourceStatus
 }
 
-// ResourceOf returns a resource for package resources, with the defaults of its policy.
+// ResourceOf converts a resource to the type of package resources, and applies the defaults of its policy.
 func ResourceOf(r *pb.Resource) resources.Resource {
 	p := r.GetPolicy()
 	ms := func(v int64, or time.Duration) time.Duration {
@@ -81,7 +81,7 @@ func TimeoutOf(r *pb.Resource) time.Duration {
 	return ResourceTimeout
 }
 
-// roleActions returns the actions of a node for a role that it owns.
+// roleActions returns a node's actions for a group of resources that it owns.
 func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []Action {
 	m, here := l.Machines[g.Name]
 	r := m.Role
@@ -134,7 +134,7 @@ func sameResources(a, b []*pb.ResourceStatus) bool {
 	return slices.EqualFunc(a, b, func(x, y *pb.ResourceStatus) bool { return proto.Equal(x, y) })
 }
 
-// roleAddresses returns the addresses of the roles that a node owns.
+// roleAddresses returns the addresses of the groups of resources that a node owns.
 func roleAddresses(h *Holdings, node uint64) map[string]bool {
 	out := map[string]bool{}
 	for _, g := range h.of(node).groups {
@@ -156,8 +156,8 @@ func AddressLost(s *pb.State, address string, node uint64) string {
 	return addressUnreachable(s, &pb.Group{Address: address}, node)
 }
 
-// roleLacks returns what a node lacks for a role, or an empty string: a network for its addresses,
-// or a path to its LUN.
+// roleLacks returns why a node cannot run a group of resources, or an empty string: it lacks a network for
+// the group's addresses, or a path to its LUN.
 func roleLacks(s *pb.State, g *pb.Group, node uint64) string {
 	for _, r := range g.Resources {
 		if ip := settingFor(r, resources.UseAddress); ip != "" {
@@ -172,8 +172,8 @@ func roleLacks(s *pb.State, g *pb.Group, node uint64) string {
 // SubnetOf returns the network of the cluster that has an address.
 func SubnetOf(s *pb.State, address string) string { return subnetOf(s, &pb.Group{Address: address}) }
 
-// resourcesSeen records the states of the resources of a role, with events for failures. If a
-// report has no resources, they are off, and keep their failures.
+// resourcesSeen records the states of a group's resources, with events for failures. If a report lists no
+// resources, they are off and keep their failure counts.
 func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus) {
 	if len(g.Resources) == 0 {
 		return
@@ -215,8 +215,7 @@ func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus
 	}
 }
 
-// Roles returns the groups of resources that a node owns. Callers must not change what they point
-// to.
+// Roles returns the groups of resources that a node owns. Callers must not modify them.
 func (d *Database) Roles(node uint64) []*pb.Group {
 	var out []*pb.Group
 	for _, g := range d.holdings.of(node).groups {
@@ -227,7 +226,7 @@ func (d *Database) Roles(node uint64) []*pb.Group {
 	return out
 }
 
-// RoleSeen returns a role as observed by its owner, or nil if none of its resources runs or has
+// RoleSeen returns a group of resources as observed by its owner, or nil if none of its resources runs or has
 // just failed.
 func RoleSeen(r *resources.Role, now time.Time) *LocalRole {
 	st := r.State(now)

@@ -22,13 +22,13 @@ type playedRole struct {
 	serves map[string]bool
 }
 
-// resourceNamed is a resource of a group as it counts.
+// resourceNamed returns the effective definition of a group's resource.
 func resourceNamed(g *pb.Group, name string) resources.Resource {
 	return ResourceOf(g.Resources[slices.IndexFunc(g.Resources, func(r *pb.Resource) bool { return r.Name == name })])
 }
 
-// role makes a role of a line like "role shop s1 ip web:ip", with the resources that it
-// has, each with what it needs. It runs but for "off" behind it.
+// role creates a group of resources from a line like "role shop s1 ip web:ip", which lists each resource with
+// its dependencies. The group runs unless the line ends with "off".
 func (p *play) role(word []string) {
 	p.t.Helper()
 	p.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: word[1], Type: TypeRole, Owner: p.node(word[2])}}}})
@@ -50,8 +50,8 @@ func (p *play) role(word []string) {
 	}
 }
 
-// resource is of a line like "resource shop web needs=ip,disk|share restarts=2/10m stays=1 lun=Cluster_Disk_2";
-// other words than these are settings.
+// resource parses a line like "resource shop web needs=ip,disk|share restarts=2/10m stays=1
+// lun=Cluster_Disk_2". All other words are settings.
 func (p *play) resource(word []string) *pb.Command {
 	p.t.Helper()
 	r := &pb.Resource{Name: word[2], Settings: map[string]string{}, Policy: &pb.ResourcePolicy{}}
@@ -81,7 +81,7 @@ func (p *play) resource(word []string) *pb.Command {
 		case "type":
 			r.Type = value
 			continue
-		case "lun": // names of disks have blanks
+		case "lun": // disk names contain spaces
 			r.Settings[field] = strings.ReplaceAll(value, "_", " ")
 			continue
 		default:
@@ -93,7 +93,7 @@ func (p *play) resource(word []string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_ResourceSet{ResourceSet: set}}
 }
 
-// reach is what a node says when it has lost its path to a LUN, or has it again.
+// reach simulates a node's report that it has lost or regained its path to a LUN.
 func (p *play) reach(id uint64, lun string, reached bool) {
 	facts := proto.CloneOf(p.State().Nodes[id].Facts)
 	facts.UnreachedDisks = slices.DeleteFunc(facts.UnreachedDisks, func(d string) bool { return d == lun })
@@ -103,7 +103,7 @@ func (p *play) reach(id uint64, lun string, reached bool) {
 	p.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: id, Facts: facts}}})
 }
 
-// pathless is how a resource answers on a node that has no path to its LUN.
+// pathless returns the result of a resource operation on a node that has no path to the resource's LUN.
 func (p *play) pathless(id uint64, g *pb.Group, name string) error {
 	i := slices.IndexFunc(g.Resources, func(r *pb.Resource) bool { return r.Name == name })
 	if d := LUNOf(p.State(), g.Resources[i]); d != nil && slices.Contains(p.State().Nodes[id].Facts.UnreachedDisks, d.Id) {
@@ -173,7 +173,7 @@ func (p *play) workRoles(id uint64, seen map[string]LocalMachine) {
 				p.running[name] = id
 			}
 			if local.Ended != "" && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch {
-				delete(seen, name) // it was said
+				delete(seen, name) // the state was reported
 				delete(p.roles, name)
 			}
 		}

@@ -47,9 +47,8 @@ func voidRestore(g *pb.Group) *pb.Command {
 	}}}}
 }
 
-// Settle returns what a node must commit before it decides about a leftover process of a VM
-// that it owns, or nil. An earlier clusterd may have proposed a command that would otherwise be
-// committed later.
+// Settle returns the command that a node must commit before it handles a leftover process of a VM that it
+// owns, or nil. An earlier clusterd may have proposed a command that would otherwise be committed later.
 func Settle(g *pb.Group, node uint64) *pb.Command {
 	st := g.GetStatus()
 	switch {

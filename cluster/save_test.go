@@ -33,7 +33,7 @@ func moveOff(to uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: "sql", To: to}}}
 }
 
-// starting says that a VM starts from its saved state, or fails to.
+// starting returns the report that a VM is starting from its saved state, or has failed to.
 func starting(node, epoch, saved uint64, st pb.GroupState, why string) *pb.Command {
 	c := status(node, epoch, st)
 	c.GetGroupReport().Saved, c.GetGroupReport().Status.Detail = saved, why
@@ -49,7 +49,7 @@ func (d *db) events(kind string) (n int) {
 	return n
 }
 
-// savedDB has sql saved by node 2, and off.
+// savedDB returns a database in which node 2 has saved sql, and the VM is off.
 func savedDB(t *testing.T, to uint64) (*db, *pb.Group) {
 	d := newDB(t)
 	id := d.must(saveOf(to)).Number
@@ -84,7 +84,7 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	if d.events("group-state-lost") != 0 {
 		t.Error("its state is said to be lost")
 	}
-	// Used up, and never seen to run.
+	// The saved state was used, but the VM was never reported as running.
 	d, g = savedDB(t, 0)
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(resumeOf(g.Saved.Id, 1, 1, d.must(starting(2, 1, g.Saved.Id, pb.GroupState_GROUP_STATE_STARTING, "")).Number))
@@ -196,7 +196,7 @@ func TestQuickMigration(t *testing.T) {
 	if g.Owner != 2 || g.Epoch != 3 || g.Saved.GetFrom() != 0 || g.Desire != pb.Desire_DESIRE_STARTED {
 		t.Fatalf("group = %v, want back on node 2 at epoch 3", g)
 	}
-	// Its target is lost before the process has ended.
+	// The target is lost before the process has exited.
 	d = newDB(t)
 	id := d.must(saveOf(1)).Number
 	d.must(savedOf(id, 1, 1))
@@ -223,8 +223,8 @@ func TestQuickMoveIsCancelled(t *testing.T) {
 	d.refused(cancel(), "can no longer be cancelled")
 }
 
-// TestMaintenanceSavesMachinesFirst: the VMs on a volume are saved, then it closes;
-// after it they go on. One that cannot be saved is named.
+// TestMaintenanceSavesMachinesFirst checks that the VMs on a volume are saved before it closes and resume
+// after the maintenance, and that a VM that cannot be saved is reported.
 func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	save := func(stop bool) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: "Volume1", On: true, Save: true, Stop: stop}}}
@@ -249,7 +249,7 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 		t.Fatalf("after it: %+v", s)
 	}
 	d.refused(save(false), "the start of sql is in progress (task ")
-	// It cannot be saved as it is; or it is tried in vain.
+	// The VM cannot be saved in its current state, or the save fails.
 	d = newDB(t)
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED))
 	d.refused(save(false), "--stop")
@@ -304,13 +304,13 @@ type stage struct {
 	*db
 	pick   func(int) int
 	procs  map[uint64]*proc // by node
-	files  map[uint64]int   // by save: how old the memory in it is
+	files  map[uint64]int   // by save ID: the age of the saved memory
 	disk   int              // how often a process of the VM has begun to run
 	flight []late           // proposed, and not yet committed
 	down   map[uint64]bool
 	lost   bool // a node was lost
 	story  []string
-	ended  int // processes that were ended though they ran or had used the state up
+	ended  int // processes that were killed although they ran or had used the saved state
 }
 
 // proc is a process of the VM.
@@ -325,7 +325,7 @@ func (x *stage) fail(f string, a ...any) {
 	x.t.Fatalf("%s\n%s", fmt.Sprintf(f, a...), strings.Join(x.story, "\n"))
 }
 
-// run lets a process's CPUs run.
+// run resumes the vCPUs of a process.
 func (x *stage) run(node uint64) {
 	p := x.procs[node]
 	for other, o := range x.procs {
@@ -366,7 +366,7 @@ type late struct {
 	looks int
 }
 
-// arrive commits what was in progress for long enough.
+// arrive commits the delayed commands that are due.
 func (x *stage) arrive() {
 	for i := range x.flight {
 		if x.flight[i].looks--; x.flight[i].looks == 0 {
@@ -454,7 +454,7 @@ func (x *stage) save(node uint64, a SaveMachine) {
 	x.clear()
 	p.running = false
 	x.point(node)
-	x.files[a.Save] = -1 // some of it
+	x.files[a.Save] = -1 // the file is only partly written
 	x.point(node)
 	failed := x.pick(2) == 1 // the volume is full
 	if !failed {

@@ -7,10 +7,10 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// playedLUNs are those of a script's volumes.
+// playedLUNs simulates the LUNs of a script's volumes.
 type playedLUNs struct {
-	// gone are the volumes whose LUNs are gone, each with the epochs that nodes had then: a node
-	// at a later one cannot attach the volume.
+	// gone are the volumes whose LUNs are lost, each with the node epochs at that time. A node at a later
+	// epoch cannot attach the volume.
 	gone map[string]map[uint64]uint64
 	// closed are the volumes that nodes have closed, as "volume@node".
 	closed map[string]bool
@@ -30,7 +30,7 @@ func (u *playedLUNs) set(s *pb.State, volume string, gone bool) {
 	}
 }
 
-// look is how a node finds the volumes.
+// look simulates a node's view of the volumes.
 func (u *playedLUNs) look(p *play, l *Local, n *pb.Node) {
 	l.Volumes, l.Unreached = map[string]LocalVolume{}, map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(p.State().Volumes)) {

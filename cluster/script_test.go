@@ -54,7 +54,7 @@ func TestPolicies(t *testing.T) {
 	}
 }
 
-// play is a cluster that a script is played on.
+// play is the simulated cluster on which a script runs.
 type play struct {
 	*db
 	c       *Controller
@@ -62,19 +62,19 @@ type play struct {
 	now     time.Time
 	log     strings.Builder
 	event   uint64
-	running map[string]uint64    // on which node a VM's process is
-	fails   map[string]bool      // "VM@node": it does not start there
+	running map[string]uint64    // the node of each VM's process
+	fails   map[string]bool      // "VM@node": the VM fails to start on that node
 	off     map[uint64]time.Time // nodes without power, and since when
 	busy    map[string]int64     // how much of its CPUs a VM uses, in percent
 	stalled map[uint64]int64     // how much of the time work waits on a node, in percent
-	set     bool                 // what the script begins with is done
+	set     bool                 // the script's setup is complete
 	boots   int
 	let     map[uint64]uint64 // the epoch by which a node no longer coordinates Volume1
 	luns    *playedLUNs
 	roles   map[string]*playedRole
-	guests  map[string]*LocalGuest // by VM: what is seen of its inside
+	guests  map[string]*LocalGuest // by VM: the health observations of its guest
 	dying   map[string]bool        // VMs whose killed process waits for its disk
-	shut    map[string]bool        // VMs whose guest has shut down; true: they stay off then
+	shut    map[string]bool        // VMs whose guest has shut down; true if the VM then stays off
 }
 
 func newPlay(t *testing.T) *play {
@@ -87,7 +87,7 @@ func (p *play) says(format string, a ...any) {
 	fmt.Fprintf(&p.log, "%6s  %s\n", p.now.Sub(p.began).Round(time.Second), fmt.Sprintf(format, a...))
 }
 
-// line plays one line of a script.
+// line executes one line of a script.
 func (p *play) line(line string) {
 	p.t.Helper()
 	word := strings.Fields(line)
@@ -116,7 +116,7 @@ func (p *play) line(line string) {
 		p.pass(d)
 		return
 	}
-	if !p.set { // what is there when it begins has settled
+	if !p.set { // let the initial setup settle first
 		p.work()
 		p.work()
 		p.set, p.event = true, p.State().NextEvent
@@ -172,7 +172,7 @@ func (p *play) happens(word []string) bool {
 		p.guest(word[1], word[2:])
 	case "lun": // lun gone Volume2, lun back Volume2
 		p.luns.set(p.State(), word[2], word[1] == "gone")
-	case "lose", "reach": // lose s1 db: its path to that disk
+	case "lose", "reach": // lose s1 db: s1 loses its path to the disk db
 		p.reach(p.node(word[1]), word[2], word[0] == "reach")
 	default:
 		return false
@@ -198,7 +198,7 @@ func (p *play) prints(word []string) bool {
 	return true
 }
 
-// cut takes a node's power.
+// cut cuts a node's power.
 func (p *play) cut(id uint64) {
 	p.off[id] = p.now
 	for name, at := range p.running {
@@ -213,7 +213,7 @@ func (p *play) do(c *pb.Command) *pb.Result {
 	return p.db.do(c)
 }
 
-// command is what an administrator commits by a line.
+// command returns the administrator's command for a script line.
 func (p *play) command(word []string) *pb.Command {
 	p.t.Helper()
 	for _, about := range []func([]string) *pb.Command{p.groupCommand, p.nodeCommand, p.storageCommand, p.clusterCommand} {
@@ -364,8 +364,8 @@ func (p *play) run(id uint64, a RunUpdate) {
 	p.do(&pb.Command{Kind: &pb.Command_UpdateRan{UpdateRan: ran}})
 }
 
-// balance is of a line like "balance level=high hours=22-6 after=1m", or "balance rule up:
-// when ...; down: when ...".
+// balance parses a line like "balance level=high hours=22-6 after=1m" or "balance rule up: when ...; down:
+// when ...".
 func (p *play) balance(word []string) *pb.Command {
 	set := &pb.BalanceSet{Settings: &pb.BalanceSettings{}}
 	var err error
@@ -405,7 +405,7 @@ func (p *play) number(text string) uint64 {
 	return n
 }
 
-// load is what nodes measure: what their VMs do.
+// load returns the load that the nodes measure, based on their VMs' activity.
 func (p *play) load() map[uint64]NodeLoad {
 	out := map[uint64]NodeLoad{}
 	for id := range p.State().Nodes {
@@ -505,7 +505,7 @@ func (p *play) policy(word []string) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: set}}
 }
 
-// watch is of a word like "agent,disk,service:nginx/reset/3/1h", or "none".
+// watch parses a word like "agent,disk,service:nginx/reset/3/1h" or "none".
 func (p *play) watch(text string) *pb.Watch {
 	if text == "none" {
 		return nil
@@ -530,8 +530,8 @@ func (p *play) watch(text string) *pb.Watch {
 	return w
 }
 
-// guest says what is seen of a VM's inside from now on, second by second: "answers",
-// "silent", "boots" (its agent is not there), "service-down", "disk-silent", "hangs" (QEMU does).
+// guest sets the result of a VM's health checks from now on: "answers", "silent", "boots" (no guest agent
+// yet), "service-down", "disk-silent" or "hangs" (QEMU hangs).
 func (p *play) guest(name string, now []string) {
 	g := &LocalGuest{Agent: !slices.Contains(now, "boots")}
 	p.guests[name] = g
@@ -552,8 +552,8 @@ func (p *play) guest(name string, now []string) {
 	}
 }
 
-// raise makes the cluster of a line like "cluster s1=8192 s2=8192 at 12:30", with each
-// node's memory in MiB.
+// raise creates the cluster from a line like "cluster s1=8192 s2=8192 at 12:30", which gives each node's
+// memory in MiB.
 func (p *play) raise(word []string) {
 	p.t.Helper()
 	if word[0] != "cluster" {
@@ -586,7 +586,7 @@ func (p *play) raise(word []string) {
 	p.work()
 }
 
-// size reads a size in MiB, with CPUs as in 1024/4 or without.
+// size parses a size in MiB with an optional CPU count, as in 1024/4.
 func (p *play) size(text string) (memory, cpus uint64) {
 	p.t.Helper()
 	mib, processors, with := strings.Cut(text, "/")
@@ -603,7 +603,7 @@ func (p *play) size(text string) (memory, cpus uint64) {
 	return memory, cpus
 }
 
-// vm makes a VM, of a line like "vm web 1024 s1", which runs but for "off" behind it.
+// vm creates a VM from a line like "vm web 1024 s1". The VM runs unless the line ends with "off".
 func (p *play) vm(word []string) {
 	memory, cpus := p.size(word[2])
 	volume := "Volume1"
@@ -627,7 +627,7 @@ func (p *play) node(name string) uint64 {
 	return 0
 }
 
-// pass lets time pass, second by second.
+// pass advances the clock, one second at a time.
 func (p *play) pass(d time.Duration) {
 	p.t.Helper()
 	for range int(d / time.Second) {
@@ -648,11 +648,11 @@ func (p *play) pass(d time.Duration) {
 	}
 }
 
-// lead has the first node that is up decide.
+// lead runs the controller on the first node that is up.
 func (p *play) lead() {
 	in := Input{Now: p.now, WallMS: p.now.UnixMilli(), State: p.State(), Holdings: p.Holdings(), Term: 7, LeaderSince: p.began.Add(-time.Hour), Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Load: p.load()}
 	for _, n := range p.State().Nodes {
-		in.Changing = in.Changing && !n.Leaving // one that leaves has no vote any more
+		in.Changing = in.Changing && !n.Leaving // a leaving node no longer has a vote
 	}
 	for _, id := range slices.Backward(sortedIDs(p.State().Nodes)) {
 		if since, off := p.off[id]; !off {
@@ -687,7 +687,7 @@ func (p *play) work() {
 		}
 		n := p.State().Nodes[id]
 		if n == nil {
-			continue // it was evicted meanwhile
+			continue // the node was evicted meanwhile
 		}
 		l := Local{Node: id, WallMS: p.now.UnixMilli(), Keeper: true, KeeperState: "joined", KeeperEpoch: n.Epoch, Lease: true, Machines: map[string]LocalMachine{}}
 		p.luns.look(p, &l, n)
@@ -760,7 +760,7 @@ func (p *play) act(id uint64, a Action) {
 	}
 }
 
-// report is what a node says of a VM or a role that it has.
+// report simulates a node's status report for one of its groups.
 func (p *play) report(id uint64, name string, state pb.GroupState, detail string) *pb.Result {
 	g := p.State().Groups[name]
 	return p.do(&pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: state, Node: id, Epoch: g.Epoch, Detail: detail}}}})
@@ -788,7 +788,7 @@ func (p *play) answerWatch(id uint64, a AnswerWatch) {
 		return
 	}
 	if a.Act != pb.WatchAct_WATCH_ACT_MOVE && !p.fails["boots "+a.Group] {
-		p.guests[a.Group] = &LocalGuest{} // it boots
+		p.guests[a.Group] = &LocalGuest{} // the guest boots
 	}
 	if a.Act == pb.WatchAct_WATCH_ACT_RESTART || a.Act == pb.WatchAct_WATCH_ACT_RESTART_HERE {
 		if p.dying[a.Group] = p.fails["ending"]; p.dying[a.Group] {
@@ -806,7 +806,7 @@ func (p *play) moveMachine(a MoveMachine) {
 	}
 	if p.do(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: a.Group, Id: a.Migration, Epoch: a.Epoch}}}).Code == pb.Code_CODE_OK {
 		p.running[a.Group] = a.To
-		if g := p.guests[a.Group]; g != nil { // the next node looks again
+		if g := p.guests[a.Group]; g != nil { // the next owner restarts the health checks
 			g.Silent, g.ServiceDown, g.DiskSilent = min(g.Silent, time.Second), min(g.ServiceDown, time.Second), 0
 		}
 	}
@@ -844,7 +844,7 @@ func (p *play) events() {
 	}
 }
 
-// show says where everything is.
+// show prints the current placement.
 func (p *play) show() {
 	s := p.State()
 	for _, name := range sortedKeys(s.Groups) {
@@ -872,7 +872,7 @@ func (p *play) show() {
 	}
 }
 
-// plan says what the loss of nodes would lead to.
+// plan prints the predicted result of losing some nodes.
 func (p *play) plan(names []string) {
 	var lost []uint64
 	for _, n := range names {

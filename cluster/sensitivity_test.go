@@ -44,11 +44,11 @@ func TestLongerTimingsApplyDuringChange(t *testing.T) {
 	old := lives(d, 1)
 	want("shorter", "fast wan")
 	d.must(sensitivity("normal"))
-	d.refused(old, "epoch") // that was about the change before
+	d.refused(old, "epoch") // the report refers to the previous change
 	d.must(lives(d, 1))
 	want("two changes on end", "fast wan")
 	d.must(lives(d, 2))
-	// One that is down holds a lease until it is fenced, and may vote even then.
+	// A node that is down holds a lease until it is fenced, and may vote even after that.
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 3, Epoch: 1, Fencer: 1}}})
 	d.State().Nodes[3].Fence.Disks, d.State().Nodes[3].Fence.DoneMs = []string{"v"}, 0
 	want("one is not fenced", "fast wan")
@@ -130,8 +130,8 @@ func TestNodeReportsItsTimings(t *testing.T) {
 	}
 }
 
-// TestLeaseIsJudgedByTheLongerTimings: a lease that was granted by wan is not over
-// when fast's would be.
+// TestLeaseIsJudgedByTheLongerTimings checks that a lease granted under the wan profile does not expire by
+// the timings of the fast profile.
 func TestLeaseIsJudgedByTheLongerTimings(t *testing.T) {
 	d := networked(t)
 	d.must(sensitivity("wan"))

@@ -13,8 +13,8 @@ const (
 	// RoomToResume is the free space, in bytes, required before a VM that was paused by a full volume
 	// resumes. Less would be used up before the next check.
 	RoomToResume = 16 << 20
-	// spaceHysteresis is by how many percent a volume must fall below a threshold to are considered below
-	// it.
+	// spaceHysteresis is how many percent a volume's usage must fall below a threshold before the warning is
+	// cleared.
 	spaceHysteresis = 2
 	// alarming is the threshold, in percent, above which an event is an error.
 	alarming  = 95

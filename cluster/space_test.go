@@ -64,7 +64,8 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 	}
 }
 
-// TestFullVolumeReportsAtOnce: the coordinator does not wait for a change of 64 MiB.
+// TestFullVolumeReportsAtOnce checks that the coordinator reports a full volume without waiting for a change
+// of 64 MiB.
 func TestFullVolumeReportsAtOnce(t *testing.T) {
 	d := newDB(t)
 	const size = 1 << 30

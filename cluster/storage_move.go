@@ -23,8 +23,8 @@ type (
 	}
 )
 
-// Lane implements Action. All actions of one move share a lane: if a move has begun and no action
-// of the lane is in progress, no one on this node continues it.
+// Lane implements Action. All actions of one storage move share a lane: if the move has begun and no action
+// of the lane is in progress, the move was interrupted.
 func (a MoveStorage) Lane() string { return storageLane(a.Group) }
 
 // Lane implements Action.

@@ -7,7 +7,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// twoVolumes is a cluster with a VM that runs on node 2, on the one of two volumes.
+// twoVolumes returns a cluster with two volumes and a VM that runs on node 2.
 func twoVolumes(t *testing.T) *db {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "v2", Size: 1 << 30}}}})
@@ -30,7 +30,7 @@ func storageSwitch(id, epoch uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_StorageMoveSwitch{StorageMoveSwitch: &pb.StorageMoveSwitch{Group: "sql", Id: id, Epoch: epoch}}}
 }
 
-// storageActs is what the VM's owner does about its storage.
+// storageActs returns the storage move actions of the VM's owner.
 func (d *db) storageActs(node uint64, m *LocalMachine, change ...func(*Local)) (out []Action) {
 	l := Local{
 		Node: node, Keeper: true, KeeperState: "active", KeeperEpoch: d.s.Nodes[node].Epoch, Lease: true, Machines: map[string]LocalMachine{},
@@ -52,7 +52,7 @@ func (d *db) storageActs(node uint64, m *LocalMachine, change ...func(*Local)) (
 
 var running = &LocalMachine{Running: true}
 
-// only is the one action that there is.
+// only returns the single action in a list, and fails the test otherwise.
 func only[A Action](t *testing.T, acts []Action) A {
 	t.Helper()
 	if len(acts) == 1 {
@@ -88,8 +88,8 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 			t.Errorf("%s: actions = %v, want none", what, acts)
 		}
 	}
-	only[MoveStorage](t, d.storageActs(2, &LocalMachine{Running: true, Incoming: true})) // it came by a migration
-	d.refused(storageSwitch(id, 1), "stays on Volume1")                                  // nobody has begun
+	only[MoveStorage](t, d.storageActs(2, &LocalMachine{Running: true, Incoming: true})) // the VM arrived by migration
+	d.refused(storageSwitch(id, 1), "stays on Volume1")                                  // the copy has not begun
 	d.must(storageBegin(id))
 	d.refused(storageBegin(id), "already")
 	d.refused(storageSwitch(id+1, 1), "has ended")
@@ -112,7 +112,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	if clean = only[CleanStorage](t, d.storageActs(2, running, func(l *Local) { delete(l.Volumes, "Volume1") })); clean.Reached {
 		t.Error("it is to be removed from a volume that is not there")
 	}
-	// It may be moved to another node meanwhile; that one cleans up.
+	// The VM may migrate to another node meanwhile, and that node cleans up.
 	m := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
 	d.must(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: m, Epoch: 1}}})
 	only[CleanStorage](t, d.storageActs(1, running))
@@ -121,7 +121,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		t.Errorf("afterwards: %v", acts)
 	}
 	d.must(status(1, 2, pb.GroupState_GROUP_STATE_ONLINE))
-	d.must(storageStart("Volume1")) // and back
+	d.must(storageStart("Volume1")) // move the VM back
 }
 
 // TestSwitchCountsOnlyForTheCopyThatWasMade checks that a proposed switch is refused if anything happened to
@@ -179,7 +179,7 @@ func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 		t.Errorf("CleanStorage on node 1 = %+v, want Volume2", clean)
 	}
 	d.must(StorageEnded("sql", id))
-	// Where nobody had begun, nothing is left.
+	// A storage move that has not begun leaves no files.
 	d = twoVolumes(t)
 	id = d.must(storageStart("Volume2")).Number
 	d.must(StorageFailed("sql", id, "x"))
@@ -188,7 +188,8 @@ func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
 	}
 }
 
-// TestMachineThatIsOffMovesToAnotherVolume, and starts where it lives.
+// TestMachineThatIsOffMovesToAnotherVolume checks that a stopped VM can move to another volume, and starts
+// from its current volume.
 func TestMachineThatIsOffMovesToAnotherVolume(t *testing.T) {
 	d := twoVolumes(t)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))

@@ -21,10 +21,10 @@ func (d *Database) nodeDisk(c *pb.Command, k *pb.NodeDisk) *pb.Result {
 	return ok()
 }
 
-// NoteDiskFault records what a request for the lease said about the system disk of its node. Call it after Renew.
+// NoteDiskFault records the system disk fault that a node reported in a lease request. Call it after Renew.
 func (l *Leases) NoteDiskFault(node uint64, fault string) { l.diskFaults[node] = fault }
 
-// diskFaults commits what the nodes have reported about their system disks, if that has changed.
+// diskFaults returns the commands that record changes in the system disk faults that nodes have reported.
 func diskFaults(in Input) []*pb.Command {
 	if FormatOf(in.State) < plannedFormat {
 		return nil

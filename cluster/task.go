@@ -109,7 +109,7 @@ func (d *Database) failTask(g *pb.Group, op pb.Operation, reason string) {
 	}
 }
 
-// markCancelled records who has cancelled an operation of a group.
+// markCancelled records the user who cancelled an operation of a group.
 func (d *Database) markCancelled(c *pb.Command, g *pb.Group, op pb.Operation) {
 	for _, t := range d.s.Tasks[g.Name].GetList() {
 		if t.Operation == op {

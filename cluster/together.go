@@ -195,8 +195,8 @@ func (p placing) waitsForMove(g *pb.Group, node uint64) (first string) {
 // sortedRules returns the names of all rules, sorted.
 func sortedRules(s *pb.State) []string { return slices.Sorted(maps.Keys(s.Affinities)) }
 
-// followRules moves running VMs to the node of their rule. Machines that are off are placed there
-// when they start, and VMs on a node that is being drained move by the drain.
+// followRules migrates running VMs to the node of their affinity rule. VMs that are off are placed there when
+// they start, and VMs on a node that is being drained are moved by the drain.
 func (c *Controller) followRules(in Input) []*pb.Command {
 	var out []*pb.Command
 	var p *planner

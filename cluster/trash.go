@@ -53,7 +53,7 @@ func TrashKeep(s *pb.State) time.Duration {
 	return time.Duration(*s.Cluster.TrashKeepMs) * time.Millisecond
 }
 
-// TrashKeepText writes a time in days, if it is several whole days.
+// TrashKeepText formats a retention time, in days if it is several whole days.
 func TrashKeepText(keep time.Duration) string {
 	const day = 24 * time.Hour
 	if keep > day && keep%day == 0 {
@@ -78,7 +78,7 @@ func TrashReserve(v *pb.Volume, size int64) int64 {
 	return min(max(size/50, 2*RoomToResume), 1<<30)
 }
 
-// TrashEntry is what the policy needs to know of an entry of the trash.
+// TrashEntry describes a trash entry for the retention policy.
 type TrashEntry struct {
 	// Age is how long the entry has been in the trash. It is measured by monotonic clocks, so that a wrong
 	// wall clock deletes nothing.
@@ -86,8 +86,8 @@ type TrashEntry struct {
 	Bytes int64
 }
 
-// TrashDue returns how many entries of a trash are to be deleted. entries begin with the oldest. The first
-// ones have expired, and the next ones are evicted until missing bytes are gained.
+// TrashDue returns how many trash entries must be deleted. entries are sorted oldest first. Expired entries
+// are deleted first, and further entries are evicted until missing bytes are freed.
 func TrashDue(entries []TrashEntry, keep time.Duration, missing int64) (expired, evicted int) {
 	for _, e := range entries {
 		switch {

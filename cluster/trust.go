@@ -62,8 +62,8 @@ func newestAuthority(s *pb.State) *pb.Authority {
 	return nil
 }
 
-// followsAuthority reports whether a node has completed the current step to a new CA, and
-// what it lacks.
+// followsAuthority reports whether a node has completed the current step of a CA rotation and, if not, what
+// is missing.
 func followsAuthority(newest *pb.Authority, n *pb.Node) (done bool, lacks string) {
 	t := n.Facts.GetTrust()
 	switch {
@@ -74,7 +74,7 @@ func followsAuthority(newest *pb.Authority, n *pb.Node) (done bool, lacks string
 	}
 }
 
-// TrustWaits returns the nodes that delay the next step to a new CA, with what each lacks.
+// TrustWaits returns the nodes that delay the next step of a CA rotation, each with the reason.
 func TrustWaits(s *pb.State) (waits []string) {
 	newest := newestAuthority(s)
 	if newest == nil {
@@ -97,8 +97,8 @@ func TrustWaits(s *pb.State) (waits []string) {
 	return waits
 }
 
-// TrustStep returns the command for the next step to a new CA, or nil if no replacement is
-// in progress. It may be committed when TrustWaits returns no node.
+// TrustStep returns the command for the next step of a CA rotation, or nil if no rotation is in progress. The
+// command may be committed when TrustWaits returns no node.
 func TrustStep(s *pb.State) *pb.AuthorityAdvance {
 	newest := newestAuthority(s)
 	switch {

@@ -18,7 +18,7 @@ type TrustStand struct {
 	Leads  bool     // the node is the leader
 }
 
-// TrustAction is a step of a node to a new CA, or to a new gossip key.
+// TrustAction is a node's step in the rotation of the CA or the gossip key.
 type TrustAction string
 
 // The actions. Each of them may be repeated.
@@ -32,8 +32,7 @@ const (
 	GetGossipKey     TrustAction = "get the gossip key"
 )
 
-// FollowTrust returns the next steps of a node: one to the newest CA, and one to the newest
-// gossip key.
+// FollowTrust returns a node's next steps: one for the CA rotation, and one for the gossip key rotation.
 func FollowTrust(s *pb.State, node uint64, at TrustStand) (out []TrustAction) {
 	if s.GetNodes()[node] == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// follows has a node say how far it is with the CA.
+// follows makes a node report its progress in the CA rotation.
 func follows(d *db, node uint64, t *pb.NodeTrust) {
 	facts := &pb.NodeFacts{Format: Format, Trust: t}
 	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: facts}}})
@@ -38,7 +38,7 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 		t.Fatal("a cluster from an older version has something to do")
 	}
 	lost := d.must(authority("lost", "old")).Number
-	id := d.must(authority("new", "")).Number // nobody had got a certificate of the first
+	id := d.must(authority("new", "")).Number // no node has a certificate from the first CA
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "new"}) || id == lost {
 		t.Fatalf("%q count, with the numbers %d and %d", got, lost, id)
 	}
@@ -62,7 +62,7 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	follows(d, 2, &pb.NodeTrust{Has: id, Shows: id})
 	before := d.State().Cluster.Trust.Gossip
 	d.must(advance(step))
-	d.must(advance(step)) // told twice
+	d.must(advance(step)) // idempotent
 	if got := certificates(d.State()); !slices.Equal(got, []string{"new"}) || TrustStep(d.State()) != nil {
 		t.Fatalf("%q count", got)
 	}
@@ -71,7 +71,8 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	}
 }
 
-// TestAuthorityWhoseKeyIsLostIsReplaced though a node has a certificate of it, and may show that.
+// TestAuthorityWhoseKeyIsLostIsReplaced checks that a CA whose key is lost can be replaced, although a node
+// may present a certificate from it.
 func TestAuthorityWhoseKeyIsLostIsReplaced(t *testing.T) {
 	d := newDB(t)
 	lost := d.must(authority("lost", "old")).Number
@@ -145,8 +146,8 @@ func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
 	}
 }
 
-// TestWhichAdministratorsAreAdmitted: those whose certificates are listed, and all of the
-// CA before, whose certificates nobody has listed.
+// TestWhichAdministratorsAreAdmitted checks that listed certificates are admitted, and so are all
+// certificates from the previous CA, which were never listed.
 func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
@@ -209,12 +210,12 @@ func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
 	}
 }
 
-// trustingNodes do what FollowTrust tells them.
+// trustingNodes simulates nodes that execute the actions of FollowTrust.
 type trustingNodes struct {
 	d      *db
 	at     map[uint64]*TrustStand
-	newest uint64 // the CA that all are to follow
-	gossip []byte // the key that a node made
+	newest uint64 // the CA that all nodes must adopt
+	gossip []byte // the gossip key that a node generated
 }
 
 func (c *trustingNodes) do(id uint64, act TrustAction) {
@@ -253,8 +254,8 @@ func (c *trustingNodes) do(id uint64, act TrustAction) {
 	follows(c.d, id, &pb.NodeTrust{Has: max(n.Next, n.Shows), Shows: n.Shows, Signs: n.Signs})
 }
 
-// TestNodesFollowTheAuthority has three nodes do what they are to do, in any order: from the
-// key on every node to a new CA, whose key two of them have in the end.
+// TestNodesFollowTheAuthority checks that three nodes, acting in any order, rotate from a CA whose key all of
+// them hold to a new CA whose key two of them hold.
 func TestNodesFollowTheAuthority(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}})
@@ -267,7 +268,7 @@ func TestNodesFollowTheAuthority(t *testing.T) {
 		t.Fatalf("a cluster from an older version does %v", got)
 	}
 	newest := d.must(authority("new", "old")).Number
-	at[3].Signs = newest // where it was made
+	at[3].Signs = newest // the node that created the CA
 	nodes := &trustingNodes{d: d, at: at, newest: newest}
 	for range 20 {
 		for id := uint64(3); id > 0; id-- {

@@ -34,7 +34,7 @@ func TestNoNodeIsTakenThatTheMajorityNeeds(t *testing.T) {
 	}
 }
 
-// TestUnwellNodeGetsNothingBack says why a node is not healthy.
+// TestUnwellNodeGetsNothingBack checks the reasons why a node is considered unhealthy after an update.
 func TestUnwellNodeGetsNothingBack(t *testing.T) {
 	up := func() *pb.State {
 		s := &pb.State{Cluster: &pb.Cluster{Id: "c"}, Nodes: map[uint64]*pb.Node{}, Volumes: map[string]*pb.Volume{}}
@@ -63,7 +63,7 @@ func TestUnwellNodeGetsNothingBack(t *testing.T) {
 			t.Errorf("it is not well since %q, want %q", got, want)
 		}
 	}
-	s := up() // what nobody reaches is no fault of the node's, nor what is closed
+	s := up() // a volume that is closed, or that no node reaches, does not make the node unhealthy
 	s.Volumes["V1"].Status = map[uint64]*pb.VolumeStatus{1: {State: "offline"}, 2: {State: "offline"}}
 	s.Volumes["V2"].Maintenance, s.Volumes["V2"].Status[1].State = true, "closed"
 	if got := unhealthyReason(s, s.Nodes[1]); got != "" {
@@ -100,7 +100,8 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 	}
 }
 
-// TestSettingsOfTheBalanceAreReadAsTheyAreWritten for operators and by them.
+// TestSettingsOfTheBalanceAreReadAsTheyAreWritten checks that load-balancing settings survive formatting and
+// parsing.
 func TestSettingsOfTheBalanceAreReadAsTheyAreWritten(t *testing.T) {
 	for _, word := range []string{"off", "rules", "low", "medium", "high"} {
 		if l, err := ParseBalanceLevel(word); err != nil || BalanceLevelOf(l) != word {

@@ -12,7 +12,7 @@ import (
 // UserRoles are the names of the user roles, indexed by role.
 var UserRoles = []string{pb.UserRole_USER_ROLE_ADMIN: "admin", pb.UserRole_USER_ROLE_OPERATOR: "operator", pb.UserRole_USER_ROLE_READER: "reader"}
 
-// UserRoleWord returns the word for a role.
+// UserRoleWord returns the name of a user role.
 func UserRoleWord(role pb.UserRole) string {
 	if int(role) < len(UserRoles) && role >= 0 {
 		return UserRoles[role]

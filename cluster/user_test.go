@@ -16,7 +16,7 @@ func revoke(name string) *pb.Command {
 	return &pb.Command{AtMs: 1500, Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: name}}}
 }
 
-// TestRolesOfUsers: a user has one role, which a renewal keeps and which ends with a revocation.
+// TestRolesOfUsers checks that a user has one role, which a renewal keeps and a revocation ends.
 func TestRolesOfUsers(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
@@ -39,7 +39,8 @@ func TestRolesOfUsers(t *testing.T) {
 	d.must(user("anna", "2", reader, ""))
 	d.refused(user("anna", "3", admin, ""), "has the role reader")
 	has("anna", "1", reader)
-	// The role of a renewed certificate is that of the one before, whatever the command says.
+	// A renewed certificate keeps the role of the previous certificate, regardless of the role in the
+	// command.
 	d.must(user("anna", "4", admin, "1"))
 	has("anna", "4", reader)
 	d.refused(user("ben", "5", admin, "9"), "revoked")
@@ -56,15 +57,15 @@ func TestRolesOfUsers(t *testing.T) {
 	hasNone("anna", "1")
 }
 
-// TestRolesNeedAListOfAllUsers: where older certificates count that are not listed, a reader whose
-// certificate leaves the list would be taken for an administrator.
+// TestRolesNeedAListOfAllUsers checks that roles are refused while unlisted older certificates are valid. A
+// reader whose certificate left the list would otherwise be treated as an administrator.
 func TestRolesNeedAListOfAllUsers(t *testing.T) {
 	d := newDB(t)
 	s := d.State()
 	d.refused(user("rita", "1", pb.UserRole_USER_ROLE_READER, ""), "clusterctl trust rotate")
 	d.must(authority("new", "old"))
 	d.refused(user("rita", "1", pb.UserRole_USER_ROLE_READER, ""), "clusterctl trust rotate")
-	// An administrator who is listed there can be revoked nevertheless.
+	// A listed administrator can still be revoked.
 	d.must(user("anna", "2", pb.UserRole_USER_ROLE_ADMIN, ""))
 	d.must(revoke("anna"))
 	if _, err := RoleOfUser(s, "anna", []byte("2")); err == nil || AdmitsAdministrator(s, "anna", 0, []byte("2")) == nil {
@@ -78,7 +79,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 	d.refused(user("rita", "1", pb.UserRole_USER_ROLE_READER, ""), "cluster upgrade")
 }
 
-// TestRevokedUsersLeaveRoomForOthers in the list, which has a limit.
+// TestRevokedUsersLeaveRoomForOthers checks that revoked users do not use up the limit on certificates.
 func TestRevokedUsersLeaveRoomForOthers(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
@@ -90,7 +91,8 @@ func TestRevokedUsersLeaveRoomForOthers(t *testing.T) {
 	d.must(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""))
 }
 
-// TestEventsSayWhoAsked, and name nobody for what the cluster did by itself.
+// TestEventsSayWhoAsked checks that events name the requesting user, and no user for the cluster's own
+// actions.
 func TestEventsSayWhoAsked(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))

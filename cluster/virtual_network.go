@@ -29,8 +29,8 @@ func VirtualNetworkNamed(s *pb.State, name string) *pb.VirtualNetwork {
 	return nil
 }
 
-// checkNetworkName refuses what cannot be the name of a virtual network. Before formatNames, each
-// word had to satisfy CheckName.
+// checkNetworkName validates the name of a virtual network. Before formatNames, each word had to satisfy
+// CheckName.
 func checkNetworkName(s *pb.State, name string) error {
 	if FormatOf(s) >= formatNames {
 		return CheckLabel(s, "virtual network", name)
@@ -206,8 +206,8 @@ func BridgeFor(s *pb.State, node uint64, have *pb.Bridges, network string) strin
 	return cmp.Or(have.GetNetworks()[network], network)
 }
 
-// NetworkAt describes the problem with a network on a node with these bridges, or an empty string.
-// there is false if VMs cannot be connected to it.
+// NetworkAt describes the problem with a network on a node with these bridges, or returns an empty string.
+// The result there is false if VMs cannot be connected to the network.
 func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there bool, why string) {
 	bridge := BridgeFor(s, n.GetId(), have, network)
 	i := slices.IndexFunc(have.GetBridges(), func(b *pb.Bridge) bool { return b.Name == bridge })

@@ -39,7 +39,8 @@ func has(names ...string) *pb.Bridges {
 
 const external = "External Virtual Network"
 
-// TestVirtualNetworkIsABridgeOnEachNode, by one name or by one of the node's own.
+// TestVirtualNetworkIsABridgeOnEachNode checks that a virtual network maps to a bridge on each node, by a
+// common name or a per-node name.
 func TestVirtualNetworkIsABridgeOnEachNode(t *testing.T) {
 	d := newDB(t)
 	d.refused(vnet(external, "br0", nil), "there is no virtual network")
@@ -75,7 +76,7 @@ func TestVirtualNetworkIsABridgeOnEachNode(t *testing.T) {
 	d.refused(vnet(external, "", map[uint64]string{9: "br0"}), "there is no node 9")
 }
 
-// TestVirtualNetworkOfANodeThatLeft: the node's bridge goes with it.
+// TestVirtualNetworkOfANodeThatLeft checks that a node's bridge setting is removed with the node.
 func TestVirtualNetworkOfANodeThatLeft(t *testing.T) {
 	d := newDB(t)
 	d.must(newVnet("x", "br0", map[uint64]string{2: "br1"}))
@@ -92,7 +93,8 @@ func TestVirtualNetworkOfANodeThatLeft(t *testing.T) {
 	}
 }
 
-// TestVirtualNetworkStaysWhileItIsUsed, and the refusal names the VMs.
+// TestVirtualNetworkStaysWhileItIsUsed checks that a virtual network in use cannot be removed, and that the
+// refusal names the VMs.
 func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d := newDB(t)
 	d.must(newVnet(external, "br0", nil))
@@ -100,7 +102,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	report.GetGroupReport().Status.Cards = &pb.Cards{Networks: []string{"br9", external}}
 	d.must(report)
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
-	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // which says nothing of NICs
+	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // this report lists no NICs
 	if got := MachinesOn(d.State(), external); !slices.Equal(got, []string{"sql"}) {
 		t.Fatalf("on it: %v", got)
 	}
@@ -164,13 +166,13 @@ func TestMachineGoesWhereItsNetworkIs(t *testing.T) {
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 1 {
 		t.Errorf("it goes to %d: %s", p.Node, p.Explain())
 	}
-	s.Nodes[3].Facts.Bridges = nil // of an older version, which may have it
+	s.Nodes[3].Facts.Bridges = nil // a node of an older version reports no bridges, and may have the network
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 {
 		t.Errorf("it goes to %d: %s", p.Node, p.Explain())
 	}
 }
 
-// TestCardsAreReported when a VM has some, and when it has none any more.
+// TestCardsAreReported checks that a VM's NICs are reported, and that their removal is reported too.
 func TestCardsAreReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true}}}

@@ -83,7 +83,7 @@ func machinesOn(s *pb.State, volume string, fit func(*pb.Group) bool) []string {
 	return out
 }
 
-// isStopped reports whether a VM is off, and should be.
+// isStopped reports whether a VM is off and its desired state is stopped.
 func isStopped(g *pb.Group) bool {
 	st := g.Status.GetState()
 	return g.Desire != pb.Desire_DESIRE_STARTED && g.Migration == nil &&

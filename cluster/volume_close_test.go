@@ -18,7 +18,7 @@ func hasClosed(node, nodeEpoch, closeEpoch uint64) *pb.Command {
 	}}}
 }
 
-// at is a node with the volume attached, coordinating it where it is node 2.
+// at returns the local state of a node with the volume attached. Node 2 also coordinates the volume.
 func at(d *db, node uint64, machines ...string) Local {
 	v := d.State().Volumes["Volume1"]
 	l := Local{
@@ -34,8 +34,8 @@ func at(d *db, node uint64, machines ...string) Local {
 	return l
 }
 
-// TestMaintenanceStopsMachinesFirst: running VMs are named, or stopped; then the
-// nodes close the volume, its coordinator last; after it all is as it was.
+// TestMaintenanceStopsMachinesFirst checks that running VMs are named in the refusal or stopped, that the
+// coordinator closes the volume last, and that ending the maintenance restores the previous state.
 func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	d := newDB(t)
 	v := d.State().Volumes["Volume1"]
@@ -158,8 +158,8 @@ func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 	}
 }
 
-// TestVolumeIsRemovedWhenItIsClosed: not while VMs are stored on it, nor before every node
-// has closed it.
+// TestVolumeIsRemovedWhenItIsClosed checks that a volume is not removed while VMs are stored on it, or before
+// every node has closed it.
 func TestVolumeIsRemovedWhenItIsClosed(t *testing.T) {
 	d := newDB(t)
 	v := d.State().Volumes["Volume1"]

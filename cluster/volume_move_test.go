@@ -82,8 +82,8 @@ func find[A Action](acts []Action) (A, bool) {
 	return none, false
 }
 
-// TestVolumesAreSpread: of several volumes on one node, some go to the others, one at
-// a time, and then it is quiet.
+// TestVolumesAreSpread checks that coordinator roles move off an overloaded node one at a time until they are
+// balanced.
 func TestVolumesAreSpread(t *testing.T) {
 	d := newDB(t)
 	for _, name := range []string{"Volume2", "Volume3", "Volume4"} {
@@ -124,8 +124,8 @@ func TestVolumesAreSpread(t *testing.T) {
 	}
 }
 
-// TestCoordinatorWithoutAPathHandsOver: a coordinator that lost its path lets go as it is;
-// the next one first ends what it had in progress, unless it was fenced meanwhile.
+// TestCoordinatorWithoutAPathHandsOver checks that a coordinator without a path releases the volume at once,
+// and that the next coordinator first aborts its outstanding writes, unless it was fenced meanwhile.
 func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	d := newDB(t)
 	report := func(node uint64, state string, serving uint64) {
@@ -159,7 +159,7 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	if a, ok := find[Coordinate](Act(d.State(), at1)); !ok || string(a.Supplant) != "session of s2" {
 		t.Fatalf("the next one does %v", Act(d.State(), at1))
 	}
-	// It can be redirected from now on, and is given the whole time for that.
+	// The node can redirect its I/O from now on, and gets the full timeout for that.
 	if got := step(normal.PathLost); len(got) != 0 {
 		t.Fatalf("given up before it could go on through the next one: %v", got)
 	}

@@ -42,7 +42,7 @@ func (w *VoteWatch) View(in Input) quorum.View {
 	return v
 }
 
-// here reports whether a member answers, or is a voter that answered recently.
+// here reports whether a member responds, or is a voter that responded recently.
 func (w *VoteWatch) here(in Input, id uint64) bool {
 	patience := w.profile.Lease
 	switch n := in.State.Nodes[id]; {
@@ -64,9 +64,9 @@ func (w *VoteWatch) here(in Input, id uint64) bool {
 	return slices.Contains(in.Conf.Voters, id) && (disarmed(in.State) != nil || in.Now.Sub(since) < patience)
 }
 
-// ElectorateOf returns who may vote, from the database, the configuration and the members that
-// answer. A witness that is being replaced counts until the new one answers. The caller sets the
-// leader.
+// ElectorateOf returns the members that may vote, based on the database, the raft configuration and the
+// members that respond. A witness that is being replaced is included until the new witness responds. The
+// caller sets the leader.
 func ElectorateOf(s *pb.State, conf quorum.Configuration, here func(uint64) bool) quorum.Electorate {
 	q := s.Quorum
 	e := quorum.Electorate{Mode: quorum.Mode(ModeOf(q.GetMode())), Voting: conf.Voters}

@@ -10,7 +10,7 @@ import (
 	"quorate/quorum"
 )
 
-// three is a database of three nodes that are up, without a witness.
+// three returns a database of three nodes that are up, without a witness.
 func three(t *testing.T) *db {
 	d := &db{Database: Found(&pb.Cluster{Id: "c1", Name: "cl"}, &pb.Node{Id: 1, Name: "s1"}), t: t}
 	for id := range uint64(2) {
@@ -56,8 +56,8 @@ func TestVoteOutlastsARestart(t *testing.T) {
 	}
 }
 
-// TestVoteFollowsRaftNotTheNode: a node that is down since its noded ended, and
-// whose clusterd is heard, keeps its vote.
+// TestVoteFollowsRaftNotTheNode checks that a node that is down because its noded exited keeps its vote while
+// its clusterd responds.
 func TestVoteFollowsRaftNotTheNode(t *testing.T) {
 	d := three(t)
 	d.must(down(3, 1))

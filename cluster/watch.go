@@ -24,13 +24,13 @@ const (
 	maxService     = 1024 // bytes
 )
 
-// LocalGuest is what the owner of a VM observes inside the guest. Times are how long a
-// condition has lasted without interruption while the VM ran; 0: it does not hold.
+// LocalGuest holds the owner's health observations of a VM's guest. Each duration is how long a condition has
+// lasted without interruption while the VM ran, or 0 if the condition does not hold.
 type LocalGuest struct {
 	// Agent: a guest agent has opened its port. This is false while the guest boots or if it has no
 	// agent, and stays true if the guest hangs.
 	Agent bool
-	// Silent is how long that agent has not responded.
+	// Silent is how long the guest agent has not responded.
 	Silent time.Duration
 	// ServiceWell is true if the watched service was healthy at the last check. ServiceDown is how long it
 	// has been unhealthy, if the agent could check it.
@@ -280,7 +280,7 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 		g.Health = resetHealth(g.Health)
 		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is unhealthy on %s: %s", g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
 	case pb.WatchAct_WATCH_ACT_RESTART:
-		g.Health, g.Restarts = nil, maxRestarts-1 // the end of its process is the last failure before it moves
+		g.Health, g.Restarts = nil, maxRestarts-1 // the exit of the VM's process counts as the last failure before it fails over
 		d.event(c, Warning, "guest-restarted", g.Name, "%s is being stopped on %s, to start on another node: %s", g.Name, d.nodeName(g.Owner), k.Why)
 	case pb.WatchAct_WATCH_ACT_RESTART_HERE:
 		g.Health, g.Restarts = nil, 0

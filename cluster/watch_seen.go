@@ -11,12 +11,12 @@ type GuestSight struct {
 	// Runs is true if the vCPUs are running. A guest that is paused, saved or being migrated does not
 	// respond.
 	Runs bool
-	// Unseen: QEMU did not respond. Hangs: it did not respond a second request with a longer timeout
-	// either, though it waits for neither a disk nor a CPU.
+	// Unseen is true if QEMU did not respond. Hangs is true if it did not respond to a second request with a
+	// longer timeout either, although it is not waiting for a disk or a CPU.
 	Unseen, Hangs bool
 	// Disk is true if the VM's disk responds.
 	Disk bool
-	// Agent: its guest agent has opened its port. Answers: the agent answers.
+	// Agent is true if the guest agent has opened its port, and Answers if the agent responds.
 	Agent, Answers bool
 	// Service is the state of the watched service, if it could be checked. Blind is why it can
 	// never be checked, or empty.

@@ -33,7 +33,7 @@ func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	const every = 5 * time.Second
 	for name, c := range map[string]struct {
 		looks        []GuestSight
-		silent, gone time.Duration // of the agent, of the service
+		silent, gone time.Duration // durations for the agent and for the service
 	}{
 		"well":                       {[]GuestSight{well, well}, 0, 0},
 		"hangs":                      {[]GuestSight{well, hangs, hangs, hangs}, 2 * every, 0},

@@ -39,11 +39,11 @@ func TestDiskIsClaimedBeforeItIsWrittenTo(t *testing.T) {
 	d.refused(witnessOn("q2", 8), "claimed meanwhile")
 	d.refused(witnessOn("q2", 0), "claimed meanwhile")
 	d.refused(volume, "claimed meanwhile")
-	d.must(giveUp("q2", 2, 8)) // it has none: nothing happens
+	d.must(giveUp("q2", 2, 8)) // the node has no claim, so nothing happens
 	d.refused(claim("q2", 2, 8), "being prepared")
 	d.must(giveUp("q2", 1, 7))
 	d.must(claim("q2", 2, 8))
-	d.must(claim("q2", 2, 9)) // its clusterd began again, and knows nothing of 8
+	d.must(claim("q2", 2, 9)) // the node's clusterd restarted, and does not know claim 8
 	d.must(down(2, 1))
 	d.must(claim("q2", 1, 10))
 	d.refused(witnessOn("q2", 9), "claimed meanwhile")
@@ -78,7 +78,7 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	if role := d.State().Disks["q"].Role; role != pb.DiskRole_DISK_ROLE_AVAILABLE {
 		t.Fatalf("role of the former witness disk = %v, want available", role)
 	}
-	d.must(witnessOnShare("/w/a")) // it is there already
+	d.must(witnessOnShare("/w/a")) // the witness is already on this share
 	if q.FormerVoter != 0 {
 		t.Fatalf("quorum = %v, want no former voter", q)
 	}
@@ -99,8 +99,8 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	}
 }
 
-// TestNoCommandIsAheadOfTheFormat: what the database's format does not have yet is
-// refused, before it is proposed and when it is committed anyway.
+// TestNoCommandIsAheadOfTheFormat checks that a command from a later format is refused, both before it is
+// proposed and when it is committed anyway.
 func TestNoCommandIsAheadOfTheFormat(t *testing.T) {
 	const later = "quorate.cluster.v1.Command.volume_move"
 	since[later] = Format

@@ -15,8 +15,8 @@ const (
 	// Shared: attributes and extents may be used, for reading and for overwriting space that was
 	// written before.
 	Shared
-	// Exclusive: also for writing to space that was never written, and past the end. At most one
-	// client has it, and then nobody has Shared.
+	// Exclusive also allows writing to space that was never written, and past the end of the file. At most
+	// one client holds it, and no client holds Shared at the same time.
 	Exclusive
 )
 
@@ -76,8 +76,8 @@ func (t *Leases) Blockers(holder NodeID, ino uint64, want Mode) (ask []Recall, o
 	return t.recallAbove(ino, keep, holder)
 }
 
-// Exclude is Blockers for a change that must be atomic for everybody, including the requester: it
-// recalls every lease on ino.
+// Exclude is Blockers for a change that must be atomic for all clients, including the requester: it recalls
+// every lease on ino.
 func (t *Leases) Exclude(ino uint64) (ask []Recall, ok bool) { return t.recallAbove(ino, None, 0) }
 
 // recallAbove recalls the leases stronger than keep from all holders other than except.

@@ -34,7 +34,7 @@ type fakeClient struct {
 	id   NodeID
 	mode Mode
 	seen uint64
-	wish Mode // asked for, not answered yet
+	wish Mode // requested, but not granted yet
 	in   []message
 	out  []message
 }
@@ -81,7 +81,7 @@ func (w *world) step() {
 		} else {
 			c.mode, c.seen = m.mode, m.grant
 		}
-	case 3: // an answer reaches the coordinator
+	case 3: // a response reaches the coordinator
 		if len(c.out) > 0 {
 			w.table.Settle(c.id, theInode, c.out[0].mode, c.out[0].seen)
 			c.out = c.out[1:]

@@ -11,8 +11,8 @@ type owed struct {
 	time time.Duration
 }
 
-// Tick reports which answer each node owes (Leases.Owing), and for how long only these answers
-// blocked the coordinator since the last call.
+// Tick records which recall each node has left unanswered (Leases.Owing), and how long the coordinator was
+// blocked only by these recalls since the last call.
 func (s *Silence) Tick(owing map[NodeID]uint64, d time.Duration) {
 	next := make(map[NodeID]owed, len(owing))
 	for n, what := range owing {
@@ -25,7 +25,7 @@ func (s *Silence) Tick(owing map[NodeID]uint64, d time.Duration) {
 	s.of = next
 }
 
-// Of returns how long each node has owed its answer.
+// Of returns how long each node has left its recall unanswered.
 func (s *Silence) Of() map[NodeID]time.Duration {
 	out := make(map[NodeID]time.Duration, len(s.of))
 	for n, o := range s.of {

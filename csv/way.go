@@ -21,7 +21,7 @@ type Way struct {
 	Refused bool
 }
 
-// Turn is what a node does next to execute an I/O.
+// Turn is a node's next step in executing an I/O.
 type Turn uint8
 
 // The possible steps.
@@ -36,9 +36,9 @@ const (
 	TurnReturn
 )
 
-// Turn decides the next step. uncertain reports whether the I/O is a write that this node has already
-// tried, and that may still take effect. A node never returns to direct access by itself, even if
-// nobody has ended its commands: the coordinator that it has asked may be about to do that.
+// Turn decides the next step. uncertain reports whether the I/O is a write that this node has already tried,
+// and that may still take effect. A node never returns to direct access by itself, even if its commands have
+// not been aborted: the coordinator that it has asked may be about to abort them.
 func (w Way) Turn(uncertain bool) Turn {
 	switch {
 	case w.Redirected && w.Lost == 0 && !w.Lingers && !w.Refused:

@@ -54,7 +54,7 @@ var baselineModels = []baselineModel{
 	{"Skylake-Server-noTSX-IBRS", intel},
 	{"Cascadelake-Server-noTSX", intel},
 	{"Icelake-Server-noTSX", intel},
-	{"Icelake-Server-v3", intel}, // from here on with arch-capabilities, which tells a guest the mitigations that it does not need
+	{"Icelake-Server-v3", intel}, // from here on with arch-capabilities, which reports to a guest the mitigations that it does not need
 	{"Icelake-Server-v5-noTSX", intel},
 	{"SapphireRapids-noTSX", intel},
 	{"GraniteRapids-noTSX", intel},

@@ -19,7 +19,7 @@ type Carriage struct {
 	Compress bool
 }
 
-// String describes it in messages.
+// String describes the transfer settings for messages.
 func (c Carriage) String() string {
 	text := "one stream"
 	if c.Streams > 1 {

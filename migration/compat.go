@@ -7,7 +7,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// Severity distinguishes what prevents a migration from warnings.
+// Severity distinguishes errors, which prevent a migration, from warnings.
 type Severity int
 
 // The severities.
@@ -25,11 +25,11 @@ type Finding struct {
 	Text string
 }
 
-// Needs is what a VM needs from its target node.
+// Needs describes a VM's requirements on its target node.
 type Needs struct {
 	Name        string
 	MemoryMiB   int64
-	CPUModel    string // the model with which it was started
+	CPUModel    string // the CPU model that the VM was started with
 	MachineType string
 	Volume      string
 	Networks    []string
@@ -57,12 +57,11 @@ type NodeFacts struct {
 	// Files are the sizes of the VM's files, in bytes, -1 for a missing one. It is empty if an
 	// older version of the node does not report them.
 	Files map[string]int64
-	// CPU is what the node reports about the VM's CPU model; nil if an older version
-	// does not report it.
+	// CPU is the node's report on the VM's CPU model; nil if an older version does not report it.
 	CPU *CPUVerdict
 }
 
-// CPUVerdict is what a node reports about a CPU model.
+// CPUVerdict is a node's report on whether it supports a CPU model.
 type CPUVerdict struct {
 	Known   bool     // its QEMU knows the model
 	Missing []string // features that the node lacks

@@ -50,7 +50,7 @@ type TargetOptions struct {
 	Retry time.Duration
 }
 
-// orDefault sets a duration that was left out.
+// orDefault sets a zero duration to its default.
 func orDefault(d *time.Duration, def time.Duration) {
 	if *d == 0 {
 		*d = def

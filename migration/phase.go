@@ -38,15 +38,15 @@ type Run int
 const (
 	// RunOther is any other state, such as a disk error.
 	RunOther Run = iota
-	// Running VMs run.
+	// Running means that the VM is running.
 	Running
-	// Paused VMs are paused and could be resumed.
+	// Paused means that the VM is paused and can be resumed.
 	Paused
-	// Awaiting VMs are waiting for an incoming migration.
+	// Awaiting means that the VM is waiting for an incoming migration.
 	Awaiting
-	// Finishing VMs were paused by a migration that has not ended.
+	// Finishing means that a migration in progress has paused the VM.
 	Finishing
-	// Sent VMs are paused and were sent completely.
+	// Sent means that the VM is paused and was sent completely.
 	Sent
 )
 
@@ -74,7 +74,7 @@ func (t Transfer) inFlight() bool {
 	return t == TransferActive || t == TransferWaiting || t == TransferDevice
 }
 
-// Owner is who may run the VM according to the database, from the point of view of one end.
+// Owner says which node may run the VM according to the database, relative to one end of the migration.
 type Owner int
 
 // The possible owners.

@@ -5,9 +5,9 @@ import "time"
 // smoothing is the weight of the latest measurement of a rate.
 const smoothing = 0.3
 
-// Sample is what QEMU reports of a transfer at one moment. Amounts are in bytes.
+// Sample is QEMU's transfer statistics at one moment. Amounts are in bytes.
 type Sample struct {
-	// Transferred was sent so far, Remaining is left of this round.
+	// Transferred is the amount sent so far, and Remaining the amount left in this round.
 	Transferred, Remaining, Total int64
 	// Dirty is how fast the VM changes its memory, in bytes per second.
 	Dirty int64

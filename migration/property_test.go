@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestMain has rapid try more than its default of 100 cases, unless told how many:
-// they are quick, and some ends are rare.
+// TestMain raises rapid's default of 100 cases unless a number is given, because the cases are quick and some
+// outcomes are rare.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if f := flag.Lookup("rapid.checks"); f.Value.String() == f.DefValue {

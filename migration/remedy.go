@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Remedy is a measure against a copy that does not converge.
+// Remedy is an action that helps a migration converge.
 type Remedy string
 
 // The remedies.

@@ -12,7 +12,7 @@ type stage int
 const (
 	stageIdle      stage = iota
 	stagePreparing       // the target creates the VM
-	stageReady           // the target is ready, and this migration waits for its turn
+	stageReady           // the target is ready, and this migration is queued
 	stageCopying         // until both are complete and paused
 	stageAborting        // the source still owns the VM and must resume it
 	stageSwitching       // the switch was proposed, and only its result decides
@@ -44,7 +44,7 @@ type Source struct {
 	pauseFirst bool
 	continued  bool // QEMU was told to send the last part
 
-	asked    bool      // a proposal is waiting for its answer
+	asked    bool      // a proposal is waiting for its result
 	askNext  time.Time // when to propose again
 	resumed  time.Time // when the source was last told to resume
 	limit    time.Duration
@@ -142,7 +142,7 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 	return s.abort(now, why)
 }
 
-// ready waits for the migration's turn, however long that takes.
+// ready waits, without a timeout, until the migration may leave the queue.
 func (s *Source) ready(now time.Time, in SourceInput) []SourceEffect {
 	if _, ok := in.(ItsTurn); !ok {
 		if why := s.abortReason(in); why != "" {
@@ -173,8 +173,7 @@ func (s *Source) copying(now time.Time, in SourceInput) []SourceEffect {
 		s.sent = true
 	}
 	if s.loaded && (s.sent || s.qemuGone) && !s.peerGone {
-		// If a source dies after the target has everything, nothing changes: the target has the
-		// complete VM.
+		// The exit of the source's QEMU is harmless once the target has loaded the complete VM.
 		s.enter(now, stageSwitching, PhaseSwitch)
 		s.asked = true
 		return []SourceEffect{ProposeSwitch{}}

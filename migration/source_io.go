@@ -31,9 +31,9 @@ type (
 	RelayBroken struct{ Reason string }
 	// TransferRefused means that QEMU refused to start.
 	TransferRefused struct{ Reason string }
-	// SourceStatus is what QEMU reports. It must have been requested after all previous effects
-	// were executed. Transfer is TransferNone until QEMU has started this migration: before that,
-	// its answer may be about an earlier one.
+	// SourceStatus is the status that the source's QEMU reports. It must have been requested after all
+	// previous effects were executed. Transfer is TransferNone until QEMU has started this migration, because
+	// until then its response may describe an earlier migration.
 	SourceStatus struct {
 		Run      Run
 		Transfer Transfer
@@ -42,7 +42,7 @@ type (
 	}
 	// SourceLost means that the source's process has ended.
 	SourceLost struct{ Reason string }
-	// Answered is the answer to the proposal to switch.
+	// Answered carries the result of the switch proposal.
 	Answered struct {
 		Answer Answer
 		Reason string
@@ -72,10 +72,10 @@ func (LimitBandwidth) sourceInput()  {}
 func (Cancel) sourceInput()          {}
 func (Tick) sourceInput()            {}
 
-// Answer is the answer to the proposal to switch.
+// Answer is the result of the switch proposal.
 type Answer int
 
-// The answers.
+// The results of a switch proposal.
 const (
 	// AnswerUnknown: the proposal may or may not be, or become, committed.
 	AnswerUnknown Answer = iota

@@ -30,7 +30,7 @@ func drive(s *Source, inputs ...SourceInput) string {
 	return strings.Join(names, " ")
 }
 
-// wait lets time pass.
+// wait advances the clock.
 type wait time.Duration
 
 func (wait) sourceInput() {}

@@ -11,7 +11,7 @@ type (
 	Prepared struct{}
 	// PrepareFailed means that the QEMU process could not be created and was cleaned up.
 	PrepareFailed struct{ Reason string }
-	// TargetStatus is what QEMU reports.
+	// TargetStatus is the status that the target's QEMU reports.
 	TargetStatus struct {
 		Run      Run
 		Transfer Transfer
@@ -25,7 +25,7 @@ type (
 	ToldKill struct{}
 	// SourceSilent means that there will be no more messages from the source.
 	SourceSilent struct{ Reason string }
-	// OwnerIs is the answer to AskOwner.
+	// OwnerIs is the response to AskOwner.
 	OwnerIs struct{ Owner Owner }
 	// ContinueFailed means that QEMU could not run the VM.
 	ContinueFailed struct{ Reason string }

@@ -23,7 +23,7 @@ type world struct {
 	srcDead     bool
 	pauseFirst  bool
 	// QEMU on the target.
-	tgtRun      Run // RunOther: there is none
+	tgtRun      Run // RunOther if there is no process
 	tgtTransfer Transfer
 	tgtDead     bool
 	tgtHung     bool
@@ -36,7 +36,7 @@ type world struct {
 
 	owner    Owner // as the source sees it
 	inFlight bool  // a proposal that may still be committed
-	asked    bool  // the source awaits an answer
+	asked    bool  // the source awaits the result of its proposal
 	askOwner bool  // the target awaits a response to AskOwner
 	// renounced: the target ended the migration, and no switch is committed any more.
 	renounced bool
@@ -183,7 +183,7 @@ func (w *world) carryTarget(e TargetEffect) {
 	}
 }
 
-// breakRelay is what both QEMUs do when their stream breaks.
+// breakRelay simulates the reaction of both QEMU processes to a broken stream.
 func (w *world) breakRelay() {
 	if !w.relayOpen {
 		return
@@ -203,7 +203,7 @@ func (w *world) breakRelay() {
 	}
 }
 
-// targetEndsStream: the source notices only with its return path.
+// targetEndsStream closes the stream on the target. The source notices that only through its return path.
 func (w *world) targetEndsStream() { w.breakRelay() }
 
 // advance moves QEMU's own migration on by one step.

@@ -37,7 +37,7 @@ type Timing struct {
 	MaxGap time.Duration
 }
 
-// Situation is what a node knows of the cluster when it decides.
+// Situation is a node's view of the cluster when it decides on a witness takeover.
 type Situation struct {
 	Self uint64
 	// Leader is the leader's node ID, or 0 if no leader was heard from within an election timeout.

@@ -34,7 +34,7 @@ type Change struct {
 	ID   uint64
 }
 
-// View is what the leader knows for deciding on the next change.
+// View is the leader's input for deciding on the next configuration change.
 type View struct {
 	Now    Configuration
 	Leader uint64

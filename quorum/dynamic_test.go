@@ -53,7 +53,7 @@ func (c *cluster) fail(format string, a ...any) {
 	c.t.Fatalf(format, a...)
 }
 
-// next is the step to make now.
+// next returns the next configuration change.
 func (c *cluster) next() (step []Change, wanted []uint64) {
 	e := c.electorate()
 	v := View{Now: c.now, Leader: c.leader, Ready: c.here, Voters: Assign(e).Voters}

@@ -40,7 +40,7 @@ func TestChoose(t *testing.T) {
 
 var timing = Timing{Window: 1200 * time.Millisecond, MaxGap: 600 * time.Millisecond}
 
-// watch reads a block every 200 ms for a while.
+// watch reads a heartbeat block every 200 ms for a while.
 func watch(a *Arbiter, from time.Time, n int, beat func(i int) Beat) time.Time {
 	for i := range n {
 		a.Saw(from, beat(i))

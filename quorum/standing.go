@@ -5,7 +5,7 @@ import "slices"
 // Standing is a snapshot of the voters and their availability.
 type Standing struct {
 	Now Configuration
-	// Here tells which voters are available.
+	// Here reports which voters are available.
 	Here map[uint64]bool
 }
 

@@ -7,11 +7,11 @@ import (
 	"time"
 )
 
-// Balancing moves VMs from loaded nodes to others if that is worth it. The demand of a VM
-// is what it used, increased by the share of time in which work on its node had to wait: on another
-// node, a VM that waits would use more. The load of a node is the sum of the demands of its
-// VMs. A target must be less loaded with the VM than the source was with it, by a minimum
-// difference. So moving a VM back is never worth it.
+// Balancing migrates VMs from loaded nodes to other nodes if the benefit exceeds the cost. A VM's demand is
+// its measured usage, increased by the share of time in which work on its node was stalled, because a stalled
+// VM would use more on another node. A node's load is the sum of its VMs' demands. The target's load with the
+// VM must be lower than the source's was, by a minimum difference, so migrating a VM back is never
+// worthwhile.
 
 // Load is CPU and memory usage, averaged over time.
 type Load struct {
@@ -40,14 +40,14 @@ type Host struct {
 	Gives, Takes bool
 }
 
-// Guest is a VM that may move.
+// Guest is a VM that may be migrated.
 type Guest struct {
 	Name string
 	Host uint64
 	Used Load
 }
 
-// Eagerness sets how large a difference must be until VMs move.
+// Eagerness sets how large a load imbalance must be before VMs migrate.
 type Eagerness struct {
 	// Above: VMs leave a node when its load is higher than this, in thousandths of the node;
 	// 0: when it is higher than the average of all nodes by OverAverage.
@@ -66,16 +66,16 @@ var (
 	High   = Eagerness{OverAverage: 50, Gap: 80, After: 3 * time.Minute}
 )
 
-// The cost of a move: while the memory is copied, it uses copyLoad thousandths of both nodes. The benefit is
-// counted over the time for which the VM stays, which is at least an hour.
+// The cost of a migration: while the memory is copied, the migration uses copyLoad thousandths of both nodes.
+// The benefit is counted over the time for which the VM stays, which is at least an hour.
 const (
 	copyMiBPerSecond = 256
 	copyLoad         = 250
 	stays            = time.Hour
 )
 
-// costOf is the cost of a VM's move, in thousandths of a node over the time for which it
-// stays, rounded up.
+// costOf returns the cost of a VM's migration, in thousandths of a node over the time for which the VM stays,
+// rounded up.
 func costOf(memoryMiB int64) int64 {
 	return memoryMiB*copyLoad/(copyMiBPerSecond*int64(stays/time.Second)) + 1
 }
@@ -84,8 +84,8 @@ func costOf(memoryMiB int64) int64 {
 type Move struct {
 	Guest    string
 	From, To uint64
-	// Before is the load of the source before the move, Left its load after it, and There the load
-	// of the target; in thousandths.
+	// Before and Left are the source's load before and after the migration, and There is the target's load.
+	// All are in thousandths.
 	Before, Left, There int64
 }
 
@@ -96,8 +96,8 @@ type hostState struct {
 	stuck  bool // no VM on the node is worth migrating
 }
 
-// demand is what a VM would use without waiting, if a share of the time (in thousandths) is
-// spent waiting.
+// demand returns a VM's estimated usage without stalls, given the share of time (in thousandths) that it is
+// stalled.
 func demand(used Load, cpuStalled, memoryStalled int64) Load {
 	return Load{used.CPUMilli * (1000 + cpuStalled) / 1000, used.MemoryMiB * (1000 + memoryStalled) / 1000}
 }
@@ -105,7 +105,7 @@ func demand(used Load, cpuStalled, memoryStalled int64) Load {
 // Plus is the sum of two loads.
 func (l Load) Plus(o Load) Load { return Load{l.CPUMilli + o.CPUMilli, l.MemoryMiB + o.MemoryMiB} }
 
-// Minus is a load without another one.
+// Minus returns the difference of two loads.
 func (l Load) Minus(o Load) Load { return Load{l.CPUMilli - o.CPUMilli, l.MemoryMiB - o.MemoryMiB} }
 
 // fractionOf returns the utilization of has, in thousandths, for CPU or memory, whichever is higher.
@@ -123,12 +123,12 @@ func (l Load) fractionOf(has Load) int64 {
 // higher. It is more than 1000 if work waits.
 func (h Host) Loaded() int64 { return demand(h.Used, h.CPUStalled, h.MemoryStalled).fractionOf(h.Has) }
 
-// With is the load with one more VM.
+// With returns the load with one more VM.
 func (h Host) With(g Load) int64 {
 	return demand(h.Used, h.CPUStalled, h.MemoryStalled).Plus(g).fractionOf(h.Has)
 }
 
-// Balancer plans moves one after the other.
+// Balancer plans load-balancing migrations one at a time.
 type Balancer struct {
 	by      Eagerness
 	hosts   []hostState
@@ -169,9 +169,9 @@ func (b *Balancer) threshold() int64 {
 	return sum/int64(len(b.hosts)) + b.by.OverAverage
 }
 
-// Next returns the next move that is worth it, and counts it as done: of the most loaded node that
-// has one, the move with the largest benefit. may reports whether a VM can go to a node. A node
-// without such a move is not checked again. No VM moves twice.
+// Next returns the next worthwhile migration, and updates the loads as if it were done. It picks the
+// migration with the largest benefit from the most loaded node that has one. may reports whether a VM can
+// migrate to a node. A node without a worthwhile migration is not checked again. No VM migrates twice.
 func (b *Balancer) Next(may func(guest string, to uint64) bool) (Move, bool) {
 	above := b.threshold()
 	order := make([]int, len(b.hosts))
@@ -198,7 +198,7 @@ func (b *Balancer) Next(may func(guest string, to uint64) bool) (Move, bool) {
 	return Move{}, false
 }
 
-// best is the move from a node with the largest benefit; guest is -1 if none is worth it.
+// best returns the migration from a node with the largest benefit. guest is -1 if none is worthwhile.
 func (b *Balancer) best(from int, may func(string, uint64) bool) (m Move, guest, to int) {
 	h := &b.hosts[from]
 	before, most := h.loaded(), int64(math.MinInt64)

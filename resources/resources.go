@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Need is what a group asks of a node.
+// Need describes a group's requirements on a node.
 type Need struct {
 	Group     string
 	Volume    string // name, or empty
@@ -60,7 +60,7 @@ type Rejection struct {
 
 // Placement is the chosen node and the reasons for the choice.
 type Placement struct {
-	Node     uint64 // 0 where no node can take the group
+	Node     uint64 // 0 if no node can run the group
 	Name     string
 	Why      string
 	Rejected []Rejection
@@ -215,7 +215,7 @@ func comparePreference(a, b *Candidate) int {
 	)
 }
 
-// Instead reports whether c can run a group that is now on of, and is at least as preferred.
+// Instead reports whether c can run a group that is now on the node of, and is at least as preferred.
 func (c *Candidate) Instead(of *Candidate, n Need) bool {
 	return c.lacks(n) == nothing && comparePreference(c, of) <= 0
 }

@@ -108,12 +108,12 @@ type resourceState struct {
 	looks, is time.Time // time of the next check
 }
 
-// Role decides on its owner node which resources to start, stop or check next. It is a state
-// VM: Next returns what to do now, and Done takes the result. There is only one operation at a
-// time on each resource.
+// Role decides, on a group's owner node, which resources to start, stop or check next. It is a state machine:
+// Next returns the operations to run now, and Done takes their results. Each resource has only one operation
+// at a time.
 //
-// Invariants: a resource is started only while what it needs runs, and stopped only when nothing
-// runs that needs it.
+// Invariants: a resource is started only while its dependencies run, and stopped only when none of its
+// dependents runs.
 type Role struct {
 	parts []*resourceState
 	wants bool
@@ -123,7 +123,7 @@ type Role struct {
 	elsewhere bool
 }
 
-// NewRole makes a role in an unknown state.
+// NewRole returns a Role whose resources are in an unknown state.
 func NewRole(all []Resource) *Role {
 	r := &Role{}
 	r.Set(all)
@@ -169,7 +169,8 @@ func (r *Role) Want(up bool) {
 // here.
 func (r *Role) Elsewhere(is bool) { r.elsewhere = is }
 
-// Suspect checks a running resource now, because something else has reported that it does not work.
+// Suspect schedules an immediate check of a running resource, because another component has reported it as
+// failing.
 func (r *Role) Suspect(name string) {
 	if p := r.part(name); p != nil {
 		p.looks = time.Time{}
@@ -354,7 +355,7 @@ func (r *Role) fail(p *resourceState, why string, now time.Time) {
 	}
 }
 
-// State returns the state of the role.
+// State returns the state of the group.
 func (r *Role) State(now time.Time) State {
 	s := State{Known: r.known(), Failed: r.fault, Wants: r.wants, Settled: true}
 	for _, p := range r.parts {
@@ -403,7 +404,7 @@ func (r *Role) waitsFor(p *resourceState) []string {
 	return out
 }
 
-// CheckNeeds checks the dependencies between the resources of a role.
+// CheckNeeds validates the dependencies between the resources of a group.
 func CheckNeeds(all []Resource) error {
 	by := map[string]Resource{}
 	for _, res := range all {
@@ -449,7 +450,7 @@ func findCycle(by map[string]Resource, name string, way []string, done map[strin
 	return nil
 }
 
-// Often is a number of times in words.
+// Often formats a number of times, as in "once" or "3 times".
 func Often(times int) string {
 	if times == 1 {
 		return "once"

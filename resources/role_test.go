@@ -51,7 +51,7 @@ func (w *roleHarness) next(want ...string) {
 	}
 	slices.Sort(steps)
 	slices.Sort(expected)
-	if len(expected) == 1 && strings.HasSuffix(expected[0], " probe") { // in turn
+	if len(expected) == 1 && strings.HasSuffix(expected[0], " probe") { // probes run one after the other
 		expected = steps
 	}
 	if !slices.Equal(steps, expected) {
@@ -111,7 +111,7 @@ func TestRoleStartsInOrderAndStopsInReverse(t *testing.T) {
 
 func TestSuspectTriggersCheck(t *testing.T) {
 	w := newRoleHarness(t, plain("disk"), plain("web", "disk"))
-	w.r.Suspect("disk") // it does not run
+	w.r.Suspect("disk") // the resource is not running
 	w.r.Want(true)
 	w.next("disk start")
 	w.next("web start")
@@ -202,7 +202,7 @@ func TestRoleSurvivesOptionalResourceFailure(t *testing.T) {
 		t.Fatalf("State = %+v, want settled, not failed, and lacking log and tail", s)
 	}
 	w.is("log", Failed, "it failed once: it failed to start: no room")
-	w.pass(time.Minute) // then it may start again
+	w.pass(time.Minute) // then the resource may start again
 	w.next("ip looks-alive", "web looks-alive", "log start")
 	w.next("tail start")
 }
@@ -233,7 +233,7 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	w.next("db stop: it hangs")
 	w.next("db force: it sleeps in the kernel")
 	w.is("db", Stopping, "it cannot be killed: it sleeps in the kernel")
-	w.next() // and its disk stays
+	w.next() // the disk keeps running
 	w.pass(forceRetryInterval)
 	w.next("db force")
 	w.is("db", Offline, "killed because its stop failed: it hangs")
@@ -335,7 +335,7 @@ func playRole(t *testing.T, rnd *rand.Rand) {
 	}
 }
 
-// rolePlay is a role, and the resources that it starts and stops.
+// rolePlay simulates the resources that a Role starts and stops.
 type rolePlay struct {
 	t      *testing.T
 	rnd    *rand.Rand
@@ -344,7 +344,7 @@ type rolePlay struct {
 	wants  bool
 	faults int // failure rate in percent
 	byName map[string]Resource
-	serves map[string]bool // what really runs
+	serves map[string]bool // the resources that are really running
 	said   map[string]bool // the state last reported to the Role
 	busy   map[string]Op
 }
@@ -423,7 +423,7 @@ func (p *rolePlay) step() {
 	}
 	for _, name := range slices.Sorted(keysOf(p.serves)) {
 		if p.rnd.IntN(1000) < p.faults {
-			p.serves[name] = false // it crashes
+			p.serves[name] = false // the resource crashes
 		}
 	}
 	p.now = p.now.Add(time.Duration(p.rnd.IntN(1000)) * time.Millisecond)

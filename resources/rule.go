@@ -15,16 +15,16 @@ type Measure string
 
 // The measures, all in percent.
 const (
-	// Processor is how much of its own CPUs a VM uses.
+	// Processor is the utilization of a VM's own vCPUs.
 	Processor Measure = "processor"
 	// Memory is the share of a VM's configured memory that is resident on its node.
 	Memory Measure = "memory"
-	// Pressure is the share of time in which something on its node waited for CPUs or memory.
+	// Pressure is the share of time in which tasks on a VM's node waited for CPUs or memory.
 	Pressure Measure = "pressure"
 )
 
-// Rule is a rule of the administrator: when a VM is above, or below, a limit for some time, it
-// moves to a node of a class.
+// Rule is a load-balancing rule: when a VM's measurement is above or below a limit for some time, the VM
+// migrates to a node of a class.
 type Rule struct {
 	Name     string
 	Machines string // a name, or a pattern such as sql*

@@ -50,10 +50,10 @@ type Setting struct {
 	Unique bool
 	// AnyCase: values that differ only in case are equal.
 	AnyCase bool
-	// Harmless: an administrator may set it from another computer. With other settings, a node
-	// could be made to run a program as root, so only root on a node may set them.
+	// Harmless is true if a remote administrator may set the setting. Other settings could make a node run a
+	// program as root, so only root on a node may set them.
 	Harmless bool
-	// Use is what the cluster itself does with the value.
+	// Use says how the cluster itself uses the value.
 	Use Use
 	// Since is the database format that introduced the setting; 0: the same as for its type.
 	Since uint32
@@ -63,17 +63,17 @@ type Setting struct {
 	check func(value string) error
 }
 
-// Use is what the cluster does with the value of a setting, beside handing it to the resource.
+// Use says how the cluster uses the value of a setting, in addition to passing it to the resource.
 type Use int
 
 // The uses.
 const (
 	NoUse      Use = iota
 	UseAddress     // an address of the group, on a network of the cluster
-	UseVolume      // the volume on which the group lies
+	UseVolume      // the volume on which the group is stored
 	UseLUN         // a LUN that belongs to the group
 	UseMount       // the directory at which a file system of the group is mounted
-	UsePath        // a directory that may are stored on such a file system
+	UsePath        // a directory that may be on such a file system
 	UseUnit        // a unit of systemd that only the cluster may start
 )
 
@@ -140,7 +140,7 @@ func TypeNamed(name string) (Type, error) {
 	return Type{}, fmt.Errorf("there is no resource type %q; available: %s", name, strings.Join(names, ", "))
 }
 
-// ValueOf returns the setting of a resource that the cluster uses in this way, or an empty string.
+// ValueOf returns the value of the resource's setting that has the given use, or an empty string.
 func ValueOf(typ string, settings map[string]string, use Use) string {
 	for i := range Types {
 		if Types[i].Name != typ {
@@ -402,8 +402,8 @@ var unfenceableAgents = []string{
 	"nvmet-namespace", "nvmet-port", "nvmet-subsystem", "podman", "portblock", "rkt", "scsi2reservation", "sg_persist", "vdo-vol",
 }
 
-// checkService refuses a start command that makes systemd run the service: when the node loses its
-// lease, nobody would end the service in time.
+// checkService refuses a start command that makes systemd run the service, because the service would not be
+// stopped in time when the node loses its lease.
 func checkService(settings map[string]string) error {
 	switch unit, start := settings["unit"], settings["start"]; {
 	case unit == "" && start == "":
