@@ -6,7 +6,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-func TestTakenAddressIsTold(t *testing.T) {
+func TestRemovedAddressIsReported(t *testing.T) {
 	s := &pb.State{Nodes: map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}}, Groups: map[string]*pb.Group{
 		ClusterGroup: {Name: ClusterGroup, Address: "192.0.2.200"},
 		"shop":       {Name: "shop", Type: TypeRole, Resources: []*pb.Resource{{Name: "ip", Type: "address", Settings: map[string]string{"ip": "192.0.2.50"}}}},

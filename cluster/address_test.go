@@ -61,9 +61,9 @@ func TestClusterAddressIsOnANetworkOfItsOwn(t *testing.T) {
 	}
 }
 
-// TestAddressChangesHandsWhenTheLeaseIsOver checks that the address fails over once its owner's lease has
+// TestAddressFailsOverWhenTheLeaseExpires checks that the address fails over once its owner's lease has
 // expired, without key removal.
-func TestAddressChangesHandsWhenTheLeaseIsOver(t *testing.T) {
+func TestAddressFailsOverWhenTheLeaseExpires(t *testing.T) {
 	d := addressed(t)
 	d.refused(move(d, 2), "is up")
 	d.State().Nodes[1].Fence = nil

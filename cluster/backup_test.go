@@ -36,7 +36,7 @@ func (d *db) newestEvent() string {
 	return e.Level + " " + e.Kind + " " + e.Text
 }
 
-func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
+func TestOperationInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 	for why, ask := range map[string]*pb.Command{
 		"it is being moved to another node":   {Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
 		"it is being saved":                   {Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}},
@@ -78,7 +78,7 @@ func TestWhatIsAskedForInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 	}
 }
 
-func TestBackupGoesOnAfterAFailoverWithTheSamePoint(t *testing.T) {
+func TestBackupResumesAfterFailoverWithTheSameRestorePoint(t *testing.T) {
 	d := withTarget(t)
 	d.must(askBackup())
 	d.must(askBackup("sql")) // the queued job serves both requests
@@ -141,7 +141,7 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	}
 }
 
-func TestScheduleQueuesOnceAndTellsWhatWasMissed(t *testing.T) {
+func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	d := withTarget(t)
 	at := func(day, hour int) time.Time { return time.Date(2026, 5, day, hour, 0, 0, 0, time.UTC) }
 	step := func(now time.Time) (n int) {

@@ -98,7 +98,7 @@ func TestProfilesAreSound(t *testing.T) {
 	}
 }
 
-func TestGroupChangesHandsOnlyWhenItsOwnerIsFenced(t *testing.T) {
+func TestGroupFailsOverOnlyWhenItsOwnerIsFenced(t *testing.T) {
 	d := newDB(t)
 	d.refused(assign(1, 1), "s2 owns sql and is up")
 	d.must(down(2, 1))
@@ -123,7 +123,7 @@ func TestGroupChangesHandsOnlyWhenItsOwnerIsFenced(t *testing.T) {
 	d.refused(down(2, 1), "epoch") // a decision about the previous epoch
 }
 
-func TestVolumeChangesHandsOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
+func TestVolumeFailsOverOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
 	d := newDB(t)
 	take := &pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}}
 	d.refused(take, "is up")
@@ -156,7 +156,7 @@ func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	}
 }
 
-func TestMigrationToANodeThatDiesStaysHome(t *testing.T) {
+func TestVMStaysOnSourceWhenTargetDies(t *testing.T) {
 	d := newDB(t)
 	id := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2}}})
@@ -372,7 +372,7 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	d.refused(got.Commands[0], "term 6")
 }
 
-func TestNodeThatCountsAsDeadStopsAndSaysSo(t *testing.T) {
+func TestNodeDeclaredDeadStopsAndReportsIt(t *testing.T) {
 	d := newDB(t)
 	d.must(down(2, 1))
 	acts := Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true})
@@ -435,7 +435,7 @@ func TestSilentClusterdAloneCostsNothing(t *testing.T) {
 	}
 }
 
-func TestAgentStartsOnlyWhatIsItsOwn(t *testing.T) {
+func TestAgentStartsOnlyItsOwnGroups(t *testing.T) {
 	d := newDB(t)
 	key := Key(KeyTag("c1"), 2, 1)
 	local := func() Local {

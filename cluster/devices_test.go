@@ -8,10 +8,10 @@ import (
 	"quorate/resources"
 )
 
-// TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt checks that placement rejects a node without the VM's
+// TestPlacementRequiresTheVMsFirmware checks that placement rejects a node without the VM's
 // firmware, with a reason that names the node and the package. A node that has not reported its hardware is
 // accepted.
-func TestNodeWithoutAFirmwareGetsNoMachineThatNeedsIt(t *testing.T) {
+func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 	s := &pb.State{}
 	node := func(h *pb.Hardware) *pb.Node { return &pb.Node{Name: "s2", Facts: &pb.NodeFacts{Hardware: h}} }
 	g := &pb.Group{Name: "dc1", Cards: &pb.Cards{Hardware: []string{resources.HardwareUEFI, resources.HardwareTPM, "of a later version"}}}

@@ -12,9 +12,9 @@ func disarmFor(length time.Duration) *pb.Command {
 	return &pb.Command{AtMs: 9, Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds(), Why: "the switch is replaced"}}}
 }
 
-// TestDisarmedClusterTakesNobodyForDead checks that a failed node stays up until the disarm period ends, and
+// TestDisarmedClusterDeclaresNoNodeDead checks that a failed node stays up until the disarm period ends, and
 // then fails over at once.
-func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
+func TestDisarmedClusterDeclaresNoNodeDead(t *testing.T) {
 	d := newDB(t)
 	c := NewController(normal)
 	cut := t0.Add(time.Minute)
@@ -54,9 +54,9 @@ func TestDisarmedClusterTakesNobodyForDead(t *testing.T) {
 	}
 }
 
-// TestDisarmedTimeGoesOnWithTheNextLeader checks that a new leader continues from the committed remaining
+// TestDisarmCountdownSurvivesLeaderChange checks that a new leader continues from the committed remaining
 // time, regardless of clocks.
-func TestDisarmedTimeGoesOnWithTheNextLeader(t *testing.T) {
+func TestDisarmCountdownSurvivesLeaderChange(t *testing.T) {
 	d := newDB(t)
 	d.must(disarmFor(10 * time.Minute))
 	spent := time.Duration(0)
@@ -134,8 +134,8 @@ func TestDisarmedClusterMovesNothing(t *testing.T) {
 	}
 }
 
-// TestDrainRestsWhileDisarmed checks that a drain pauses while the cluster is disarmed.
-func TestDrainRestsWhileDisarmed(t *testing.T) {
+// TestDrainPausesWhileDisarmed checks that a drain pauses while the cluster is disarmed.
+func TestDrainPausesWhileDisarmed(t *testing.T) {
 	w := newTown(t)
 	w.must(disarmFor(20 * time.Second))
 	w.drain(0)

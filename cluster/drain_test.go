@@ -259,9 +259,9 @@ func TestDrainSurvivesItsLeader(t *testing.T) {
 	}
 }
 
-// TestDrainWaitsForRoomAndSaysSo checks that a drain reports missing capacity and continues once there is
+// TestDrainReportsMissingCapacity checks that a drain reports missing capacity and continues once there is
 // some.
-func TestDrainWaitsForRoomAndSaysSo(t *testing.T) {
+func TestDrainReportsMissingCapacity(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
 	w.drain(0)
@@ -303,9 +303,9 @@ func TestDrainForces(t *testing.T) {
 	}
 }
 
-// TestStoppedMachineStartsWhereThereIsRoom checks that a VM stopped for a drain starts elsewhere when
+// TestStoppedVMStartsOnANodeWithCapacity checks that a VM stopped for a drain starts elsewhere when
 // possible, and fails back.
-func TestStoppedMachineStartsWhereThereIsRoom(t *testing.T) {
+func TestStoppedVMStartsOnANodeWithCapacity(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
 	w.drain(pb.DrainForce_DRAIN_FORCE_STOP)
@@ -344,9 +344,9 @@ func TestMachineThatCannotMoveStartsElsewhere(t *testing.T) {
 	})
 }
 
-// TestHeldMachineIsTheAdministrators checks that the end of a drain does not start a VM that an administrator
+// TestResumeRespectsManualStartOrStop checks that the end of a drain does not start a VM that an administrator
 // has started or stopped meanwhile.
-func TestHeldMachineIsTheAdministrators(t *testing.T) {
+func TestResumeRespectsManualStartOrStop(t *testing.T) {
 	w := newTown(t)
 	w.room(3072, 8192, 1024)
 	w.drain(pb.DrainForce_DRAIN_FORCE_STOP)
@@ -359,9 +359,9 @@ func TestHeldMachineIsTheAdministrators(t *testing.T) {
 	}
 }
 
-// TestMoveThatFailsIsTriedElsewhere checks that a failed migration is retried on other nodes with backoff,
+// TestFailedMigrationIsRetriedElsewhere checks that a failed migration is retried on other nodes with backoff,
 // and that the drain reports it.
-func TestMoveThatFailsIsTriedElsewhere(t *testing.T) {
+func TestFailedMigrationIsRetriedElsewhere(t *testing.T) {
 	w := newTown(t)
 	w.refuses[1] = true
 	w.drain(0)
@@ -406,8 +406,8 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // the node returns with the volume that it coordinates
 }
 
-// TestDrainedIsNotStatedBeforeItIsSo checks that NodeDrained is refused while something is left on the node.
-func TestDrainedIsNotStatedBeforeItIsSo(t *testing.T) {
+// TestNodeDrainedIsRefusedUntilTheNodeIsEmpty checks that NodeDrained is refused while something is left on the node.
+func TestNodeDrainedIsRefusedUntilTheNodeIsEmpty(t *testing.T) {
 	w := newTown(t)
 	said := &pb.Command{Kind: &pb.Command_NodeDrained{NodeDrained: &pb.NodeDrained{Node: 2, Epoch: 1}}}
 	w.refused(said, "not being drained")

@@ -51,9 +51,9 @@ func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 	}
 }
 
-// TestNodeThatCannotOpenAVolumeHoldsNobodyUp checks that a new coordinator stops waiting for a node that
+// TestNodeThatCannotOpenAVolumeDoesNotBlockIt checks that a new coordinator stops waiting for a node that
 // returned without a path to the LUN.
-func TestNodeThatCannotOpenAVolumeHoldsNobodyUp(t *testing.T) {
+func TestNodeThatCannotOpenAVolumeDoesNotBlockIt(t *testing.T) {
 	d := newDB(t)
 	d.State().Volumes["Volume1"].ReadyEpoch = 1
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 1, SaidStopped: true}}})

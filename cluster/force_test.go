@@ -39,9 +39,9 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	}
 }
 
-// TestForcedEpochsLieBeyondWhatWasLost checks that Force raises all epochs above any that the other nodes may
+// TestForceRaisesEpochsAboveLostOnes checks that Force raises all epochs above any that the other nodes may
 // have reached, and that the node first stops and reports that.
-func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
+func TestForceRaisesEpochsAboveLostOnes(t *testing.T) {
 	d := newDB(t)
 	own := d.s.Nodes[1].Epoch
 	const at = 1_800_000_000
@@ -72,8 +72,8 @@ func TestForcedEpochsLieBeyondWhatWasLost(t *testing.T) {
 	}
 }
 
-// TestForceCallsMovesOff checks that Force cancels all migrations.
-func TestForceCallsMovesOff(t *testing.T) {
+// TestForceCancelsMigrations checks that Force cancels all migrations.
+func TestForceCancelsMigrations(t *testing.T) {
 	for to, from := range map[uint64]uint64{1: 2, 2: 1} {
 		d := newDB(t)
 		g := d.s.Groups["sql"]
@@ -109,7 +109,7 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 	}
 }
 
-func TestForceGivesNoNumberOutTwice(t *testing.T) {
+func TestForceNeverReusesAnID(t *testing.T) {
 	add := func(d *db) uint64 {
 		return d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}}).Number
 	}

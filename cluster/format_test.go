@@ -283,8 +283,8 @@ func TestNoUnknownValueIsApplied(t *testing.T) {
 	}
 }
 
-// TestDatabaseOfBeforeTheFirstReleaseIsRefused checks that Restore rejects a pre-release format.
-func TestDatabaseOfBeforeTheFirstReleaseIsRefused(t *testing.T) {
+// TestPreReleaseDatabaseIsRefused checks that Restore rejects a pre-release format.
+func TestPreReleaseDatabaseIsRefused(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = OldestFormat - 1
 	snap, err := d.Snapshot()
@@ -310,9 +310,9 @@ func TestDatabaseOfALaterFormatIsRefused(t *testing.T) {
 	}
 }
 
-// TestWhatAnOlderNodeDoesNotKnowSurvivesIt checks that an older node preserves unknown fields in snapshots
+// TestOlderNodePreservesUnknownFields checks that an older node preserves unknown fields in snapshots
 // and in messages that commands store.
-func TestWhatAnOlderNodeDoesNotKnowSurvivesIt(t *testing.T) {
+func TestOlderNodePreservesUnknownFields(t *testing.T) {
 	d := newDB(t)
 	facts := &pb.NodeFacts{Version: "later"}
 	unknownField(facts)
@@ -348,9 +348,9 @@ func canFormat(node uint64, format uint32) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: &pb.NodeFacts{Version: "v", Format: format}}}}
 }
 
-// TestFormatMovesWhenAllNodesCan checks that the format is upgraded once all nodes support it, and that older
+// TestFormatIsUpgradedWhenAllNodesSupportIt checks that the format is upgraded once all nodes support it, and that older
 // nodes can then no longer join.
-func TestFormatMovesWhenAllNodesCan(t *testing.T) {
+func TestFormatIsUpgradedWhenAllNodesSupportIt(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Format = OldestFormat
 	upgrade := func(to uint32) *pb.Command {

@@ -92,8 +92,8 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 	}
 }
 
-// TestLeavingIsGivenUp checks that a node stays in service after its removal is cancelled.
-func TestLeavingIsGivenUp(t *testing.T) {
+// TestNodeRemovalIsCancelled checks that a node stays in service after its removal is cancelled.
+func TestNodeRemovalIsCancelled(t *testing.T) {
 	d := newDB(t)
 	d.must(down(2, 1))
 	d.must(leave(2, false))

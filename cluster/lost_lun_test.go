@@ -76,9 +76,9 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	}
 }
 
-// TestNodeThatStoppedButForALUNSaysSo checks that a node's stop report fences it on the disks without writes
+// TestNodeReportsAPartialStop checks that a node's stop report fences it on the disks without writes
 // in flight.
-func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
+func TestNodeReportsAPartialStop(t *testing.T) {
 	d := dbWithTwoDisks(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true, Unsettled: []string{"w"}}}})
 	f := d.State().Nodes[2].Fence
@@ -88,9 +88,9 @@ func TestNodeThatStoppedButForALUNSaysSo(t *testing.T) {
 	d.must(assign(1, 1))
 }
 
-// TestMachineOnALostLUNCanBeGivenUp checks that an administrator can stop and remove a VM, and then its
+// TestVMOnALostLUNCanBeRemoved checks that an administrator can stop and remove a VM, and then its
 // volume, although its node is dead and no other node can take it over.
-func TestMachineOnALostLUNCanBeGivenUp(t *testing.T) {
+func TestVMOnALostLUNCanBeRemoved(t *testing.T) {
 	remove := &pb.Command{Kind: &pb.Command_GroupRemove{GroupRemove: &pb.GroupRemove{Name: "sql"}}}
 	for _, evicted := range []bool{false, true} {
 		d := newDB(t)

@@ -129,9 +129,9 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	d.refused(report(2), "epoch")
 }
 
-// TestNodedIsToldWhomToAsk checks that noded is reconfigured when nodes or addresses change, not only at a
+// TestNodedGetsCurrentLeasePeers checks that noded is reconfigured when nodes or addresses change, not only at a
 // new epoch.
-func TestNodedIsToldWhomToAsk(t *testing.T) {
+func TestNodedGetsCurrentLeasePeers(t *testing.T) {
 	d := networked(t)
 	peers := LeasePeers(d.State())
 	local := Local{Node: 1, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, KeeperPeers: peers}

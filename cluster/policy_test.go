@@ -8,7 +8,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-func TestWordsOfPolicies(t *testing.T) {
+func TestParseAndFormatPolicies(t *testing.T) {
 	for _, word := range []string{"high", "medium", "low", "no-auto-start"} {
 		if p, err := ParsePriority(word); err != nil || PriorityOf(p) != word {
 			t.Errorf("ParsePriority(%q) = %v, %v, want a round trip", word, p, err)

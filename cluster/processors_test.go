@@ -9,8 +9,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestClusterHasAProcessorModel checks the default CPU model and changing it.
-func TestClusterHasAProcessorModel(t *testing.T) {
+// TestClusterHasACPUModel checks the default CPU model and changing it.
+func TestClusterHasACPUModel(t *testing.T) {
 	d := newDB(t)
 	set := func(model string) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{CpuModel: &model}}}
@@ -72,9 +72,9 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	}
 }
 
-// TestMachineRunsNotWhereItsProcessorIsLacking checks that migration targets are judged by the CPU model that
+// TestVMDoesNotMigrateToANodeWithoutItsCPUModel checks that migration targets are judged by the CPU model that
 // the VM was started with.
-func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
+func TestVMDoesNotMigrateToANodeWithoutItsCPUModel(t *testing.T) {
 	n := &pb.Node{Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}}}
 	for model, want := range map[string]string{
 		"": "", "x86-64-v2": "", "host": "", "EPYC": "s2 lacks sha-ni, avx2", "EPYC,-avx2": "s2 lacks sha-ni",
@@ -89,9 +89,9 @@ func TestMachineRunsNotWhereItsProcessorIsLacking(t *testing.T) {
 	}
 }
 
-// TestProcessorThatAMachineWasStartedWithIsReported checks that a VM's CPU model is reported, and reported
+// TestStartedCPUModelIsReported checks that a VM's CPU model is reported, and reported
 // again if it differs after a migration or a start.
-func TestProcessorThatAMachineWasStartedWithIsReported(t *testing.T) {
+func TestStartedCPUModelIsReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true, CPUModel: "EPYC", CPUFrom: CPUFromCluster}}}
 	online := pb.GroupState_GROUP_STATE_ONLINE
@@ -112,7 +112,7 @@ func TestProcessorThatAMachineWasStartedWithIsReported(t *testing.T) {
 	}
 }
 
-func TestProcessorsOfNodesThatStay(t *testing.T) {
+func TestProcessorsOmitsLeavingNodes(t *testing.T) {
 	s := &pb.State{Nodes: map[uint64]*pb.Node{2: {Name: "s2", Leaving: true}, 1: {Name: "s1", Facts: &pb.NodeFacts{Accelerator: "kvm", CpuVendor: "V"}}, 3: {Name: "s3"}}}
 	var names []string
 	for _, p := range Processors(s) {

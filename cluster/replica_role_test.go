@@ -172,7 +172,7 @@ func TestNewLeaderSaysFirstWhetherTheSiteWasDown(t *testing.T) {
 	}
 }
 
-func TestHandoverThatFailsLetsTheMachineRunOn(t *testing.T) {
+func TestVMKeepsRunningAfterFailedHandover(t *testing.T) {
 	a, b := twoSites(t)
 	a.must(handOverStep(false, ""))
 	a.refused(desire("sql", pb.Desire_DESIRE_STARTED), "being handed over")
@@ -185,7 +185,7 @@ func TestHandoverThatFailsLetsTheMachineRunOn(t *testing.T) {
 	a.refused(&pb.Command{Kind: &pb.Command_PeerRemove{PeerRemove: &pb.PeerRemove{Name: "b"}}}, "replica disable sql")
 }
 
-func TestLateReplicaIsToldOfOnce(t *testing.T) {
+func TestLateReplicaIsReportedOnce(t *testing.T) {
 	a, b := twoSites(t)
 	kinds := func(after time.Duration) (out []string) {
 		seen := len(b.State().Events)
@@ -220,9 +220,9 @@ func TestInvitationWorksOnce(t *testing.T) {
 	d.refused(add("c", "s", 1), "already used, or has expired")
 }
 
-// TestPointsOfAReplicaAreThinned checks that after a day of restore points every five minutes, all from the
+// TestReplicaRestorePointsAreThinned checks that after a day of restore points every five minutes, all from the
 // last hour and one from each earlier hour are kept.
-func TestPointsOfAReplicaAreThinned(t *testing.T) {
+func TestReplicaRestorePointsAreThinned(t *testing.T) {
 	var times []time.Time
 	start := time.Date(2026, 1, 1, 0, 2, 0, 0, time.UTC)
 	for n := range 2 * 288 {

@@ -100,8 +100,8 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	}
 }
 
-// TestSaveThatIsCalledOff checks that a start, a stop, a new owner or a crash cancels a save.
-func TestSaveThatIsCalledOff(t *testing.T) {
+// TestSaveIsCancelled checks that a start, a stop, a new owner or a crash cancels a save.
+func TestSaveIsCancelled(t *testing.T) {
 	for name, end := range map[string]func(*db){
 		"start": func(d *db) { d.must(desire("sql", pb.Desire_DESIRE_STARTED)) },
 		"stop":  func(d *db) { d.must(desire("sql", pb.Desire_DESIRE_STOPPED)) },
@@ -583,11 +583,11 @@ func newStage(t *testing.T, pick func(int) int) *stage {
 	return x
 }
 
-// TestSaveAndStartWhateverCrashes saves and resumes a VM with up to three faults at any step: a killed
+// TestSaveAndResumeSurviveCrashes saves and resumes a VM with up to three faults at any step: a killed
 // clusterd, a lost node, a full volume, a lost response or a late commit. It checks that the VM never runs
 // twice or with memory older than its disk, loses its memory only with a node, and finally runs with nothing
 // left over.
-func TestSaveAndStartWhateverCrashes(t *testing.T) {
+func TestSaveAndResumeSurviveCrashes(t *testing.T) {
 	for _, to := range []uint64{0, 1} {
 		runs := plays(3, func(pick func(int) int) {
 			x := newStage(t, pick)

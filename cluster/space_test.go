@@ -94,9 +94,9 @@ func TestFullVolumeReportsAtOnce(t *testing.T) {
 	}
 }
 
-// TestMachineOnAFullVolumeGoesOnWhenThereIsRoom checks that a paused VM resumes automatically once there is
+// TestVMOnAFullVolumeResumesWithFreeSpace checks that a paused VM resumes automatically once there is
 // free space.
-func TestMachineOnAFullVolumeGoesOnWhenThereIsRoom(t *testing.T) {
+func TestVMOnAFullVolumeResumesWithFreeSpace(t *testing.T) {
 	d := newDB(t)
 	const size = 1 << 30
 	l := at(d, 2)

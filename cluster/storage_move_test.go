@@ -124,9 +124,9 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.must(storageStart("Volume1")) // move the VM back
 }
 
-// TestSwitchCountsOnlyForTheCopyThatWasMade checks that a proposed switch is refused if anything happened to
+// TestStaleStorageSwitchIsRefused checks that a proposed switch is refused if anything happened to
 // the VM after the copy.
-func TestSwitchCountsOnlyForTheCopyThatWasMade(t *testing.T) {
+func TestStaleStorageSwitchIsRefused(t *testing.T) {
 	for what, happens := range map[string]func(*db, uint64){
 		"it is given up":        func(d *db, id uint64) { d.must(StorageFailed("sql", id, "the administrator gave it up")) },
 		"the VM restarts":       func(d *db, _ uint64) { d.must(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) },
@@ -160,8 +160,8 @@ func failOver(d *db) {
 	d.must(assign(1, 1))
 }
 
-// TestCopyThatWasLeftIsGivenUp checks that an interrupted copy is failed and removed.
-func TestCopyThatWasLeftIsGivenUp(t *testing.T) {
+// TestInterruptedCopyIsAbandoned checks that an interrupted copy is failed and removed.
+func TestInterruptedCopyIsAbandoned(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
 	move := only[MoveStorage](t, d.storageActs(2, running))

@@ -10,7 +10,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-func TestTrashGivesUpTheOldestAndNoMoreThanNeeded(t *testing.T) {
+func TestTrashEvictsOldestEntriesAsNeeded(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const now = 100
 		var entries []TrashEntry
@@ -33,7 +33,7 @@ func TestTrashGivesUpTheOldestAndNoMoreThanNeeded(t *testing.T) {
 	})
 }
 
-func TestTrashGivesWayBeforeMachinesPause(t *testing.T) {
+func TestTrashIsEmptiedBeforeVMsPause(t *testing.T) {
 	for _, v := range []*pb.Volume{{}, {Directory: "/mnt"}} {
 		for _, size := range []int64{0, 200 << 20, 1 << 50} {
 			if got := TrashReserve(v, size); got <= RoomToResume {
@@ -43,7 +43,7 @@ func TestTrashGivesWayBeforeMachinesPause(t *testing.T) {
 	}
 }
 
-func TestTimeOfTheTrash(t *testing.T) {
+func TestTrashRetention(t *testing.T) {
 	d := newDB(t)
 	set := func(ms int64) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: ms}}}

@@ -29,9 +29,9 @@ func certificates(s *pb.State) (out []string) {
 	return out
 }
 
-// TestAuthorityIsReplacedStepByStep checks that each step of a CA rotation waits for every node, even one
+// TestCAIsRotatedStepByStep checks that each step of a CA rotation waits for every node, even one
 // that is down, so that no node sees an untrusted certificate.
-func TestAuthorityIsReplacedStepByStep(t *testing.T) {
+func TestCAIsRotatedStepByStep(t *testing.T) {
 	d := newDB(t)
 	d.refused(authority("new", ""), "no CA ID")
 	if TrustStep(d.State()) != nil || Signers(d.State()) != nil {
@@ -71,9 +71,9 @@ func TestAuthorityIsReplacedStepByStep(t *testing.T) {
 	}
 }
 
-// TestAuthorityWhoseKeyIsLostIsReplaced checks that a CA whose key is lost can be replaced, although a node
+// TestCAWithLostKeyIsReplaced checks that a CA whose key is lost can be replaced, although a node
 // may present a certificate from it.
-func TestAuthorityWhoseKeyIsLostIsReplaced(t *testing.T) {
+func TestCAWithLostKeyIsReplaced(t *testing.T) {
 	d := newDB(t)
 	lost := d.must(authority("lost", "old")).Number
 	follows(d, 1, &pb.NodeTrust{Has: lost, Shows: lost, Signs: lost})
@@ -101,7 +101,7 @@ func TestAuthorityWhoseKeyIsLostIsReplaced(t *testing.T) {
 	}
 }
 
-func TestTwoNodesHaveTheAuthoritysKey(t *testing.T) {
+func TestTwoNodesHoldTheCAKey(t *testing.T) {
 	s := &pb.State{Cluster: &pb.Cluster{Trust: &pb.Trust{Authorities: []*pb.Authority{{Id: 1}}}}, Nodes: map[uint64]*pb.Node{}}
 	for _, step := range []struct {
 		change func()
@@ -121,7 +121,7 @@ func TestTwoNodesHaveTheAuthoritysKey(t *testing.T) {
 	}
 }
 
-func TestWithWhichNodeTheKeyWouldBeLost(t *testing.T) {
+func TestLastHolderOfTheCAKey(t *testing.T) {
 	has := func(key uint64, leaving bool) *pb.Node {
 		return &pb.Node{Leaving: leaving, Facts: &pb.NodeFacts{Trust: &pb.NodeTrust{Signs: key}}}
 	}
@@ -180,9 +180,9 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "nobody"}}}, "user list")
 }
 
-// TestGossipsKeyChangesWhenANodeHasLeft checks that the first proposed gossip key wins, and that a key lost
+// TestGossipKeyChangesWhenANodeHasLeft checks that the first proposed gossip key wins, and that a key lost
 // with its node is replaced.
-func TestGossipsKeyChangesWhenANodeHasLeft(t *testing.T) {
+func TestGossipKeyChangesWhenANodeHasLeft(t *testing.T) {
 	d := newDB(t)
 	key := func(generation uint64, hash string) *pb.Command {
 		return &pb.Command{Kind: &pb.Command_GossipKey{GossipKey: &pb.GossipKey{Generation: generation, Hash: []byte(hash)}}}
@@ -254,9 +254,9 @@ func (c *trustingNodes) do(id uint64, act TrustAction) {
 	follows(c.d, id, &pb.NodeTrust{Has: max(n.Next, n.Shows), Shows: n.Shows, Signs: n.Signs})
 }
 
-// TestNodesFollowTheAuthority checks that three nodes, acting in any order, rotate from a CA whose key all of
+// TestNodesFollowACARotation checks that three nodes, acting in any order, rotate from a CA whose key all of
 // them hold to a new CA whose key two of them hold.
-func TestNodesFollowTheAuthority(t *testing.T) {
+func TestNodesFollowACARotation(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 3}}})

@@ -8,8 +8,8 @@ import (
 	"quorate/quorum"
 )
 
-// TestNoNodeIsTakenThatTheMajorityNeeds checks that an update leaves three of five votes available.
-func TestNoNodeIsTakenThatTheMajorityNeeds(t *testing.T) {
+// TestUpdateKeepsQuorum checks that an update leaves three of five votes available.
+func TestUpdateKeepsQuorum(t *testing.T) {
 	const witness = 1 << 32
 	for name, c := range map[string]struct {
 		voters, here  []uint64
@@ -34,8 +34,8 @@ func TestNoNodeIsTakenThatTheMajorityNeeds(t *testing.T) {
 	}
 }
 
-// TestUnwellNodeGetsNothingBack checks the reasons why a node is considered unhealthy after an update.
-func TestUnwellNodeGetsNothingBack(t *testing.T) {
+// TestUnhealthyNodeGetsNoFailback checks the reasons why a node is considered unhealthy after an update.
+func TestUnhealthyNodeGetsNoFailback(t *testing.T) {
 	up := func() *pb.State {
 		s := &pb.State{Cluster: &pb.Cluster{Id: "c"}, Nodes: map[uint64]*pb.Node{}, Volumes: map[string]*pb.Volume{}}
 		for id := range uint64(2) {
@@ -100,9 +100,9 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 	}
 }
 
-// TestSettingsOfTheBalanceAreReadAsTheyAreWritten checks that load-balancing settings survive formatting and
+// TestBalanceSettingsRoundTrip checks that load-balancing settings survive formatting and
 // parsing.
-func TestSettingsOfTheBalanceAreReadAsTheyAreWritten(t *testing.T) {
+func TestBalanceSettingsRoundTrip(t *testing.T) {
 	for _, word := range []string{"off", "rules", "low", "medium", "high"} {
 		if l, err := ParseBalanceLevel(word); err != nil || BalanceLevelOf(l) != word {
 			t.Errorf("the level %s is read as %v, %v", word, l, err)

@@ -79,8 +79,8 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 	d.refused(user("rita", "1", pb.UserRole_USER_ROLE_READER, ""), "cluster upgrade")
 }
 
-// TestRevokedUsersLeaveRoomForOthers checks that revoked users do not use up the limit on certificates.
-func TestRevokedUsersLeaveRoomForOthers(t *testing.T) {
+// TestRevokedUsersDoNotCountTowardsTheLimit checks that revoked users do not use up the limit on certificates.
+func TestRevokedUsersDoNotCountTowardsTheLimit(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
 	for i := range maxAdministrators {
@@ -91,9 +91,9 @@ func TestRevokedUsersLeaveRoomForOthers(t *testing.T) {
 	d.must(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""))
 }
 
-// TestEventsSayWhoAsked checks that events name the requesting user, and no user for the cluster's own
+// TestEventsNameTheRequestingUser checks that events name the requesting user, and no user for the cluster's own
 // actions.
-func TestEventsSayWhoAsked(t *testing.T) {
+func TestEventsNameTheRequestingUser(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
 	d.must(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""))

@@ -146,9 +146,9 @@ func TestNetworkOnANode(t *testing.T) {
 	}
 }
 
-// TestMachineGoesWhereItsNetworkIs checks that failover prefers nodes with the VM's network, and falls back
+// TestFailoverPrefersNodesWithTheVMsNetwork checks that failover prefers nodes with the VM's network, and falls back
 // to others.
-func TestMachineGoesWhereItsNetworkIs(t *testing.T) {
+func TestFailoverPrefersNodesWithTheVMsNetwork(t *testing.T) {
 	s := &pb.State{
 		Nodes:           map[uint64]*pb.Node{},
 		Volumes:         map[string]*pb.Volume{"v": {Status: map[uint64]*pb.VolumeStatus{}}},
@@ -172,8 +172,8 @@ func TestMachineGoesWhereItsNetworkIs(t *testing.T) {
 	}
 }
 
-// TestCardsAreReported checks that a VM's NICs are reported, and that their removal is reported too.
-func TestCardsAreReported(t *testing.T) {
+// TestNICsAreReported checks that a VM's NICs are reported, and that their removal is reported too.
+func TestNICsAreReported(t *testing.T) {
 	g := &pb.Group{Name: "sql", Epoch: 3}
 	l := Local{Node: 1, Machines: map[string]LocalMachine{"sql": {Running: true}}}
 	step := func(want int) {

@@ -17,9 +17,9 @@ func letGo(epoch, node, nodeEpoch uint64) *pb.Command {
 	return &pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: "Volume1", Epoch: epoch, Node: node, NodeEpoch: nodeEpoch}}}
 }
 
-// TestVolumeMovesWhenItsCoordinatorHasLetGo checks that a planned coordinator move completes only after the
+// TestCoordinatorMovesAfterRelease checks that a planned coordinator move completes only after the
 // release.
-func TestVolumeMovesWhenItsCoordinatorHasLetGo(t *testing.T) {
+func TestCoordinatorMovesAfterRelease(t *testing.T) {
 	d := newDB(t)
 	d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, ServingEpoch: 1}}})
 	d.refused(moveVolume(2), "already")

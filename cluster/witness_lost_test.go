@@ -8,9 +8,9 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// TestLostWitnessIsToldOnce checks that each loss of the witness causes one event, even across a leader
+// TestLostWitnessIsReportedOnce checks that each loss of the witness causes one event, even across a leader
 // change.
-func TestLostWitnessIsToldOnce(t *testing.T) {
+func TestLostWitnessIsReportedOnce(t *testing.T) {
 	d := newDB(t)
 	told := func(w *WitnessWatch, at time.Duration, host uint64) bool {
 		cmd := w.Step(t0.Add(at), d.State(), host, "its LUN is gone")

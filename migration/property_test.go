@@ -21,9 +21,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestNeverBothNeverNone checks that the VM runs on exactly one node after random events and faults in any
+// TestVMRunsOnExactlyOneNode checks that the VM runs on exactly one node after random events and faults in any
 // order.
-func TestNeverBothNeverNone(t *testing.T) {
+func TestVMRunsOnExactlyOneNode(t *testing.T) {
 	outcomes := map[Outcome]int{}
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)

@@ -338,9 +338,9 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestCheckLooksForTheFilesOfAMachine checks that a file that is missing or different on the target prevents
+// TestCheckRequiresTheVMsFiles checks that a file that is missing or different on the target prevents
 // the migration, and that older nodes, which report no files, pass.
-func TestCheckLooksForTheFilesOfAMachine(t *testing.T) {
+func TestCheckRequiresTheVMsFiles(t *testing.T) {
 	const iso = "/root/install.iso"
 	for what, c := range map[string]struct {
 		from, to map[string]int64

@@ -147,9 +147,9 @@ func TestRoleRestartsWhatFailed(t *testing.T) {
 	w.next("ip start")
 }
 
-// TestRoleThatCanOnlyRunElsewhereIsGivenUpAtOnce checks that such a group fails without restarts, unless the
+// TestGroupThatCanOnlyRunElsewhereFailsAtOnce checks that such a group fails without restarts, unless the
 // failed resource is optional or is being stopped.
-func TestRoleThatCanOnlyRunElsewhereIsGivenUpAtOnce(t *testing.T) {
+func TestGroupThatCanOnlyRunElsewhereFailsAtOnce(t *testing.T) {
 	stays := plain("log")
 	stays.Stays = true
 	w := newRoleHarness(t, plain("disk"), plain("web", "disk"), stays)
@@ -240,7 +240,7 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	w.next("disk stop")
 }
 
-func TestStartIsGivenUpWhenItIsNotWantedAnyMore(t *testing.T) {
+func TestUnwantedStartIsCancelled(t *testing.T) {
 	w := newRoleHarness(t, plain("web"))
 	w.r.Want(true)
 	w.next("web start...")
@@ -254,9 +254,9 @@ func TestStartIsGivenUpWhenItIsNotWantedAnyMore(t *testing.T) {
 	}
 }
 
-// TestRoleIsFoundAgain checks that a new process probes the resources, and starts and stops nothing until the
+// TestNewProcessProbesResources checks that a new process probes the resources, and starts and stops nothing until the
 // desired state is set.
-func TestRoleIsFoundAgain(t *testing.T) {
+func TestNewProcessProbesResources(t *testing.T) {
 	w := &roleHarness{t: t, r: NewRole([]Resource{plain("ip"), plain("web", "ip")}), now: time.Unix(1000, 0)}
 	w.r.Recall("web", []time.Time{w.now.Add(-time.Second)}, "crashed")
 	w.r.Next(w.now)

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestRulesAreReadAsTheyAreWritten(t *testing.T) {
+func TestRulesRoundTrip(t *testing.T) {
 	text := "hot: when sql* processor over 80% for 5m move to big\nidle: when vWS08-SQL01 memory under 10% for 1h30m move to small\nstuck: when * pressure over 25% for 90s move to quiet"
 	rules, err := ParseRules("# of the databases\n\n" + text + "\n")
 	if err != nil {
