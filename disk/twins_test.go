@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestFaultyLosesAnswers checks that an error injected before an operation prevents it, and an error injected
+// TestFaultyLosesResponses checks that an error injected before an operation prevents it, and an error injected
 // afterwards does not.
-func TestFaultyLosesAnswers(t *testing.T) {
+func TestFaultyLosesResponses(t *testing.T) {
 	ctx := context.Background()
 	boom := errors.New("boom")
 	var at bool

@@ -18,9 +18,9 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestStartingMachineIsNotReportedOff checks that a VM that is being started and has no process yet is not
+// TestStartingVMIsNotReportedOff checks that a VM that is being started and has no process yet is not
 // reported as off.
-func TestStartingMachineIsNotReportedOff(t *testing.T) {
+func TestStartingVMIsNotReportedOff(t *testing.T) {
 	host, err := vm.NewHost(vm.Options{RunDir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
@@ -42,9 +42,9 @@ func TestStartingMachineIsNotReportedOff(t *testing.T) {
 	}
 }
 
-// TestMachineAdoptedDuringScanIsKept checks that a process scan does not close the monitor of a VM that was
+// TestVMAdoptedDuringScanIsKept checks that a process scan does not close the monitor of a VM that was
 // started meanwhile, which a migration is using.
-func TestMachineAdoptedDuringScanIsKept(t *testing.T) {
+func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	host, settings, root := smallMachine(t)
 	a := &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{})}
 	a.World.Machines = machines{a}

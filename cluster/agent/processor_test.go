@@ -12,9 +12,9 @@ import (
 	"quorate/resources/vm"
 )
 
-// TestMachineMovesToNodesOfAnEarlierVersion checks that a VM's running settings contain nothing unknown to
+// TestVMMigratesToNodesOfAnEarlierVersion checks that a VM's running settings contain nothing unknown to
 // older nodes while the cluster may have such nodes.
-func TestMachineMovesToNodesOfAnEarlierVersion(t *testing.T) {
+func TestVMMigratesToNodesOfAnEarlierVersion(t *testing.T) {
 	s := &Server{current: func() *Agent { return nil }}
 	s.cpu.known = &vm.Processor{}
 	a := &Agent{Config: Config{Server: s, Log: zap.NewNop(), DB: replica.New()}}

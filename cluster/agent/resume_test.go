@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// TestMachineWhoseDiskFailsStaysPausedForLonger checks that each failed resume doubles the delay, up to a
+// TestVMWithFailingDiskStaysPausedLonger checks that each failed resume doubles the delay, up to a
 // limit.
-func TestMachineWhoseDiskFailsStaysPausedForLonger(t *testing.T) {
+func TestVMWithFailingDiskStaysPausedLonger(t *testing.T) {
 	now := time.Unix(0, 0)
 	var r retry
 	for _, want := range []time.Duration{resumeFirst, 2 * resumeFirst, 4 * resumeFirst} {

@@ -132,9 +132,9 @@ func (k leased) Status(context.Context, *connect.Request[keeperpb.StatusRequest]
 	return connect.NewResponse(&keeperpb.StatusResponse{NodeEpoch: k.epoch, Lease: &keeperpb.LeaseStatus{Valid: k.valid}}), nil
 }
 
-// TestMachineThatNodedKilledHasNotShutDown checks that an exit after a lost lease is not reported as a guest
+// TestVMKilledByNodedIsNotAGuestShutdown checks that an exit after a lost lease is not reported as a guest
 // shutdown, even if one was requested.
-func TestMachineThatNodedKilledHasNotShutDown(t *testing.T) {
+func TestVMKilledByNodedIsNotAGuestShutdown(t *testing.T) {
 	for noded, want := range map[leased]pb.Ending{
 		{epoch: 3, valid: true}: pb.Ending_ENDING_GUEST, {epoch: 3}: pb.Ending_ENDING_UNKNOWN, {epoch: 4, valid: true}: pb.Ending_ENDING_UNKNOWN,
 	} {

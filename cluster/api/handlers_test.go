@@ -21,7 +21,7 @@ import (
 	"quorate/cluster/replica"
 )
 
-func TestErrorsCarryTheCodesThatToolsTellApart(t *testing.T) {
+func TestErrorsHaveDistinctCodes(t *testing.T) {
 	refused := func(c pb.Code) error { return &replica.RefusedError{Result: &pb.Result{Code: c, Message: "no"}} }
 	for name, c := range map[string]struct {
 		err  error

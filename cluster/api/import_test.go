@@ -186,8 +186,8 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 	}
 }
 
-// TestFilesThatAreNotAMachine checks that files that do not describe a VM are refused with the reason.
-func TestFilesThatAreNotAMachine(t *testing.T) {
+// TestImportRejectsFilesThatAreNotAVM checks that files that do not describe a VM are refused with the reason.
+func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 	r, folder, _ := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
 	write(t, at("m.ovf"), []byte(testOVF))

@@ -305,9 +305,9 @@ func TestMediumIsRemovedByItsName(t *testing.T) {
 	wantError(t, "removed twice", r.remove(t, name), connect.CodeNotFound, name)
 }
 
-// TestMachineIsAddedWithItsOwnFilesAlone checks that no caller can add a VM with files that it could not
+// TestAddedVMMayUseOnlyItsOwnFiles checks that no caller can add a VM with files that it could not
 // start with.
-func TestMachineIsAddedWithItsOwnFilesAlone(t *testing.T) {
+func TestAddedVMMayUseOnlyItsOwnFiles(t *testing.T) {
 	r := newMediaRig(t)
 	if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: r.secret})); err != nil {
 		t.Fatal(err)

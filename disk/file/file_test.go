@@ -13,7 +13,7 @@ import (
 	"quorate/disk"
 )
 
-func TestDeviceKeepsWhatWasWritten(t *testing.T) {
+func TestDeviceKeepsWrittenData(t *testing.T) {
 	ctx := context.Background()
 	path := filepath.Join(t.TempDir(), "log")
 	d, err := Open(path, 16*BlockSize)

@@ -90,7 +90,7 @@ func TestWhenAPathIsLeft(t *testing.T) {
 	}
 }
 
-func TestPathWithoutTheLUNIsLeftThoughItAnswers(t *testing.T) {
+func TestResponsivePathWithoutTheLUNIsAbandoned(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	used, other := &health{}, &health{asked: now}
 	used.fail(disk.ErrNoUnit)

@@ -34,7 +34,7 @@ func TestPortalsAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestNamesWhateverTheirCase(t *testing.T) {
+func TestNamesAreCaseInsensitive(t *testing.T) {
 	for text, want := range map[string]string{
 		"IQN.2011-08.Example:SAN": "iqn.2011-08.example:san", "EUI.02004567A425678D": "eui.02004567a425678d", " iqn.2011-08.example:san\n": "iqn.2011-08.example:san",
 		"iqn.2011-08.example:SAN": "iqn.2011-08.example:SAN", // some targets compare names case-sensitively

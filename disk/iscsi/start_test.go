@@ -87,7 +87,7 @@ func TestTransfersOfABatchEnd(t *testing.T) {
 	}
 }
 
-func TestStartedTransferWithoutAnAnswerEnds(t *testing.T) {
+func TestStartedTransferTimesOut(t *testing.T) {
 	ctx := testContext(t)
 	target, o := startTarget(t)
 	o.Timeout = 5 * time.Second

@@ -102,9 +102,9 @@ func TestAfterlife(t *testing.T) {
 	}
 }
 
-// TestOnlyAnAnswerEndsAWrite checks for every status that callers can tell whether the write may still take
+// TestOnlyACompletionFinishesAWrite checks for every status that callers can tell whether the write may still take
 // effect.
-func TestOnlyAnAnswerEndsAWrite(t *testing.T) {
+func TestOnlyACompletionFinishesAWrite(t *testing.T) {
 	for s := range status(1 << 15) {
 		if err := s.err(); (err == nil) != (s.code() == 0) || disk.Uncertain(err) == s.answered() {
 			t.Fatalf("status %#x: err() = %v, want nil only on success, and uncertain only without a completion", s, err)

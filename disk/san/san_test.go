@@ -214,8 +214,8 @@ func TestDamagedFavourites(t *testing.T) {
 	}
 }
 
-// TestDeviceThatIsNoLUN checks that a kernel device that is not a LUN is rejected with its name.
-func TestDeviceThatIsNoLUN(t *testing.T) {
+// TestDeviceThatIsNotALUN checks that a kernel device that is not a LUN is rejected with its name.
+func TestDeviceThatIsNotALUN(t *testing.T) {
 	s := openSan(t, t.TempDir())
 	for name, says := range map[string]string{
 		"iscsi://192.0.2.1/x/1":      "is not a device of the kernel",

@@ -34,7 +34,7 @@ func (s *script) Do(_ context.Context, c Command) (Result, error) {
 func (s *script) ResetUnit(context.Context) error { return nil }
 func (s *script) Close() error                    { return nil }
 
-func TestRunTellsErrorsApart(t *testing.T) {
+func TestRunDistinguishesErrors(t *testing.T) {
 	ctx := context.Background()
 	for _, c := range []struct {
 		name string

@@ -183,9 +183,9 @@ func TestOnlyItselfIsShutDown(t *testing.T) {
 	runs(t, below, true)
 }
 
-// TestFreedSpaceIsGivenBack checks that the file system is trimmed once a day, and that a trim does not delay
+// TestFreedSpaceIsTrimmed checks that the file system is trimmed once a day, and that a trim does not delay
 // an unmount for long.
-func TestFreedSpaceIsGivenBack(t *testing.T) {
+func TestFreedSpaceIsTrimmed(t *testing.T) {
 	for _, kind := range kinds {
 		t.Run(kind, func(t *testing.T) {
 			f, ctx := madeOf(t, kind)

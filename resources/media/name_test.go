@@ -49,9 +49,9 @@ func TestNamesAsPeopleHaveThem(t *testing.T) {
 	}
 }
 
-// TestNameStaysInItsFolder checks that any accepted name is a visible, printable file name within the
+// TestNameStaysInItsDirectory checks that any accepted name is a visible, printable file name within the
 // directory.
-func TestNameStaysInItsFolder(t *testing.T) {
+func TestNameStaysInItsDirectory(t *testing.T) {
 	dir := t.TempDir()
 	part := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"..", ".", "/", `\`, " ", "\x00", "\r\n", "a", "Б", "\u202e", "%", "~", "*"}))
 	rapid.Check(t, func(t *rapid.T) {

@@ -52,8 +52,8 @@ func entries(t *testing.T, s Store) (names []string) {
 	return names
 }
 
-// TestMediumIsWhatWasSent checks that an upload is stored intact, for any length and chunk size.
-func TestMediumIsWhatWasSent(t *testing.T) {
+// TestUploadIsStoredIntact checks that an upload is stored intact, for any length and chunk size.
+func TestUploadIsStoredIntact(t *testing.T) {
 	s := newStore(t)
 	rapid.Check(t, func(t *rapid.T) {
 		size := rapid.OneOf(rapid.IntRange(1, 9000), rapid.SampledFrom([]int{piece - 1, piece, piece + 1, 2*piece + 4097})).Draw(t, "size")
@@ -119,9 +119,9 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 	}
 }
 
-// TestMediumThatIsOpenStays checks that a media file is kept while QEMU holds byte-range locks on it
+// TestOpenImageIsKept checks that a media file is kept while QEMU holds byte-range locks on it
 // (block/file-posix.c).
-func TestMediumThatIsOpenStays(t *testing.T) {
+func TestOpenImageIsKept(t *testing.T) {
 	s := newStore(t)
 	if err := add(s, "a.iso", []byte("first"), false, 10); err != nil {
 		t.Fatal(err)

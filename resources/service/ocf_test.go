@@ -47,7 +47,7 @@ func TestAgentsRunByTheOCFInterface(t *testing.T) {
 	runs(false)
 }
 
-func TestAgentsSayWhatIsWrong(t *testing.T) {
+func TestAgentErrorsAreReported(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
 	defer cancel()
@@ -66,9 +66,9 @@ func TestAgentsSayWhatIsWrong(t *testing.T) {
 	}
 }
 
-// TestAgentsAreToldWhatACheckIs checks that a recurring check passes its interval, since agents otherwise
+// TestAgentsGetCheckIntervalAndLevel checks that a recurring check passes its interval, since agents otherwise
 // treat it as a probe, and that no check exceeds the requested level.
-func TestAgentsAreToldWhatACheckIs(t *testing.T) {
+func TestAgentsGetCheckIntervalAndLevel(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-// TestPostgreSQLRunsAsTheManualSays runs the commands from docs/groups.md, with a private directory and port,
+// TestPostgreSQLRunsAsDocumented runs the commands from docs/groups.md, with a private directory and port,
 // and checks that the resource starts, works and stops.
-func TestPostgreSQLRunsAsTheManualSays(t *testing.T) {
+func TestPostgreSQLRunsAsDocumented(t *testing.T) {
 	page, err := os.ReadFile("../../docs/groups.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## PostgreSQL on Debian\n")

@@ -88,7 +88,7 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 	must(t, c.Stop(ctx)) // again, as after a restart of clusterd
 }
 
-func TestCommandThatFailsSaysWhy(t *testing.T) {
+func TestFailedCommandReportsTheReason(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
 	defer cancel()

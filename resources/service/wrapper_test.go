@@ -43,9 +43,9 @@ func TestWrapperUnitsAreRefused(t *testing.T) {
 	}
 }
 
-// TestEveryProgramOfAUnitIsLookedAt checks that every program of a unit is validated; systemd prints one line
+// TestEveryProgramOfAUnitIsValidated checks that every program of a unit is validated; systemd prints one line
 // for each.
-func TestEveryProgramOfAUnitIsLookedAt(t *testing.T) {
+func TestEveryProgramOfAUnitIsValidated(t *testing.T) {
 	h := newHost(t)
 	s := newSystemd(&h, t)
 	ctx, cancel := within()

@@ -169,9 +169,9 @@ func TestCreateRefused(t *testing.T) {
 	}
 }
 
-// TestInstalledMachineStartsWithoutItsMedium checks that an installed VM starts on a node without its ISO
+// TestInstalledVMStartsWithoutItsISO checks that an installed VM starts on a node without its ISO
 // image. Otherwise it could not fail over from the node where it was installed.
-func TestInstalledMachineStartsWithoutItsMedium(t *testing.T) {
+func TestInstalledVMStartsWithoutItsISO(t *testing.T) {
 	dir := t.TempDir()
 	iso := filepath.Join(dir, "install.iso")
 	spec := Spec{Name: "m", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, ISO: iso}

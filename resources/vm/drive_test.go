@@ -82,9 +82,9 @@ func (d *drive) goesOn() {
 	}
 }
 
-// TestMediumIsChangedWhileTheMachineRuns checks that the CD drive contains the requested ISO image, and that
+// TestISOIsChangedWhileTheVMRuns checks that the CD drive contains the requested ISO image, and that
 // no other file stays open.
-func TestMediumIsChangedWhileTheMachineRuns(t *testing.T) {
+func TestISOIsChangedWhileTheVMRuns(t *testing.T) {
 	d := newDrive(t)
 	d.has("started", d.first)
 	d.change("")
@@ -100,8 +100,8 @@ func TestMediumIsChangedWhileTheMachineRuns(t *testing.T) {
 	d.goesOn()
 }
 
-// TestInterruptedMediumChange checks that the next change succeeds after an interruption at any step.
-func TestInterruptedMediumChange(t *testing.T) {
+// TestInterruptedISOChange checks that the next change succeeds after an interruption at any step.
+func TestInterruptedISOChange(t *testing.T) {
 	d := newDrive(t)
 	q, err := d.m.Monitor(t.Context())
 	if err != nil {
@@ -146,9 +146,9 @@ func TestInterruptedMediumChange(t *testing.T) {
 	d.goesOn()
 }
 
-// TestDriveWithoutAMedium checks that an empty drive accepts an ISO image, and that a VM without a drive
+// TestEmptyCDDrive checks that an empty drive accepts an ISO image, and that a VM without a drive
 // returns an error.
-func TestDriveWithoutAMedium(t *testing.T) {
+func TestEmptyCDDrive(t *testing.T) {
 	l, h, iso := newLab(t), newHost(t, runDir(t)), medium(t, "drivers.iso")
 	m := start(t, h, l)
 	if err := m.ChangeMedium(t.Context(), iso, false); err == nil || !strings.Contains(err.Error(), vm.ErrNoDrive.Error()) {

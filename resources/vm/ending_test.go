@@ -30,9 +30,9 @@ func init() {
 	syscall.RawSyscall(syscall.SYS_EXIT, 0, 0, 0)
 }
 
-// TestProcessThatEndsIsNotGone checks that a killed VM is reported as busy while one of its threads is
+// TestExitingProcessIsNotGone checks that a killed VM is reported as busy while one of its threads is
 // blocked, since that thread's writes may still take effect.
-func TestProcessThatEndsIsNotGone(t *testing.T) {
+func TestExitingProcessIsNotGone(t *testing.T) {
 	dir := t.TempDir()
 	h := newHost(t, dir)
 	cmd := exec.Command(os.Args[0])

@@ -84,9 +84,9 @@ func TestHomeHasAllOfTheFormerOne(t *testing.T) {
 	}
 }
 
-// TestOnlyTheFolderOfTheMoveIsRemoved checks that RemoveHome keeps unmarked directories, those of other
+// TestOnlyTheDirectoryOfTheMoveIsRemoved checks that RemoveHome keeps unmarked directories, those of other
 // moves, and a directory that has since taken the name.
-func TestOnlyTheFolderOfTheMoveIsRemoved(t *testing.T) {
+func TestOnlyTheDirectoryOfTheMoveIsRemoved(t *testing.T) {
 	s, from, to := housed(t)
 	stays := func(folder string, move uint64) {
 		t.Helper()
@@ -190,9 +190,9 @@ func TestHomeRefused(t *testing.T) {
 	}
 }
 
-// TestFilesBesideAMachineAreNamed checks that files in a VM's directory are resolved relative to the volume's
+// TestFilesBesideListsExternalFiles checks that files in a VM's directory are resolved relative to the volume's
 // current location.
-func TestFilesBesideAMachineAreNamed(t *testing.T) {
+func TestFilesBesideListsExternalFiles(t *testing.T) {
 	s := Settings{Disks: []Disk{{Path: "disk0.raw"}}, ISO: "/root/install.iso", Kernel: "/boot/vmlinuz", Initrd: "initrd"}
 	if got := s.FilesBeside(); !slices.Equal(got, []string{"/boot/vmlinuz", "/root/install.iso"}) {
 		t.Errorf("FilesBeside() = %v, want the kernel and the ISO image", got)

@@ -159,7 +159,7 @@ func nothingLost(t *testing.T, c guest.Console, disk string) {
 	}
 }
 
-func TestLifeOfAMachine(t *testing.T) {
+func TestVMLifecycle(t *testing.T) {
 	l, dir := newLab(t), runDir(t)
 	h := newHost(t, dir)
 	m := start(t, h, l)

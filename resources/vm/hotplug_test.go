@@ -62,9 +62,9 @@ func disksOf(t *testing.T, m *vm.Machine) string {
 	return strings.Join(paths, " ")
 }
 
-// TestDisksComeAndGoWhileTheMachineRuns checks that the guest sees hot-plugged and removed disks, and that
+// TestDiskHotplug checks that the guest sees hot-plugged and removed disks, and that
 // the VM keeps its disks when it is saved and resumed elsewhere.
-func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
+func TestDiskHotplug(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	l.settings.GuestAgent = true
 	m := start(t, h, l)
@@ -112,9 +112,9 @@ func TestDisksComeAndGoWhileTheMachineRuns(t *testing.T) {
 	ticks(t, m, 5)
 }
 
-// TestAddedDiskGoesToAnotherFolder checks that a hot-plugged disk moves with the VM, and can be changed in
+// TestAddedDiskMovesWithTheVM checks that a hot-plugged disk moves with the VM, and can be changed in
 // the new directory.
-func TestAddedDiskGoesToAnotherFolder(t *testing.T) {
+func TestAddedDiskMovesWithTheVM(t *testing.T) {
 	l, h := newLab(t), newHost(t, runDir(t))
 	m := start(t, h, l)
 	ticks(t, m, 5)
@@ -380,9 +380,9 @@ func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 	}
 }
 
-// TestCardsComeAndGoWhileTheMachineRuns checks that NICs can be hot-plugged, removed and connected to another
+// TestNICHotplug checks that NICs can be hot-plugged, removed and connected to another
 // network, and that a MAC address that is in use is refused.
-func TestCardsComeAndGoWhileTheMachineRuns(t *testing.T) {
+func TestNICHotplug(t *testing.T) {
 	l := newLab(t)
 	inNamespace(t)
 	if _, err := os.Stat("/dev/net/tun"); err != nil {

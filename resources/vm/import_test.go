@@ -157,8 +157,8 @@ func TestPartsAreBesideTheirDescription(t *testing.T) {
 	}
 }
 
-// TestDiskSaysThatItNeedsUEFI checks that a disk that needs UEFI is detected in any image format.
-func TestDiskSaysThatItNeedsUEFI(t *testing.T) {
+// TestUEFIDiskIsDetected checks that a disk that needs UEFI is detected in any image format.
+func TestUEFIDiskIsDetected(t *testing.T) {
 	dir := t.TempDir()
 	raw := filepath.Join(dir, "raw")
 	disk := make([]byte, 4<<20)

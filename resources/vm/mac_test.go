@@ -10,7 +10,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-func TestAddressesOfCardsInAllNotations(t *testing.T) {
+func TestMACAddressNotations(t *testing.T) {
 	const want = "52:54:00:0c:34:5f"
 	text, err := sound().Encode()
 	if err != nil {

@@ -31,9 +31,9 @@ func (l *lockedDrive) OpenTray(_ context.Context, _ string, force bool) error {
 	return nil
 }
 
-// TestGuestIsAskedForItsMedium checks that openTray waits for a guest that releases its ISO image, fails if
+// TestGuestIsAskedToReleaseItsISO checks that openTray waits for a guest that releases its ISO image, fails if
 // the guest does not, and does not wait with force.
-func TestGuestIsAskedForItsMedium(t *testing.T) {
+func TestGuestIsAskedToReleaseItsISO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if err := openTray(t.Context(), &lockedDrive{after: 20}, "cd", false); err != nil {
 			t.Errorf("it lets go: %v", err)
@@ -47,9 +47,9 @@ func TestGuestIsAskedForItsMedium(t *testing.T) {
 	})
 }
 
-// TestMediumIsSetInTheSettings checks that setting the ISO image leaves the rest of the settings file as it
+// TestISOIsSetInTheSettings checks that setting the ISO image leaves the rest of the settings file as it
 // was written.
-func TestMediumIsSetInTheSettings(t *testing.T) {
+func TestISOIsSetInTheSettings(t *testing.T) {
 	root := t.TempDir()
 	if _, err := Create(t.Context(), root, spec("sql01")); err != nil {
 		t.Fatal(err)
@@ -85,9 +85,9 @@ func TestMediumIsSetInTheSettings(t *testing.T) {
 	}
 }
 
-// TestMediumThatAMachineNeedsStays checks that the ISO image cannot be removed from a VM that has no other
+// TestOnlyBootDeviceCannotBeEjected checks that the ISO image cannot be removed from a VM that has no other
 // boot device.
-func TestMediumThatAMachineNeedsStays(t *testing.T) {
+func TestOnlyBootDeviceCannotBeEjected(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "live")
 	text, err := Settings{Name: "live", UUID: uuid.NewString(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1, ISO: "/srv/live.iso"}.Encode()
 	if err := errors.Join(err, os.Mkdir(folder, 0o700), os.WriteFile(SettingsPath(folder), text, 0o600)); err != nil {

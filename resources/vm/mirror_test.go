@@ -66,9 +66,9 @@ func goOver(t *testing.T, m *vm.Machine, l lab, to string, move uint64) lab {
 	return lab{settings: l.settings, folder: to}
 }
 
-// TestMachineGoesToAnotherFolderAndBack checks that a VM can be moved to another directory and back while it
+// TestStorageMoveAndBack checks that a VM can be moved to another directory and back while it
 // writes, and can be found and started there.
-func TestMachineGoesToAnotherFolderAndBack(t *testing.T) {
+func TestStorageMoveAndBack(t *testing.T) {
 	l, dir := newLab(t), runDir(t)
 	first := l.folder
 	h := newHost(t, dir)
@@ -181,9 +181,9 @@ func TestMirrorSurvivesItsCaller(t *testing.T) {
 	nothingLost(t, console(t, m), filepath.Join(to, "disk0.raw"))
 }
 
-// TestMirrorThatFailsHarmsNobody checks that the guest is unaffected if a mirror fails because the
+// TestFailedMirrorDoesNotAffectTheGuest checks that the guest is unaffected if a mirror fails because the
 // destination volume is full.
-func TestMirrorThatFailsHarmsNobody(t *testing.T) {
+func TestFailedMirrorDoesNotAffectTheGuest(t *testing.T) {
 	l := newLab(t)
 	m := start(t, newHost(t, runDir(t)), l)
 	small := t.TempDir()

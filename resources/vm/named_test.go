@@ -70,9 +70,9 @@ func running(t *testing.T, host *vm.Host) int {
 	return len(all)
 }
 
-// TestMachineHasOnlyTheFilesThatItMayHave checks that access is checked for every file in the settings and
+// TestVMOpensOnlyPermittedFiles checks that access is checked for every file in the settings and
 // every base image, and that a file swapped in during the start is not opened.
-func TestMachineHasOnlyTheFilesThatItMayHave(t *testing.T) {
+func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}

@@ -182,9 +182,9 @@ func startByFirstRelease(t *testing.T, l lab, dir string) {
 	})
 }
 
-// TestMachineOfAnEarlierVersionGoesOn checks that a VM that runs as root, as the first release started it, is
+// TestVMOfAnEarlierVersionKeepsWorking checks that a VM that runs as root, as the first release started it, is
 // found, gets an ISO image, is moved to another directory, is saved, and resumes as its own user.
-func TestMachineOfAnEarlierVersionGoesOn(t *testing.T) {
+func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 	open, labs := plain(t, "web")
 	l, dir := labs[0], filepath.Join(open, "web")
 	l.settings.CDDrive = true

@@ -44,9 +44,9 @@ func TestOptionsValidate(t *testing.T) {
 	}
 }
 
-// TestHostThatHasNoUsersForMachines checks that a host without user IDs for VMs reports that before any VM
+// TestHostWithoutUserIDsForVMs checks that a host without user IDs for VMs reports that before any VM
 // starts.
-func TestHostThatHasNoUsersForMachines(t *testing.T) {
+func TestHostWithoutUserIDsForVMs(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("needs root to hide a program from others")
 	}

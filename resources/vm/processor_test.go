@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// TestRealProcessor checks that querying a real QEMU for its CPU models works and leaves no files.
-func TestRealProcessor(t *testing.T) {
+// TestRealCPUModels checks that querying a real QEMU for its CPU models works and leaves no files.
+func TestRealCPUModels(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
@@ -35,9 +35,9 @@ func TestRealProcessor(t *testing.T) {
 	}
 }
 
-// TestLargeMachineHasTheAddressesThatItNeeds checks that a large VM gets enough physical address bits. QEMU's
+// TestLargeVMGetsEnoughAddressBits checks that a large VM gets enough physical address bits. QEMU's
 // default is 40 bits, which is 1 TiB including all devices.
-func TestLargeMachineHasTheAddressesThatItNeeds(t *testing.T) {
+func TestLargeVMGetsEnoughAddressBits(t *testing.T) {
 	const gib = 1 << 10
 	for _, tc := range []struct {
 		memoryMiB int64
@@ -85,9 +85,9 @@ func TestRedHatsMachineTypesDoNotTakeTheHostsAddressBits(t *testing.T) {
 	}
 }
 
-// TestKernelCarriesCardsWhereItCan checks that NICs use vhost where it is available, and offer the same
+// TestNICsUseVhostIfAvailable checks that NICs use vhost where it is available, and offer the same
 // features where it is not.
-func TestKernelCarriesCardsWhereItCan(t *testing.T) {
+func TestNICsUseVhostIfAvailable(t *testing.T) {
 	there := filepath.Join(t.TempDir(), "vhost-net")
 	if err := os.WriteFile(there, nil, 0o600); err != nil {
 		t.Fatal(err)
@@ -117,7 +117,7 @@ func TestKernelCarriesCardsWhereItCan(t *testing.T) {
 	}
 }
 
-func TestProcessorModelHasFeaturesBehindIt(t *testing.T) {
+func TestCPUModelMayListFeatures(t *testing.T) {
 	for _, tc := range []struct {
 		model string
 		accel Accel

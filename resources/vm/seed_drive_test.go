@@ -34,7 +34,7 @@ func TestCloudInitDriveIsOnSCSIExceptForWindows(t *testing.T) {
 }
 
 // The target of a migration gets the settings that Now returns, and needs the same drive even after the ISO image was ejected.
-func TestSCSIDriveStaysWhenItsMediumChanges(t *testing.T) {
+func TestSCSIDriveStaysWhenItsISOChanges(t *testing.T) {
 	for _, legacy := range []bool{false, true} {
 		h, root := newEmulatingHost(t), t.TempDir()
 		s, err := Create(t.Context(), root, Spec{

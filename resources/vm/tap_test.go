@@ -61,7 +61,7 @@ func taps(t *testing.T) (n int) {
 	return n
 }
 
-func TestCards(t *testing.T) {
+func TestNICs(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}

@@ -16,9 +16,9 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// TestCardInAVLAN checks that a NIC's frames are only in its configured VLAN, and that a bridge without VLAN
+// TestNICInAVLAN checks that a NIC's frames are only in its configured VLAN, and that a bridge without VLAN
 // filtering is refused with the command that enables it.
-func TestCardInAVLAN(t *testing.T) {
+func TestNICInAVLAN(t *testing.T) {
 	if _, err := exec.LookPath("qemu-system-x86_64"); err != nil {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestEachMachineGetsAUserOfItsOwn checks that a VM gets the same user each time, and never a user that is
+// TestEachVMGetsItsOwnUser checks that a VM gets the same user each time, and never a user that is
 // taken.
-func TestEachMachineGetsAUserOfItsOwn(t *testing.T) {
+func TestEachVMGetsItsOwnUser(t *testing.T) {
 	taken := map[uint32]bool{}
 	first, err := Pick("/run/quorate/machines/sql01", taken)
 	if again, _ := Pick("/run/quorate/machines/sql01", taken); err != nil || again != first || !IsMachine(first) {

@@ -218,9 +218,9 @@ func TestDescriptionsInOtherEncodings(t *testing.T) {
 	}
 }
 
-// TestWhatIsNoMachineIsRefused checks that text that does not describe an importable VM is refused with the
+// TestInvalidDescriptionsAreRefused checks that text that does not describe an importable VM is refused with the
 // reason.
-func TestWhatIsNoMachineIsRefused(t *testing.T) {
+func TestInvalidDescriptionsAreRefused(t *testing.T) {
 	for text, part := range map[string]string{
 		"":                         "it is not an OVF",
 		"memory: 2GiB":             "it is not an OVF",
@@ -303,8 +303,8 @@ func asOVF(m Machine) string {
 		"</VirtualHardwareSection></VirtualSystem></Envelope>", files.String(), disks.String(), word(m.Name), m.CPUs, m.MemoryMiB, items.String())
 }
 
-// TestWhatIsWrittenIsRead checks that any VM parses identically from all three description formats.
-func TestWhatIsWrittenIsRead(t *testing.T) {
+// TestDescriptionsRoundTrip checks that any VM parses identically from all three description formats.
+func TestDescriptionsRoundTrip(t *testing.T) {
 	const seed = 22
 	r := rand.New(rand.NewPCG(seed, seed))
 	letters := []rune(`ab1 "'|<>&=\/;.:%$Жю日`)

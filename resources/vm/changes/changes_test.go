@@ -46,8 +46,8 @@ networks:
     - {name: br0, mac: 52-54-00-8F-89-C1}
 `
 
-// TestChangeKeepsWhatItDoesNotTouch checks that a change preserves the rest of a hand-written settings file.
-func TestChangeKeepsWhatItDoesNotTouch(t *testing.T) {
+// TestChangePreservesOtherSettings checks that a change preserves the rest of a hand-written settings file.
+func TestChangePreservesOtherSettings(t *testing.T) {
 	folder := written(t, byHand)
 	memory, limit := int64(4096), 20*time.Minute
 	apply := func(c Change) {
@@ -218,7 +218,7 @@ func TestDiskGoesBackToItsPlace(t *testing.T) {
 	}
 }
 
-func TestDifferencesAreWhatANextStartChanges(t *testing.T) {
+func TestDifferencesListPendingChanges(t *testing.T) {
 	next, err := vm.Parse([]byte("name: web1\n" + strings.TrimPrefix(byHand, "\ufeff")))
 	if err != nil {
 		t.Fatal(err)

@@ -26,9 +26,9 @@ func TestSupportOf(t *testing.T) {
 	}
 }
 
-// TestFeaturesHoldWhatEarlierVersionsName matters because a node of an earlier version migrates a VM with the
+// TestFeaturesIncludeThoseOfEarlierVersions matters because a node of an earlier version migrates a VM with the
 // host CPU model only to a node that reports all of its own features.
-func TestFeaturesHoldWhatEarlierVersionsName(t *testing.T) {
+func TestFeaturesIncludeThoseOfEarlierVersions(t *testing.T) {
 	p := supportOf(nil, qmp.CPUModel{Props: map[string]any{
 		"avx2": true, "host-phys-bits": true, "pmu": true, "x-vendor-cpuid-only": true, "hle": false,
 	}})
