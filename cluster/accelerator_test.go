@@ -34,7 +34,7 @@ func TestFailoverPrefersNodesWithKVM(t *testing.T) {
 	w := townWith(t, "tcg", "kvm", "kvm")
 	w.State().Nodes[3].Facts.MemoryMib = 512
 	if w.loseNode2(); w.State().Groups["sql"].Owner != 1 {
-		t.Errorf("if no node with KVM has room, emulation is better than no VM: %s", w.where())
+		t.Errorf("if no node with KVM has capacity, the VM must run emulated; placement: %s", w.where())
 	}
 }
 
@@ -69,7 +69,7 @@ func TestVMStartsOnANodeWithKVM(t *testing.T) {
 			actions := actionsWhenOff(w.State(), l, w.State().Groups["off"])
 			starts := slices.ContainsFunc(actions, func(a Action) bool { _, is := a.(StartMachine); return is })
 			if w.step(); starts != c.starts || w.State().Groups["off"].Owner != c.owner {
-				t.Errorf("its owner starts it: %v; %s", starts, w.where())
+				t.Errorf("the owner starts the VM: %v; placement: %s", starts, w.where())
 			}
 		})
 	}

@@ -57,7 +57,7 @@ func TestClusterAddressIsOnANetworkOfItsOwn(t *testing.T) {
 	}
 	d.must(address(""))
 	if d.State().Groups[ClusterGroup] != nil || d.State().Cluster.Address != "" {
-		t.Fatal("it is still there")
+		t.Fatal("the cluster address still exists after its removal")
 	}
 }
 
@@ -72,10 +72,10 @@ func TestAddressFailsOverWhenTheLeaseExpires(t *testing.T) {
 	d.refused(move(d, 2), "not yet fenced")
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	if d.State().Nodes[1].Fence.DoneMs != 0 {
-		t.Fatal("the node is fenced altogether")
+		t.Fatal("the node is fully fenced, want only its lease expired")
 	}
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason == "" {
-		t.Fatal("the controller leaves it where it is")
+		t.Fatal("the controller does not fail the address over")
 	}
 	d.must(move(d, 2))
 	if g := d.State().Groups[ClusterGroup]; g.Owner != 2 {
@@ -108,7 +108,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 		return Local{Node: node, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: lease, Addresses: held}
 	}
 	if acts := addressActions(d.State(), d.Holdings(), local(1, false)); len(acts) != 0 {
-		t.Fatalf("without a lease: %v", acts)
+		t.Fatalf("actions without a lease = %v", acts)
 	}
 	acts := addressActions(d.State(), d.Holdings(), local(1, true))
 	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" || !slices.Equal(h.Tolerated, []string{"52:54:00:00:00:03"}) {
@@ -119,7 +119,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	}
 	for _, l := range []Local{local(2, true, "192.168.100.200"), local(1, true, "192.168.100.199", "192.168.100.200")} {
 		if acts := addressActions(d.State(), d.Holdings(), l); len(acts) != 1 || acts[0] != (DropAddress{Address: l.Addresses[0]}) {
-			t.Fatalf("%v does %v", l.Addresses, acts)
+			t.Fatalf("with addresses %v, actions = %v", l.Addresses, acts)
 		}
 	}
 	// An address that could not be added stays failed, and is retried later.
@@ -131,12 +131,12 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 		t.Fatalf("actions after the retry delay = %v, want one", acts)
 	}
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason != "" {
-		t.Fatalf("it moves: %s", reason) // another node would meet the same conflict
+		t.Fatalf("the address fails over (%s), want it to stay", reason) // another node would meet the same conflict
 	}
 	// The address does move if its owner is no longer on that network.
 	d.State().Nodes[1].Addresses = d.State().Nodes[1].Addresses[:1]
 	if reason := (placing{s: d.State()}).needsOwnerBecause(d.State().Groups[ClusterGroup]); reason == "" {
-		t.Fatal("it stays where it cannot be")
+		t.Fatal("the address stays on a node that is not on its network")
 	}
 }
 
@@ -156,7 +156,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	stays := func(what string) {
 		t.Helper()
 		if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 0 {
-			t.Fatalf("%s: it does %v", what, acts)
+			t.Fatalf("%s: unexpected actions %v", what, acts)
 		}
 	}
 	report(2, 1)
@@ -168,7 +168,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	report(2, 1)
 	report(3, 1)
 	if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 1 || acts[0] != (DropAddress{Address: "192.168.100.200"}) {
-		t.Fatalf("s1 is cut off, and does %v", acts)
+		t.Fatalf("s1 is cut off; unexpected actions %v", acts)
 	}
 	d.refused(move(d, 2), "is up")
 	local.Addresses = nil
@@ -204,7 +204,7 @@ func TestAddressThatIsSetAgainStaysWithItsOwner(t *testing.T) {
 		again.By = 2
 		d.must(again)
 		if got := d.State().Groups[ClusterGroup].Owner; got != c.owner {
-			t.Errorf("%s: node %d owns it", c.what, got)
+			t.Errorf("%s: the address is owned by the wrong node %d", c.what, got)
 		}
 	}
 }

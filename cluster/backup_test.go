@@ -108,7 +108,7 @@ func TestBackupFailsAfterItsRetries(t *testing.T) {
 		d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running, func(l *Local) { l.WallMS = 5000 }))))
 		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "no space left"})
 		if acts := d.storageActs(2, running); len(acts) != 0 {
-			t.Fatalf("at once: %v", acts)
+			t.Fatalf("immediately after the failure, actions = %v", acts)
 		}
 	}
 	if e := d.newestEvent(); !strings.HasPrefix(e, "error backup-failed") || d.s.Groups["sql"].Backups.Failed["nas"] != "no space left" {
@@ -176,7 +176,7 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	}
 	d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running))))
 	if step(at(5, 6)); jobs() != 1 {
-		t.Fatal("the end of the window has ended a backup that had begun")
+		t.Fatal("the end of the window ended a backup that was in progress")
 	}
 	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: "p", AtMs: at(4, 23).UnixMilli()}})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
@@ -184,12 +184,12 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	}
 	d.must(&pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Target: "nas", Point: "p", Damage: "a checksum"}}})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
-		t.Error("a damaged point counts as recent")
+		t.Error("a damaged restore point is considered recent")
 	}
 	// A leader whose clock is a year ahead does not suspend backups for a year.
 	step(at(370, 12))
 	if step(at(6, 23)); jobs() != 1 {
-		t.Errorf("%d jobs after the clock was put right", jobs())
+		t.Errorf("%d jobs after the clock was corrected", jobs())
 	}
 }
 

@@ -85,6 +85,6 @@ func TestWrongRecordingsAreRefused(t *testing.T) {
 		}
 	}
 	if _, err := ReplayBalance([]byte(whole), &pb.BalanceSet{Settings: &pb.BalanceSettings{AfterMs: 1}, Fields: []string{"after"}}); err == nil {
-		t.Error("settings that are refused are tried")
+		t.Error("ReplayBalance accepted invalid settings")
 	}
 }

@@ -118,7 +118,7 @@ func TestFilesOnAVolumeThatDoesNotAnswerHoldUpNothing(t *testing.T) {
 	}
 	l := Local{Node: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume2": {State: "paused"}}}
 	if acts := leftoverActions(d.s, l); len(acts) > 0 {
-		t.Errorf("on a volume that is paused the node does %v", acts)
+		t.Errorf("on a paused volume, the node's actions = %v", acts)
 	}
 	l.Volumes["Volume2"] = LocalVolume{State: "direct"}
 	if got := only[RemoveLeftover](t, leftoverActions(d.s, l)); got.Volume != "Volume2" || got.Move != cleanup.Ref {
@@ -139,7 +139,7 @@ func TestVMWhoseStartKeepsFailingIsBackedUp(t *testing.T) {
 	}
 	d.must(beginBackup(acts[i].(RunBackup)))
 	if slices.ContainsFunc(d.ownerActs(false), is[StartMachine]) {
-		t.Error("the next attempt to start it does not wait for the backup")
+		t.Error("the next attempt to start the VM does not wait for the backup")
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	if !slices.ContainsFunc(d.ownerActs(false), is[StartMachine]) || d.s.Groups["sql"].Backups.Attempt.Interrupted == "" {

@@ -94,7 +94,7 @@ func TestProfilesAreSound(t *testing.T) {
 		}
 	}
 	if err := (Profile{Tick: 1, Election: 3}).Validate(); err == nil {
-		t.Error("nonsense passes")
+		t.Error("Validate accepted an invalid profile")
 	}
 }
 
@@ -148,7 +148,7 @@ func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	first := sw()
 	d.must(first)
 	if res, err := d.Apply(first, 7); err != nil || res.Code != pb.Code_CODE_OK {
-		t.Fatalf("the same command, committed twice, is answered %v", res)
+		t.Fatalf("a command that was committed twice got the result %v", res)
 	}
 	d.refused(sw(), "epoch")
 	if g := d.State().Groups["sql"]; g.Owner != 1 || g.Epoch != 2 || g.Migration != nil {
@@ -179,7 +179,7 @@ func TestReplicasAgree(t *testing.T) {
 			ra, errA := a.Apply(c, 7)
 			rb, errB := b.Apply(twin, 7)
 			if errA != nil || errB != nil || !proto.Equal(ra, rb) {
-				t.Fatalf("seed %d: %v answers %v and %v", seed, c, ra, rb)
+				t.Fatalf("seed %d: command %v gave the different results %v and %v", seed, c, ra, rb)
 			}
 			snap, err := b.Snapshot()
 			if err != nil {
@@ -320,42 +320,42 @@ func TestFailover(t *testing.T) {
 		return kinds(got)
 	}
 	if got := step(1400 * time.Millisecond); got != "" {
-		t.Fatalf("too early: %s", got)
+		t.Fatalf("the controller decided too early: %s", got)
 	}
 	if got := step(1500 * time.Millisecond); got != "NodeDown" {
-		t.Fatalf("got %q", got)
+		t.Fatalf("unexpected controller decisions %q", got)
 	}
 	leader := Local{Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}}}
 	if got := step(2990 * time.Millisecond); got != "" {
-		t.Fatalf("the lease still runs: %q", got)
+		t.Fatalf("before the lease expired, the controller decided %q", got)
 	}
 	if acts := Act(d.State(), leader); len(acts) != 0 {
-		t.Fatalf("where the target forgot that a key is removed, its owner could take it back still: %v", acts)
+		t.Fatalf("actions before the lease expired = %v; the key's owner could still register it again", acts)
 	}
 	if got := step(3100 * time.Millisecond); got != "FenceProof" {
-		t.Fatalf("got %q", got)
+		t.Fatalf("unexpected controller decisions %q", got)
 	}
 	acts := Act(d.State(), leader)
 	if len(acts) != 1 || acts[0].(FenceDisk).VictimKey != Key(KeyTag("c1"), 2, 1) {
-		t.Fatalf("the leader's node does %v", acts)
+		t.Fatalf("unexpected actions of the leader's node: %v", acts)
 	}
 	if got := step(3105 * time.Millisecond); got != "" {
-		t.Fatalf("the lease is over, the key is there: %q", got)
+		t.Fatalf("after the lease expired but before the key was removed, the controller decided %q", got)
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if got := step(3110 * time.Millisecond); got != "VolumeAssign GroupAssign" {
-		t.Fatalf("got %q", got)
+		t.Fatalf("unexpected controller decisions %q", got)
 	}
 	if got := step(3120 * time.Millisecond); got != "" {
-		t.Fatalf("it goes on: %q", got)
+		t.Fatalf("after the failover, the controller still decides %q", got)
 	}
 	acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1})
 	if len(acts) != 1 || acts[0].(Report).Command.GetNodeUp() == nil {
-		t.Fatalf("it is back and does %v", acts)
+		t.Fatalf("unexpected actions of the returning node: %v", acts)
 	}
 	d.must(acts[0].(Report).Command)
 	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 || !reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
-		t.Fatalf("it is up and does %v", acts)
+		t.Fatalf("unexpected actions of the node after it came up: %v", acts)
 	}
 }
 
@@ -367,7 +367,7 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	in.Term = 6
 	got := NewController(normal).Step(in)
 	if kinds(got) != "NodeDown" {
-		t.Fatalf("got %q", kinds(got))
+		t.Fatalf("unexpected controller decisions %q", kinds(got))
 	}
 	d.refused(got.Commands[0], "term 6")
 }
@@ -377,7 +377,7 @@ func TestNodeDeclaredDeadStopsAndReportsIt(t *testing.T) {
 	d.must(down(2, 1))
 	acts := Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true})
 	if len(acts) != 1 || acts[0] != (Release{Epoch: 1}) {
-		t.Fatalf("does %v", acts)
+		t.Fatalf("unexpected actions %v", acts)
 	}
 	said := down(2, 1)
 	said.GetNodeDown().SaidStopped = true
@@ -397,7 +397,7 @@ func TestNewLeaderWaitsNoLongerThanTheOldOneWould(t *testing.T) {
 	}
 	// The new leader knows how long the silence lasted before its election.
 	if got := kinds(NewController(normal).Step(in)); got != "" {
-		t.Fatalf("noded may still renew: %s", got)
+		t.Fatalf("while noded may still renew its lease, the controller decided %s", got)
 	}
 }
 
@@ -417,7 +417,7 @@ func TestGossipOnlyAnnotatesDecisions(t *testing.T) {
 	in = input(d, now, Heard{Raft: now, Renewed: now, Granted: now})
 	in.Gossip = map[uint64]string{2: "dead"}
 	if got := kinds(NewController(normal).Step(in)); got != "" {
-		t.Fatalf("got %q", got)
+		t.Fatalf("unexpected controller decisions %q", got)
 	}
 }
 
@@ -431,7 +431,7 @@ func TestSilentClusterdAloneCostsNothing(t *testing.T) {
 	}
 	in = input(d, now, Heard{Raft: now, Renewed: now.Add(-time.Minute), Granted: now.Add(-time.Minute)})
 	if got := kinds(NewController(normal).Step(in)); got != "NodeDown" {
-		t.Fatalf("noded is dead: %q", got)
+		t.Fatalf("after noded died, the controller decided %q", got)
 	}
 }
 
@@ -456,7 +456,7 @@ func TestAgentStartsOnlyItsOwnGroups(t *testing.T) {
 	l := local()
 	l.WallMS = 1 << 40
 	if !has(l, "StartMachine") {
-		t.Fatal("does not start")
+		t.Fatal("the agent does not start its VM")
 	}
 	for name, change := range map[string]func(*Local){
 		"no lease":         func(l *Local) { l.Lease = false },
@@ -471,7 +471,7 @@ func TestAgentStartsOnlyItsOwnGroups(t *testing.T) {
 		l.WallMS = 1 << 40
 		change(&l)
 		if has(l, "StartMachine") {
-			t.Errorf("%s: starts", name)
+			t.Errorf("%s: the agent starts the VM, want no start", name)
 		}
 	}
 	l = local()
@@ -479,7 +479,7 @@ func TestAgentStartsOnlyItsOwnGroups(t *testing.T) {
 	l.Volumes["Volume1"] = LocalVolume{State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}
 	l.Machines["sql"] = LocalMachine{Running: true}
 	if !has(l, "KillMachine") {
-		t.Error("runs another's machine")
+		t.Error("the agent runs a VM that another node owns")
 	}
 }
 
@@ -492,15 +492,15 @@ func TestRestartDelayIsPerOwner(t *testing.T) {
 	d.must(failed)
 	g := d.State().Groups["sql"]
 	if !inRestartDelay(Local{WallMS: 1<<50 + 1}, g) || inRestartDelay(Local{WallMS: 1<<50 + restartDelay}, g) {
-		t.Error("a start that failed is not waited after, or for too long")
+		t.Error("the delay after a failed start is missing or too long")
 	}
 	if inRestartDelay(Local{WallMS: 1 << 40}, g) {
-		t.Error("a clock that was set back is waited for")
+		t.Error("a clock that was set back delays the start")
 	}
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_POWER_OFF, ""))
 	d.must(assign(1, 1))
 	if g := d.State().Groups["sql"]; g.Restarts != 0 || inRestartDelay(Local{WallMS: 1<<50 + 1}, g) {
-		t.Errorf("the next owner waits: %v", g)
+		t.Errorf("the new owner delays the start: %v", g)
 	}
 }

@@ -35,6 +35,6 @@ func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 		}
 	}
 	if needsDevices(&pb.Group{}) || !needsDevices(g) {
-		t.Error("who needs devices is not known")
+		t.Error("the groups that need devices are not identified correctly")
 	}
 }

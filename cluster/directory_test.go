@@ -31,7 +31,7 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		}
 	}
 	if got == nil || got.Directory != "/mnt/shared" || got.DirectoryID != "id1" || got.Path != "/ClusterStorage/Shared" {
-		t.Fatalf("node 1 attaches it by %+v", got)
+		t.Fatalf("node 1 attaches the volume with the wrong action %+v", got)
 	}
 	says := func(node uint64, state string) {
 		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Shared", Node: node, NodeEpoch: 1, Status: &pb.VolumeStatus{State: state}}}})
@@ -45,7 +45,7 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		}
 	}
 	if v.Size != 100<<30 || v.Warned != 95 {
-		t.Errorf("its space: %v", v)
+		t.Errorf("wrong space recorded for the volume: %v", v)
 	}
 
 	d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "web", Type: "vm", Volume: "Shared", Owner: 2}}}})
@@ -60,13 +60,13 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	}
 	says(2, PathLost)
 	if k := step(time.Second); k != "" {
-		t.Fatalf("it has just lost it, and the leader decides %s", k)
+		t.Fatalf("just after the node lost the directory, the leader decided %s", k)
 	}
 	if k := step(time.Second + normal.PathLost); k != "NodeDown" {
-		t.Fatalf("it has lost it for long, and the leader decides %q", k)
+		t.Fatalf("long after the node lost the directory, the leader decided %q", k)
 	}
 	d.must(down(2, 1))
 	if disks := d.State().Nodes[2].Fence.Disks; len(disks) != 1 || disks[0] != "v" {
-		t.Fatalf("it is to be fenced on %q", disks)
+		t.Fatalf("the node must be fenced on the disks %q, want only v", disks)
 	}
 }

@@ -44,13 +44,13 @@ func TestDisarmedClusterDeclaresNoNodeDead(t *testing.T) {
 		t.Fatalf("node = %v, want up and held", n)
 	}
 	if got := step(61 * time.Second); got != "Arm" {
-		t.Fatalf("its time is over, and the leader does %q", got)
+		t.Fatalf("after the disarm period expired, the leader decided %q", got)
 	}
 	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning || !strings.Contains(e.Text, "armed again because the time limit expired; it will now act on: s2") {
-		t.Errorf("said is %v", e)
+		t.Errorf("unexpected event %v", e)
 	}
 	if got := step(61 * time.Second); got != "NodeDown" {
-		t.Fatalf("it does not fail over: %q", got)
+		t.Fatalf("the node's groups do not fail over; the leader decided %q", got)
 	}
 }
 
@@ -71,11 +71,11 @@ func TestDisarmCountdownSurvivesLeaderChange(t *testing.T) {
 			}
 		}
 		if spent += 70 * time.Second; spent > 12*time.Minute {
-			t.Fatalf("it does not end: %v", disarmed(d.State()))
+			t.Fatalf("the disarm period does not end: %v", disarmed(d.State()))
 		}
 	}
 	if spent < 10*time.Minute {
-		t.Errorf("it ended after %v", spent)
+		t.Errorf("the disarm period ended after %v", spent)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestDisarmedClusterStartsNothingUnasked(t *testing.T) {
 		return ok
 	}
 	if starts() {
-		t.Error("it starts unasked")
+		t.Error("the VM starts without a request while the cluster is disarmed")
 	}
 	d.refused(status(2, 1, pb.GroupState_GROUP_STATE_STARTING), "the cluster is disarmed")
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
@@ -105,11 +105,11 @@ func TestDisarmedClusterStartsNothingUnasked(t *testing.T) {
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_FAILED))
 	if starts() {
-		t.Error("it is restarted unasked")
+		t.Error("the VM is restarted without a request while the cluster is disarmed")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
 	if !starts() {
-		t.Error("armed, it does not start")
+		t.Error("the VM does not start after the cluster was armed")
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}}, "is not disarmed")
 }
@@ -124,13 +124,13 @@ func TestDisarmedClusterMovesNothing(t *testing.T) {
 	now := t0.Add(time.Hour)
 	got := c.Step(input(d, now, Heard{}))
 	if kinds(got) != "VolumeAssign" {
-		t.Fatalf("got %q", kinds(got))
+		t.Fatalf("unexpected controller decisions %q", kinds(got))
 	}
 	d.must(got.Commands[0])
 	d.refused(assign(1, 1), "the cluster is disarmed: sql stays with s2")
 	d.must(&pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
 	if got := kinds(c.Step(input(d, now, Heard{}))); got != "GroupAssign" {
-		t.Fatalf("armed, it does %q", got)
+		t.Fatalf("after the cluster was armed, the leader decided %q", got)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestDrainPausesWhileDisarmed(t *testing.T) {
 	w.drain(0)
 	for range 15 {
 		if got := w.step(); got != "" {
-			t.Fatalf("it does %q", got)
+			t.Fatalf("while the cluster is disarmed, the leader decided %q", got)
 		}
 		w.work()
 	}

@@ -153,7 +153,7 @@ func (w *town) until(seconds int, what string, is func() bool) {
 		w.work()
 	}
 	if !is() {
-		w.t.Fatalf("%s is not so after %d s: %v, %v", what, seconds, w.State().Nodes[2].Drain, w.where())
+		w.t.Fatalf("condition not met: %s, after %d s; drain %v, placement %v", what, seconds, w.State().Nodes[2].Drain, w.where())
 	}
 }
 
@@ -214,34 +214,34 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	w.drain(0)
 	w.until(30, "drained", w.isDrained)
 	if w.most != defaultMoves {
-		t.Errorf("%d machines left at once", w.most)
+		t.Errorf("%d VMs migrated concurrently", w.most)
 	}
 	for name, g := range w.State().Groups {
 		if g.Owner == 2 {
-			t.Errorf("%s is still there", name)
+			t.Errorf("%s is still on the drained node", name)
 		}
 	}
 	if v := w.State().Volumes["Volume1"]; v.Coordinator == 2 || v.MoveTo != 0 {
-		t.Errorf("the volume: %v", v)
+		t.Errorf("unexpected volume state after the drain: %v", v)
 	}
 	if got := w.event("node-drained"); !strings.Contains(got, "moved away: off, mail, shop, sql, web, wiki, Volume1") {
-		t.Errorf("said is %q", got)
+		t.Errorf("unexpected event text %q", got)
 	}
 	if got := w.step(); got != "" {
-		t.Errorf("it goes on after its end: %s", got)
+		t.Errorf("after the drain completed, the controller still decides %s", got)
 	}
 	w.resume(true)
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	for name, g := range w.State().Groups {
 		if g.Owner != 2 && g.Type != TypeCluster {
-			t.Errorf("%s is not back", name)
+			t.Errorf("%s did not fail back", name)
 		}
 	}
 	if w.State().Volumes["Volume1"].Coordinator != 2 {
-		t.Error("the volume is not back")
+		t.Error("the volume did not fail back")
 	}
 	if got := w.step(); got != "" {
-		t.Errorf("it goes on after its end: %s", got)
+		t.Errorf("after the failback completed, the controller still decides %s", got)
 	}
 }
 
@@ -255,7 +255,7 @@ func TestDrainSurvivesItsLeader(t *testing.T) {
 		w.work()
 	}
 	if !w.isDrained() || w.most > defaultMoves {
-		t.Fatalf("%v, %d left at once", w.State().Nodes[2].Drain, w.most)
+		t.Fatalf("drain = %v, with %d concurrent migrations", w.State().Nodes[2].Drain, w.most)
 	}
 }
 
@@ -275,7 +275,7 @@ func TestDrainReportsMissingCapacity(t *testing.T) {
 		t.Fatalf("drain = %v, want it to wait for memory for wiki", d)
 	}
 	if got := w.event("node-drain-waits"); !strings.Contains(got, "is waiting, and will continue automatically") {
-		t.Errorf("said is %q", got)
+		t.Errorf("unexpected event text %q", got)
 	}
 	w.room(8192, 8192, 1024)
 	w.until(30, "drained", w.isDrained)
@@ -298,7 +298,7 @@ func TestDrainForces(t *testing.T) {
 			return g.Owner == 2 && g.Status.State == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch
 		})
 		if w.State().Groups["web"].Owner == 2 {
-			t.Errorf("%v: what was moved came back unasked", force)
+			t.Errorf("%v: moved groups failed back without a request", force)
 		}
 	}
 }
@@ -400,7 +400,7 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 	for range 5 {
 		in := Input{Now: w.now, Self: 2, Leader: 2, State: w.State(), Term: 7, LeaderSince: t0, Changing: true, Heard: map[uint64]Heard{2: {Raft: w.now, Renewed: w.now}}}
 		if got := kinds(w.c.Step(in)); got != "" {
-			t.Fatalf("it gets what was others': %s", got)
+			t.Fatalf("the drained node gets groups of other nodes: %s", got)
 		}
 	}
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // the node returns with the volume that it coordinates
@@ -415,7 +415,7 @@ func TestNodeDrainedIsRefusedUntilTheNodeIsEmpty(t *testing.T) {
 	me := w.State().Nodes[2]
 	for i := 0; len(Undrained(w.State(), me)) > 0; i++ {
 		if i == 30 {
-			t.Fatal("it still has something")
+			t.Fatal("the node still has groups or volumes")
 		}
 		w.step()
 		w.refused(said, "still has")
@@ -432,11 +432,11 @@ func TestNodeDrainedIsRefusedUntilTheNodeIsEmpty(t *testing.T) {
 		"a volume to serve":      {Node: 2, Volumes: map[string]LocalVolume{"Volume1": {Coordinating: true}}},
 	} {
 		if got := reportDrained(w.State(), l); got != nil {
-			t.Errorf("with %s it says that it is drained", what)
+			t.Errorf("with %s left, the node reports that it is drained", what)
 		}
 	}
 	if got := reportDrained(w.State(), Local{Node: 2}); len(got) != 1 {
-		t.Errorf("with nothing it says %v", got)
+		t.Errorf("with nothing left, the node reports %v", got)
 	}
 	w.must(said)
 }
@@ -467,7 +467,7 @@ func TestDrainWithoutAnotherNode(t *testing.T) {
 	}
 	for _, l := range DrainPlan(w.State(), 2, w.now) {
 		if want := map[bool]string{true: LeaveStays, false: LeaveNot}[l.Name == "off"]; l.How != want || l.To != 0 {
-			t.Errorf("%+v, and there is no other node", l)
+			t.Errorf("drain plan item = %+v, although there is no other node", l)
 		}
 	}
 	w.refused(&pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: 2}}}, "no other node is up that could take over from s2")
@@ -490,16 +490,16 @@ func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if got := w.step(); got != "" || !w.isDrained() {
-		t.Fatalf("its clusterd was restarted, and it does %q", got)
+		t.Fatalf("after a restart of the node's clusterd, the leader decided %q", got)
 	}
 	w.State().Nodes[2].Facts.BootId = "b"
 	if got := w.step(); got != "NodeResume" {
-		t.Fatalf("it has booted, and it does %q", got)
+		t.Fatalf("after the node rebooted, the leader decided %q", got)
 	}
 	w.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}}}})
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if w.State().Groups["web"].Owner != 2 {
-		t.Error("nothing is back")
+		t.Error("no group failed back")
 	}
 }
 
@@ -512,7 +512,7 @@ func TestFailbackTimesOut(t *testing.T) {
 	w.resume(true)
 	w.until(int(failbackTimeout.Seconds())+60, "it is given up", func() bool { return w.State().Nodes[2].Returning == nil })
 	if got := w.event("node-returned"); !strings.Contains(got, "these stay on the nodes that have them now: wiki (no node can run it; not s2: 0 MiB are free, 1024 are needed)") {
-		t.Errorf("said is %q", got)
+		t.Errorf("unexpected event text %q", got)
 	}
 }
 
@@ -551,7 +551,7 @@ func TestDrainOfADeadNode(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}}}})
 	w.until(40, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if w.State().Groups["web"].Owner != 2 {
-		t.Error("what it had when it was drained is not back")
+		t.Error("the groups that the node had before its drain did not fail back")
 	}
 }
 
@@ -579,7 +579,7 @@ func TestDrainOfManyMachines(t *testing.T) {
 	w.drain(0)
 	for range 40 {
 		if n := len(strings.Fields(w.step())); n > maxLooked {
-			t.Fatalf("a step decides %d things", n)
+			t.Fatalf("one step returned %d decisions", n)
 		}
 		w.work()
 	}

@@ -27,16 +27,16 @@ func TestStoppedGroupOfALostNode(t *testing.T) {
 		}
 		step()
 		if got := d.State().Groups["sql"].Status.State; got != last {
-			t.Fatalf("%v is said before the node is fenced", got)
+			t.Fatalf("%v is reported before the node is fenced", got)
 		}
 		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 		step()
 		if got := d.State().Groups["sql"].Status; got.State != pb.GroupState_GROUP_STATE_OFFLINE {
-			t.Fatalf("it was %v, and is %v", last, got)
+			t.Fatalf("the group's state changed from %v to %v, want offline", last, got)
 		}
 		if got := kinds(c.Step(input(d, now, Heard{}))); strings.Contains(got, "GroupReport") {
-			t.Fatalf("it is said again: %s", got)
+			t.Fatalf("the state is reported a second time: %s", got)
 		}
 	}
 }

@@ -35,19 +35,19 @@ func TestFencedNodeHoldsNothingAtACoordinator(t *testing.T) {
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if !told(1, 1) {
-		t.Fatal("a fenced node keeps what it held")
+		t.Fatal("a fenced node keeps its leases and locks")
 	}
 	if told(1, 2) {
 		t.Fatal("a node that has come back is evicted by a stale database")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}})
 	if !told(1, 1) || told(1, 2) || told(1, 0) {
-		t.Fatal("of a node that is up again nothing is to end but what it held before")
+		t.Fatal("a node that is up again must lose only the leases and locks of its earlier epoch")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 2, Fencer: 2, SaidStopped: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 1}}})
 	if !told(1, 0) {
-		t.Fatal("a node that was removed keeps what it held")
+		t.Fatal("a removed node keeps its leases and locks")
 	}
 }
 

@@ -42,7 +42,7 @@ func TestFailoverIsRecorded(t *testing.T) {
 			t.Errorf("%s has no target", part.What)
 		}
 		if ran := time.Duration(r.Groups[0].Online.GetAtMs()-killed) * ms; part.What == "whole" && part.Took != ran {
-			t.Errorf("the whole took %v, not %v", part.Took, ran)
+			t.Errorf("the whole failover took %v, want %v", part.Took, ran)
 		}
 	}
 	if want := "detect /fence /place a/start a/whole a/place b/"; parts != want {
@@ -61,7 +61,7 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	p.line("kill s2")
 	p.line("wait 10s")
 	if r := p.State().Failovers[0]; len(r.Groups) != maxRecorded || r.Count != maxRecorded+1 {
-		t.Errorf("of %d machines %d are recorded", r.Count, len(r.Groups))
+		t.Errorf("of %d VMs, %d are recorded", r.Count, len(r.Groups))
 	}
 	n := p.State().Nodes[2]
 	for range maxRecords {
@@ -71,7 +71,7 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	}
 	all := p.State().Failovers
 	if len(all) != maxRecords || all[0].Id != 2 || all[maxRecords-1].Id != maxRecords+1 {
-		t.Errorf("%d are kept, from %d to %d", len(all), all[0].Id, all[len(all)-1].Id)
+		t.Errorf("%d records are kept, with IDs from %d to %d", len(all), all[0].Id, all[len(all)-1].Id)
 	}
 }
 
@@ -82,11 +82,11 @@ func TestForcedQuorumIsNoFailoverOfItsOwnNode(t *testing.T) {
 	d.Force(1, 1000)
 	all := d.State().Failovers
 	if len(all) != 1 || all[0].Node != 2 {
-		t.Fatalf("recorded are %v", all)
+		t.Fatalf("unexpected failover records %v", all)
 	}
 	for _, part := range FailoverParts(all[0], normal) {
 		if part.What == "detect" || part.What == "arbitrate" {
-			t.Errorf("%s is said to have taken %v", part.What, part.Took)
+			t.Errorf("phase %s has the implausible duration %v", part.What, part.Took)
 		}
 	}
 }

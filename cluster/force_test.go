@@ -20,7 +20,7 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 		}
 	}
 	if said := strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n"); !strings.Contains(said, "sql is stopped here") || !strings.Contains(said, "s1 answers") {
-		t.Errorf("where the machine runs it says:\n%s", said)
+		t.Errorf("unexpected warnings on the node that runs the VM:\n%s", said)
 	}
 	d.Force(1, 5)
 	s := d.State()
@@ -35,7 +35,7 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: s.Nodes[1].Epoch}}})
 	d.refused(assign(1, 1), "not yet fenced")
 	if !slices.ContainsFunc(s.Events, func(e *pb.Event) bool { return e.Kind == "quorum-forced" }) {
-		t.Fatal("no event says so")
+		t.Fatal("no event reports that quorum was forced")
 	}
 }
 
@@ -96,13 +96,13 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 		two.Force(2, 5)
 		a, b := one.s.Cluster.Incarnation, two.s.Cluster.Incarnation
 		if a == b || a <= before || b <= before {
-			t.Fatalf("after %d: %d and %d", before, a, b)
+			t.Fatalf("after incarnation %d, the next incarnations are %d and %d", before, a, b)
 		}
 		for _, has := range []uint64{a, b} {
 			next := newDB(t)
 			next.s.Cluster.Incarnation = has
 			if next.Force(1, 5); next.s.Cluster.Incarnation <= max(a, b) {
-				t.Fatalf("after %d: %d", has, next.s.Cluster.Incarnation)
+				t.Fatalf("after incarnation %d, the next incarnation is %d", has, next.s.Cluster.Incarnation)
 			}
 		}
 		before = b
@@ -116,6 +116,6 @@ func TestForceNeverReusesAnID(t *testing.T) {
 	lost, forced := add(newDB(t)), newDB(t)
 	forced.Force(1, 1000)
 	if next := add(forced); next <= lost || forced.State().Nodes[lost] != nil {
-		t.Errorf("a node that the copy does not know has number %d, and a new one %d", lost, next)
+		t.Errorf("a node unknown to the database copy has ID %d, and a new node gets %d", lost, next)
 	}
 }

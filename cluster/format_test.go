@@ -214,7 +214,7 @@ func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 			t.Errorf("%s: Apply = %v, want ErrTooNew", what, err)
 		}
 		if after, err := d.Snapshot(); err != nil || !bytes.Equal(before, after) {
-			t.Errorf("%s: it was changed: %v", what, err)
+			t.Errorf("%s: the database was changed: %v", what, err)
 		}
 	}
 	newDB(t).refused(&pb.Command{}, "has no kind") // in every version
@@ -306,7 +306,7 @@ func TestDatabaseOfALaterFormatIsRefused(t *testing.T) {
 	}
 	d.State().Cluster.Format = OldestFormat
 	if err := d.Restore(snap); !errors.Is(err, ErrTooNew) || FormatOf(d.State()) != OldestFormat {
-		t.Fatalf("%v, and it is of format %d", err, FormatOf(d.State()))
+		t.Fatalf("got error %v and database format %d", err, FormatOf(d.State()))
 	}
 }
 
@@ -331,7 +331,7 @@ func TestOlderNodePreservesUnknownFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !proto.Equal(d.State(), want) || len(d.State().Nodes[2].Facts.ProtoReflect().GetUnknown()) == 0 {
-		t.Fatal("something was lost on the way")
+		t.Fatal("the snapshot lost unknown fields")
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(&pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY}}})
@@ -339,7 +339,7 @@ func TestOlderNodePreservesUnknownFields(t *testing.T) {
 	s = d.State()
 	for _, m := range []proto.Message{s, s.Cluster, s.Quorum, s.Nodes[1], s.Disks["q"], s.Volumes["Volume1"], s.Groups["sql"], s.Nodes[2].Facts} {
 		if len(m.ProtoReflect().GetUnknown()) == 0 {
-			t.Errorf("a command cost %T what it does not know of it", m)
+			t.Errorf("a command dropped the unknown fields of %T", m)
 		}
 	}
 }
@@ -367,7 +367,7 @@ func TestFormatIsUpgradedWhenAllNodesSupportIt(t *testing.T) {
 	}
 	d.must(upgrade(Format))
 	if FormatOf(d.State()) != Format {
-		t.Fatalf("it is of format %d", FormatOf(d.State()))
+		t.Fatalf("unexpected database format %d", FormatOf(d.State()))
 	}
 	d.refused(upgrade(Format), "already")
 	add := func(format uint32) *pb.Command {

@@ -85,7 +85,7 @@ func TestNodeThatHoldsAVolumeUpIsTakenDown(t *testing.T) {
 				t.Fatalf("%v are taken down, want %d", got, c.want)
 			}
 			if c.want == 1 && !strings.Contains(got[1], "s1 blocks Volume1: it has not answered the coordinator s2 for 20 s") {
-				t.Errorf("it says %q", got[1])
+				t.Errorf("unexpected reason %q", got[1])
 			}
 		})
 	}
@@ -105,12 +105,12 @@ func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 	l.Volumes["Volume1"] = v
 	d.State().Volumes["Volume1"].ReadyEpoch = 1
 	if a, ok := find[Coordinate](Act(d.State(), l)); !ok || len(a.Evicted) != 1 || a.Evicted[0] != 1 {
-		t.Fatalf("the coordinator is not told: %+v", a)
+		t.Fatalf("the coordinator is not told to evict the node: %+v", a)
 	}
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}})
 	if got := downs(d); len(got) > 0 {
-		t.Fatalf("it is taken down for what it did before: %v", got)
+		t.Fatalf("the node is declared dead for a report about its earlier epoch: %v", got)
 	}
 	for what, connected := range map[string]uint64{"its previous session": 1, "its return after a takeover": 0} {
 		l = at(d, 2, "sql")
@@ -119,7 +119,7 @@ func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 		l.Volumes["Volume1"] = v
 		reportVolumes(d, l)
 		if got := downs(d); len(got) > 0 {
-			t.Errorf("it is back at epoch 2, and %s counts: %v", what, got)
+			t.Errorf("the node is back at epoch 2, but %s still applies: %v", what, got)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func TestPlanChangesNothing(t *testing.T) {
 			planned += len(got)
 		}
 		if !proto.Equal(s, before) {
-			t.Fatalf("seed %d: the plan has made\n%v of\n%v", seed, s, before)
+			t.Fatalf("seed %d: planning changed the state to\n%v from\n%v", seed, s, before)
 		}
 	}
 	if planned < 1000 {

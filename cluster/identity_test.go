@@ -44,7 +44,7 @@ func TestLostFilesAreReportedOnceAndOnlyWhileTheMachineRuns(t *testing.T) {
 		t.Errorf("lost, lost, found, lost made %v events and left %v", got, LostFiles(g))
 	}
 	if w.report(g, pb.GroupState_GROUP_STATE_OFFLINE); LostFiles(g) != nil || report() != 0 {
-		t.Errorf("a machine that is off has lost %v, or its files are said to be found", LostFiles(g))
+		t.Errorf("a stopped VM has the lost files %v, or its files are reported as found", LostFiles(g))
 	}
 }
 

@@ -42,11 +42,11 @@ func TestNodeLeaves(t *testing.T) {
 	step("", quorum.Change{Kind: quorum.Demote, ID: 2}, quorum.Change{Kind: quorum.Demote, ID: FirstWitness})
 	local := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true}
 	if acts := Act(d.State(), local); len(acts) != 1 || acts[0] != (Release{Epoch: 1, Leaving: true}) {
-		t.Fatalf("it does %v", acts)
+		t.Fatalf("unexpected actions of the leaving node: %v", acts)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	if acts := Act(d.State(), local); len(acts) != 0 {
-		t.Fatalf("it comes back: %v", acts)
+		t.Fatalf("the leaving node tries to come up again: %v", acts)
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}}, "is being removed from the cluster")
 	noVote := []quorum.Change{{Kind: quorum.Demote, ID: 2}, {Kind: quorum.Demote, ID: FirstWitness}}
@@ -76,7 +76,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 			d.must(cmd)
 		}
 		if d.State().Nodes[2] == nil {
-			t.Fatal("removed before its key was")
+			t.Fatal("the node was removed before its key")
 		}
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
@@ -120,10 +120,10 @@ func TestCoordinatorIsToldOfAFenceAfterItBegan(t *testing.T) {
 		return false
 	}
 	if told() {
-		t.Fatal("told before node 1 is fenced")
+		t.Fatal("the coordinator is notified before node 1 is fenced")
 	}
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if !told() {
-		t.Fatal("not told")
+		t.Fatal("the coordinator is not notified of the fence")
 	}
 }

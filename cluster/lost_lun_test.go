@@ -49,21 +49,21 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}})
 	if fenced, _ := FencedWhereReached(d.State(), d.State().Nodes[1]); fenced {
-		t.Fatal("a node that is up counts as fenced")
+		t.Fatal("a node that is up is considered fenced")
 	}
 	up := &pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}}
 	d.refused(up, "not yet fenced")
 	d.must(volumeSeen("Volume2", 1, 1, PathLost))
 	if fenced, without := FencedWhereReached(d.State(), d.State().Nodes[2]); !fenced || !slices.Equal(without, []string{"Volume2"}) {
-		t.Fatalf("%v, without %v", fenced, without)
+		t.Fatalf("FencedWhereReached = %v, without %v", fenced, without)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if v := d.State().Volumes["Volume2"]; !leftKey(v, 2) || leftKey(d.State().Volumes["Volume1"], 2) {
-		t.Fatalf("what is still to be removed from the LUN was forgotten: %v", v.LeftKeys)
+		t.Fatalf("the key that must still be removed from the LUN was forgotten: %v", v.LeftKeys)
 	}
 	d.must(volumeSeen("Volume2", 2, 2, PathLost))
 	if !leftKey(d.State().Volumes["Volume2"], 2) {
-		t.Fatal("a node that does not reach the LUN has ended nothing there")
+		t.Fatal("the left key was cleared by a node that does not reach the LUN")
 	}
 	d.must(volumeSeen("Volume2", 1, 1, "direct"))
 	l := at(d, 1)

@@ -27,7 +27,7 @@ func TestPlacementUsesStartedSize(t *testing.T) {
 	has := func(when string, memory uint64, cpus uint32, networks ...string) {
 		t.Helper()
 		if g.MemoryMib != memory || g.Cpus != cpus || !slices.Equal(g.Cards.GetNetworks(), networks) {
-			t.Errorf("%s: %d MiB, %d processors, %v", when, g.MemoryMib, g.Cpus, g.Cards)
+			t.Errorf("%s: the VM has %d MiB, %d vCPUs and the NICs %v", when, g.MemoryMib, g.Cpus, g.Cards)
 		}
 		if err := d.holdings.Check(d.State()); err != nil {
 			t.Errorf("%s: holdings.Check = %v, want nil", when, err)
@@ -36,7 +36,7 @@ func TestPlacementUsesStartedSize(t *testing.T) {
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024, "a"), sizeOf(4096, "b")))
 	has("it runs", 1024, 2, "a")
 	if n := needNow(g); n.MemoryMiB != 4096 || n.CPUs != 8 {
-		t.Errorf("it is given a node by %+v", n)
+		t.Errorf("placement uses the wrong requirements %+v", n)
 	}
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED)) // a report without the size
 	has("nobody says", 1024, 2, "a")
@@ -61,7 +61,7 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	has := func(when string) {
 		t.Helper()
 		if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1024 {
-			t.Errorf("%s: it counts with %d MiB, and is given a node by %d", when, g.MemoryMib, n.MemoryMiB)
+			t.Errorf("%s: the VM is counted with %d MiB, and placed with %d", when, g.MemoryMib, n.MemoryMiB)
 		}
 	}
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
@@ -77,7 +77,7 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	g.Saved = nil // the saved state has been used
 	d.must(sized(1, 2, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
 	if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1<<20 {
-		t.Errorf("it went on, and counts with %d MiB, and then with %d", g.MemoryMib, n.MemoryMiB)
+		t.Errorf("after resuming, the VM is counted with %d MiB, and with %d for its next start", g.MemoryMib, n.MemoryMiB)
 	}
 }
 
@@ -133,7 +133,7 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	}
 	l.Settings = map[string]*pb.MachineSize{"sql": sizeOf(2048)}
 	if g.MemoryMib != 1024 || g.Next.GetMemoryMib() != 2048 {
-		t.Errorf("it has %d MiB, and then %v", g.MemoryMib, g.Next)
+		t.Errorf("the VM has %d MiB, and the next size %v", g.MemoryMib, g.Next)
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
 	off := status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)
@@ -141,7 +141,7 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	d.must(off)
 	events := d.State().Events
 	if e := events[len(events)-1]; e.Kind != "group-state" || e.Level != Warning || !strings.Contains(e.Text, "its power was cut") {
-		t.Errorf("told as %v", e)
+		t.Errorf("unexpected event %v", e)
 	}
 	for _, late := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_PAUSED, pb.GroupState_GROUP_STATE_STOPPING} {
 		if r := d.do(status(2, 1, late)); r.Code != pb.Code_CODE_STALE {

@@ -77,12 +77,12 @@ func TestStepAssignsABoundedNumberOfGroups(t *testing.T) {
 			given++
 		}
 		if given == 0 || given > maxAssigned || steps > 100 {
-			t.Fatalf("step %d gives %d away, %d are left", steps, given, left)
+			t.Fatalf("step %d assigns %d groups, and %d are left", steps, given, left)
 		}
 		left -= given
 	}
 	if d := c.Step(in); len(d.Commands) != 0 {
-		t.Fatalf("all have an owner, and it decides %v", d.Commands)
+		t.Fatalf("all groups have an owner, but the controller decides %v", d.Commands)
 	}
 }
 
@@ -95,7 +95,7 @@ func TestAssignmentIsNotProposedTwice(t *testing.T) {
 		return DecisionLane(&pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: "a", Epoch: 3, To: to}}})
 	}
 	if lane(1) != lane(2) {
-		t.Fatal("two ways for one decision")
+		t.Fatal("two assignments of one group have different lanes")
 	}
 }
 
@@ -115,7 +115,7 @@ func BenchmarkNodeLost64(b *testing.B) {
 	lose(in, 40, 1)
 	for b.Loop() {
 		if d := c.Step(in); len(d.Commands) == 0 {
-			b.Fatal("its groups are left with it")
+			b.Fatal("the groups of the lost node are not reassigned")
 		}
 	}
 }
@@ -126,7 +126,7 @@ func BenchmarkSiteLost64(b *testing.B) {
 	lose(in, 40, 21)
 	for b.Loop() {
 		if d := c.Step(in); len(d.Commands) < maxAssigned {
-			b.Fatal("few of their groups are given away")
+			b.Fatal("too few groups of the lost nodes are reassigned")
 		}
 	}
 }

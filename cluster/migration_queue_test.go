@@ -74,7 +74,7 @@ func begin(d *db, name string) *pb.Command {
 func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d := movers(t, nil)
 	if got := moves(d); got != "m0? m7?" { // m7 has priority; it goes to another node
-		t.Fatalf("first: %s", got)
+		t.Fatalf("initial migration actions = %s", got)
 	}
 	d.must(begin(d, "m7"))
 	d.must(begin(d, "m0"))
@@ -92,7 +92,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	}
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}}})
 	if got := moves(d); got != "m0 m1?" {
-		t.Fatalf("one has ended: %s", got)
+		t.Fatalf("after one migration ended, actions = %s", got)
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: "m7", Id: 8}}}, "has ended")
 }
@@ -119,22 +119,22 @@ func TestNextTargetIsPrepared(t *testing.T) {
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m7"))
 	if got := moves(d, "m0", "m7"); got != "(m1)" {
-		t.Fatalf("two are copied: %s", got)
+		t.Fatalf("with two migrations copying, actions = %s", got)
 	}
 	if got := moves(d, "m0", "m7", "m1"); got != "" {
-		t.Fatalf("the next one is prepared: %s", got)
+		t.Fatalf("with the next migration prepared, actions = %s", got)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}}})
 	if got := moves(d, "m0", "m1"); got != "m1?" {
-		t.Fatalf("one has ended: %s", got)
+		t.Fatalf("after one migration ended, actions = %s", got)
 	}
 	d.must(begin(d, "m1"))
 	d.must(&pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: "m2"}}})
 	if begun, there := MigrationTurn(d.State(), "m2", d.s.Groups["m2"].Migration.Id); begun || !there {
-		t.Errorf("cancelled while it waits: begun %v, there %v", begun, there)
+		t.Errorf("MigrationTurn after a cancellation in the queue = begun %v, exists %v", begun, there)
 	}
 	if begun, there := MigrationTurn(d.State(), "m7", 8); begun || there {
-		t.Errorf("over: begun %v, there %v", begun, there)
+		t.Errorf("MigrationTurn after the end = begun %v, exists %v", begun, there)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "m0", To: 3, Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}}}}, "is in progress")
 	d.must(&pb.Command{Kind: &pb.Command_MigrationSet{}}) // back to the defaults
 	if MovesOut(d.State()) != 2 || MovesIn(d.State()) != 2 {
-		t.Error("the defaults are not back")
+		t.Error("the default settings were not restored")
 	}
 }
 

@@ -59,11 +59,11 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "192.168.100.0/24", Host: "192.168.100.13"}}}}})
 	if n := d.State().Networks["10.1.0.0/16"]; n != nil {
-		t.Fatalf("nobody is on %v any more", n)
+		t.Fatalf("the network %v still exists, although no node is on it", n)
 	}
 	// A node that is on no cluster network is reached at any of its addresses.
 	if got := Addresses(d.State(), &pb.Node{Addresses: []*pb.NodeAddress{{Network: "192.168.0.0/24", Host: "192.168.0.9"}}}); len(got) != 1 {
-		t.Errorf("it is reached at %v", got)
+		t.Errorf("the node is reached at the wrong addresses %v", got)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	}
 	d.must(report(1))
 	if kinds("network-path-restored") != 0 {
-		t.Fatal("s3 still complains")
+		t.Fatal("s3 still reports a lost path")
 	}
 	d.must(report(3))
 	if kinds("network-path-restored") != 1 {

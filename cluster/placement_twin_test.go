@@ -35,11 +35,11 @@ func TestPlacementMatchesReference(t *testing.T) {
 				stuck++
 			}
 			if got[g.Name] != to {
-				t.Fatalf("seed %d: %s goes to node %d, by the twin to %d\n%v", seed, g.Name, got[g.Name], to, s)
+				t.Fatalf("seed %d: %s is placed on node %d, want %d as in the reference\n%v", seed, g.Name, got[g.Name], to, s)
 			}
 		}
 		if len(got) != len(tw.moved) {
-			t.Fatalf("seed %d: %d groups go elsewhere, by the twin %d", seed, len(got), len(tw.moved))
+			t.Fatalf("seed %d: %d groups move, want %d as in the reference", seed, len(got), len(tw.moved))
 		}
 		want := twinShortages(s, in.WallMS)
 		var have []string

@@ -100,7 +100,7 @@ func TestEvictionRaisesNoAlarm(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
 	if got := alarms(); got != "" {
-		t.Errorf("alarms %q", got)
+		t.Errorf("unexpected alarms %q", got)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestWaitingForACoordinatorRaisesNoAlarm(t *testing.T) {
 		}
 	}
 	if pause(csv.ReasonNoCoordinator); alarms() != "" {
-		t.Errorf("alarms %q", alarms())
+		t.Errorf("unexpected alarms %q", alarms())
 	}
 	if pause(csv.ReasonWithdrawn); alarms() != "volume-state" {
 		t.Errorf("a pause after the loss of a path gives the alarms %q", alarms())
@@ -134,18 +134,18 @@ func TestNodeResumesAfterNodedWasRestarted(t *testing.T) {
 		})
 	}
 	if resumes(1, 6000) {
-		t.Error("it resumes after a reload of noded")
+		t.Error("the node resumes after a reload of noded")
 	}
 	w.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if resumes(2, 4000) {
-		t.Error("it resumes after it lost its lease during the shutdown")
+		t.Error("the node resumes after it lost its lease during the shutdown")
 	}
 	if !resumes(2, 6000) {
-		t.Error("it does not resume after a restart of noded")
+		t.Error("the node does not resume after a restart of noded")
 	}
 	if w.drain(0); resumes(2, 6000) {
-		t.Error("it ends an administrator's drain")
+		t.Error("the node ends an administrator's drain")
 	}
 }
 

@@ -15,7 +15,7 @@ func TestParseAndFormatPolicies(t *testing.T) {
 		}
 	}
 	if _, err := ParsePriority("urgent"); err == nil {
-		t.Error("urgent is a priority")
+		t.Error("ParsePriority accepted urgent")
 	}
 	if PriorityOf(99) != "unknown" {
 		t.Errorf("PriorityOf(99) = %q, want unknown", PriorityOf(99))
@@ -28,7 +28,7 @@ func TestParseAndFormatPolicies(t *testing.T) {
 	}
 	for _, word := range []string{"", "always", "24-6", "6-6", "-1-3", "6", "a-b"} {
 		if err := ParseFailback(word, &pb.GroupPolicy{}); err == nil {
-			t.Errorf("%q is a failback", word)
+			t.Errorf("ParseFailback accepted %q", word)
 		}
 	}
 }

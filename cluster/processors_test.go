@@ -16,11 +16,11 @@ func TestClusterHasACPUModel(t *testing.T) {
 		return &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{CpuModel: &model}}}
 	}
 	if got := CPUModelOf(d.State()); got != "x86-64-v2" {
-		t.Fatalf("machines get %s", got)
+		t.Fatalf("VMs get the wrong CPU model %s", got)
 	}
 	d.must(set("EPYC-Rome"))
 	if got := CPUModelOf(d.State()); got != "EPYC-Rome" {
-		t.Fatalf("machines get %s", got)
+		t.Fatalf("VMs get the wrong CPU model %s", got)
 	}
 	d.refused(set(""), "1 to 63 characters")
 	d.refused(set("EPYC,+avx2"), "contain only letters")
@@ -45,19 +45,19 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	}}
 	const newer, older = "IvyBridge-IBRS,+spec-ctrl,+ssbd", "SandyBridge-IBRS,+spec-ctrl"
 	if got := CPUModelOf(s); got != newer {
-		t.Fatalf("machines get %s", got)
+		t.Fatalf("VMs get the wrong CPU model %s", got)
 	}
 	s.Nodes[2] = node(2, "s2", []string{"SandyBridge-IBRS"}, "spec-ctrl")
 	if got := CPUModelOf(s); got != older {
-		t.Errorf("with an older node they get %s", got)
+		t.Errorf("with an older node, VMs get the wrong CPU model %s", got)
 	}
 	runs := &pb.Group{Status: &pb.GroupStatus{CpuModel: newer}}
 	if got := CannotRun(runs, s.Nodes[2]); got != "QEMU on s2 does not know this model" {
-		t.Errorf("what runs may go to s2: %q", got)
+		t.Errorf("CannotRun for the running VM on s2 = %q", got)
 	}
 	runs.Status.CpuModel = "SandyBridge-IBRS,+spec-ctrl,+ssbd"
 	if got := CannotRun(runs, s.Nodes[2]); got != "s2 lacks ssbd" {
-		t.Errorf("what runs may go to s2: %q", got)
+		t.Errorf("CannotRun for the running VM on s2 = %q", got)
 	}
 	runs.Owner = 1
 	if got := Notes(s, runs, time.Time{}); len(got) != 1 || !strings.Contains(got[0], "s2 lacks ssbd: it cannot move there until") {
@@ -68,7 +68,7 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 		t.Errorf("in a database of format 10: %q", got)
 	}
 	if FirstCPUModel(10) != "" || MayBeAutoCPU(&pb.State{Cluster: &pb.Cluster{Format: 10}}) || !MayBeAutoCPU(s) {
-		t.Error("nodes of an earlier version would be told of auto")
+		t.Error("the setting auto is allowed although nodes of an earlier version do not know it")
 	}
 }
 
@@ -85,7 +85,7 @@ func TestVMDoesNotMigrateToANodeWithoutItsCPUModel(t *testing.T) {
 		}
 	}
 	if got := CannotRun(&pb.Group{Status: &pb.GroupStatus{CpuModel: "EPYC"}}, &pb.Node{Name: "s3"}); got != "" {
-		t.Errorf("of a node that has not said: %q", got)
+		t.Errorf("CannotRun for a node that has not reported its CPU = %q", got)
 	}
 }
 
@@ -101,14 +101,14 @@ func TestStartedCPUModelIsReported(t *testing.T) {
 	}
 	g.Status = out[0].(Report).Command.GetGroupReport().Status
 	if g.Status.CpuModel != "EPYC" || g.Status.CpuFrom != CPUFromCluster {
-		t.Fatalf("it reports %v", g.Status)
+		t.Fatalf("unexpected status report %v", g.Status)
 	}
 	if out := report(l, g, online, ""); len(out) != 0 {
-		t.Fatalf("the same is reported twice: %v", out)
+		t.Fatalf("the same CPU model is reported twice: %v", out)
 	}
 	l.Machines["sql"] = LocalMachine{Running: true, CPUModel: "host"}
 	if out := report(l, g, online, ""); len(out) != 1 {
-		t.Fatal("another processor is not reported")
+		t.Fatal("a changed CPU model is not reported")
 	}
 }
 

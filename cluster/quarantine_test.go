@@ -13,7 +13,7 @@ func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	}
 	n := p.State().Nodes[2]
 	if n.Fence.GetDoneMs() == 0 || p.State().Groups["web"].Owner != 2 {
-		t.Fatalf("the node is not fenced, or has no machine any more: %v", n)
+		t.Fatalf("the node is not fenced, or no longer has a VM: %v", n)
 	}
 	comes := func() bool {
 		for _, a := range p.Act(Local{Node: 2, Keeper: true, WallMS: p.now.UnixMilli()}) {
@@ -28,10 +28,10 @@ func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	}
 	n.QuarantinedMs = p.now.UnixMilli()
 	if comes() {
-		t.Error("it comes up though s1 can have its machine")
+		t.Error("the quarantined node comes up although s1 can take over its VM")
 	}
 	p.State().Groups["web"].MemoryMib = 4096
 	if !comes() {
-		t.Error("it does not come up though nobody else can have its machine")
+		t.Error("the quarantined node does not come up although no other node can take over its VM")
 	}
 }

@@ -114,15 +114,15 @@ func TestSitesAgreeOnWhoRunsAMachine(t *testing.T) {
 			case do/2 == 2 && role == primary:
 				s.now += OutageAfter.Milliseconds() + 1
 				if s.alive(); s.mayStart() {
-					r.Fatalf("it starts after an outage, unasked: %v", s.replica())
+					r.Fatalf("the VM starts after an outage before the peer was asked: %v", s.replica())
 				}
 			case do/2 == 3:
 				s.hear(other)
 				if a.mayStart() && b.mayStart() && (!a.replica().Conflict || !b.replica().Conflict) {
-					r.Fatalf("it starts at both sites: %v and %v", a.replica(), b.replica())
+					r.Fatalf("the VM starts at both sites: %v and %v", a.replica(), b.replica())
 				}
 				if s.replica().Role == primary && !s.mayStart() {
-					r.Fatalf("it does not start at its primary: %s", replicaHolds(s.State(), "sql"))
+					r.Fatalf("the VM does not start at its primary: %s", replicaHolds(s.State(), "sql"))
 				}
 			case role == primary:
 				s.send(other)
@@ -138,7 +138,7 @@ func TestFormerPrimaryLearnsOfAFailover(t *testing.T) {
 	b.take()
 	b.must(&pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: "sql"}}})
 	if a.send(b) {
-		t.Error("the new primary takes a point of the former one")
+		t.Error("the new primary accepts a restore point from the former primary")
 	}
 	a.hear(b)
 	if g := a.State().Groups["sql"]; g.Desire != pb.Desire_DESIRE_STOPPED || !g.HardStop || !a.replica().LocalNewest || a.mayStart() {
@@ -146,7 +146,7 @@ func TestFormerPrimaryLearnsOfAFailover(t *testing.T) {
 	}
 	a.hear(b)
 	if b.replica() != nil || !a.replica().Abandoned {
-		t.Errorf("when both know: %v, %v", a.replica(), b.replica())
+		t.Errorf("after the sites exchanged statuses, the records are %v and %v", a.replica(), b.replica())
 	}
 }
 
@@ -162,13 +162,13 @@ func TestNewLeaderSaysFirstWhetherTheSiteWasDown(t *testing.T) {
 		return res.Code
 	}
 	if apply(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) == pb.Code_CODE_OK {
-		t.Error("the machine starts before")
+		t.Error("the VM starts before the new leader has recorded the outage")
 	}
 	for _, c := range replicaCommands(Input{State: a.State(), Term: term, WallMS: a.now}) {
 		apply(c)
 	}
 	if apply(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)) != pb.Code_CODE_OK {
-		t.Error("after a short gap the machine waits for the peer")
+		t.Error("after a short gap the VM waits for the peer")
 	}
 }
 
@@ -232,9 +232,9 @@ func TestReplicaRestorePointsAreThinned(t *testing.T) {
 		}
 	}
 	if newest := times[len(times)-1]; len(times) != 23+ReplicaPointsKept || newest.Sub(times[0]) < 23*time.Hour || newest.Sub(times[0]) > 24*time.Hour {
-		t.Errorf("%d points are left: %v", len(times), times)
+		t.Errorf("%d restore points are left: %v", len(times), times)
 	}
 	if expired := ExpiredPoints(times, 0); len(expired) != len(times)-1 {
-		t.Errorf("without a time to keep them, %d of %d expire", len(expired), len(times))
+		t.Errorf("without a retention time, %d of %d restore points expire", len(expired), len(times))
 	}
 }

@@ -82,21 +82,21 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	d.refused(discard(), "no saved state")
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
 	if d.events("group-state-lost") != 0 {
-		t.Error("its state is said to be lost")
+		t.Error("the saved state is reported as lost")
 	}
 	// The saved state was used, but the VM was never reported as running.
 	d, g = savedDB(t, 0)
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(resumeOf(g.Saved.Id, 1, 1, d.must(starting(2, 1, g.Saved.Id, pb.GroupState_GROUP_STATE_STARTING, "")).Number))
 	if got := OwnerOfLeftover(g, 2, true); got != migration.OwnerSelf {
-		t.Errorf("the process that loaded it is told %v", got)
+		t.Errorf("the process that loaded the state gets the wrong owner %v", got)
 	}
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_SAID_STOPPED, ""))
 	d.must(assign(1, 1))
 	d.must(status(1, 2, pb.GroupState_GROUP_STATE_STARTING))
 	if d.events("group-state-lost") != 1 {
-		t.Error("nobody says that its state is lost")
+		t.Error("no event reports that the saved state is lost")
 	}
 }
 
@@ -122,7 +122,7 @@ func TestSaveIsCancelled(t *testing.T) {
 		id := d.must(saveOf(0)).Number
 		d.refused(saveOf(0), "is in progress")
 		if _, ok := find[SaveMachine](Act(d.State(), at(d, 2, "sql"))); !ok {
-			t.Fatal("nobody saves it")
+			t.Fatal("no action saves the VM")
 		}
 		end(d)
 		g := d.State().Groups["sql"]
@@ -153,7 +153,7 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 		t.Fatalf("group = %v, want stopped on node 1 with saved state %d", g, id)
 	}
 	if _, ok := find[StartMachine](Act(d.State(), at(d, 1))); ok {
-		t.Error("it is started unasked")
+		t.Error("the VM is started without a request")
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	s, ok := find[StartMachine](Act(d.State(), at(d, 1)))
@@ -236,17 +236,17 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 		t.Fatalf("%v, held %v", g, v.Held)
 	}
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); ok {
-		t.Fatal("it is closed while its machine is saved")
+		t.Fatal("the volume is closed while its VM is being saved")
 	}
 	id := g.Saving.Id
 	d.must(savedOf(id, 1, 1))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); !ok {
-		t.Fatal("it is not closed")
+		t.Fatal("the volume is not closed")
 	}
 	d.must(maintenance(false, false))
 	if s, ok := find[StartMachine](Act(d.State(), at(d, 2))); !ok || s.Saved != id {
-		t.Fatalf("after it: %+v", s)
+		t.Fatalf("unexpected result after the maintenance: %+v", s)
 	}
 	d.refused(save(false), "the start of sql is in progress (task ")
 	// The VM cannot be saved in its current state, or the save fails.
@@ -615,7 +615,7 @@ func TestSaveAndResumeSurviveCrashes(t *testing.T) {
 		})
 		t.Logf("to %d: %d runs", to, runs)
 		if runs < 5000 {
-			t.Errorf("only %d ways were tried", runs)
+			t.Errorf("only %d scenarios were run", runs)
 		}
 	}
 }

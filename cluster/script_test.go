@@ -48,7 +48,7 @@ func TestPolicies(t *testing.T) {
 					t.Fatal(err)
 				}
 			case got != want:
-				t.Errorf("-update-scripts writes what it says now, which is\n%s", got)
+				t.Errorf("the output differs; -update-scripts would write\n%s", got)
 			}
 		})
 	}
@@ -221,7 +221,7 @@ func (p *play) command(word []string) *pb.Command {
 			return c
 		}
 	}
-	p.t.Fatalf("the line %q says nothing", word)
+	p.t.Fatalf("unknown script line %q", word)
 	return nil
 }
 

@@ -89,7 +89,7 @@ func TestUpgradeShortensLease(t *testing.T) {
 			d.must(sensitivity("normal"))
 		}
 		if c := configuration(d.State(), d.State().Nodes[1]); c.Lease != short.Lease || c.Beat != short.LeaseBeat {
-			t.Fatalf("noded is told %+v", c)
+			t.Fatalf("noded gets the wrong configuration %+v", c)
 		}
 		for id := range uint64(3) {
 			want("not all have reported", normal)
@@ -121,10 +121,10 @@ func TestNodeReportsItsTimings(t *testing.T) {
 		change(&l)
 		for _, a := range Act(d.State(), l) {
 			if r, ok := a.(Report); ok && r.Command.GetProfileReport() != nil {
-				t.Errorf("%s: it says that it lives by fast", name)
+				t.Errorf("%s: the node reports too early that it uses the profile fast", name)
 			}
 			if c, ok := a.(Configure); ok && c.Lease != fast.Lease {
-				t.Errorf("%s: noded is told %v", name, c)
+				t.Errorf("%s: noded gets the wrong configuration %v", name, c)
 			}
 		}
 	}
@@ -150,11 +150,11 @@ func TestLeaseIsJudgedByTheLongerTimings(t *testing.T) {
 		t.Fatalf("decisions in a healthy cluster = %v, want none", cmds)
 	}
 	if end := c.LeaseEnd(in, 2); end.Before(now.Add(wan.Lease)) {
-		t.Fatalf("the lease is over after %v", end.Sub(now))
+		t.Fatalf("the lease expires after %v", end.Sub(now))
 	}
 	in.Now = now.Add(wan.Dead - time.Millisecond)
 	if cmds := c.Step(in).Commands; len(cmds) != 0 {
-		t.Fatalf("nodes that live by wan are dead: %v", cmds)
+		t.Fatalf("nodes that still use the profile wan are declared dead: %v", cmds)
 	}
 	a := NewLeases(Profiles()[0]).Renew(now, Leadership{Leads: true, LastQuorum: now}, d.State(), 2, 1)
 	if a.Reason != "" || a.Lease != wan.Lease {

@@ -57,7 +57,7 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{90, 80}}}}, "above the one before")
 	d.must(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{50}}}})
 	if got := tell(60); len(got) != 0 {
-		t.Errorf("between its own threshold, which was told of, and the product's: %q", got)
+		t.Errorf("between the volume's own threshold, already reported, and the default threshold, events = %q", got)
 	}
 	if v := d.State().Volumes["Volume1"]; v.Warned != 50 || !slices.Equal(WarnAt(v), []uint32{50}) {
 		t.Errorf("volume = %v, want the threshold 50 set and reported", v)
@@ -84,13 +84,13 @@ func TestFullVolumeReportsAtOnce(t *testing.T) {
 		return false
 	}
 	if reports(size/2 - 1) {
-		t.Error("a byte is reported")
+		t.Error("a change of one byte is reported")
 	}
 	if !reports(size / 5) {
 		t.Error("a threshold is not reported")
 	}
 	if !reports(0) {
-		t.Error("no room is not reported")
+		t.Error("a full volume is not reported")
 	}
 }
 
@@ -103,25 +103,25 @@ func TestVMOnAFullVolumeResumesWithFreeSpace(t *testing.T) {
 	l.Machines["sql"] = LocalMachine{Paused: "io-error"}
 	resumes := func() bool { _, ok := find[ResumeMachine](Act(d.State(), l)); return ok }
 	if !resumes() {
-		t.Error("with room it does not go on")
+		t.Error("the VM does not resume although there is free space")
 	}
 	d.must(hasFree(size, 0))
 	if resumes() {
-		t.Error("it goes on without room")
+		t.Error("the VM resumes without free space")
 	}
 	says := slices.ContainsFunc(Act(d.State(), l), func(a Action) bool {
 		r, ok := a.(Report)
 		return ok && strings.Contains(r.Command.GetGroupReport().GetStatus().GetDetail(), "Volume1 is full")
 	})
 	if !says {
-		t.Error("it does not say why it stands")
+		t.Error("the status does not say why the VM is paused")
 	}
 	d.must(hasFree(size, RoomToResume-1))
 	if resumes() {
-		t.Error("it goes on with too little room")
+		t.Error("the VM resumes with too little free space")
 	}
 	d.must(hasFree(size, RoomToResume))
 	if !resumes() {
-		t.Error("it does not go on")
+		t.Error("the VM does not resume")
 	}
 }

@@ -71,7 +71,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.refused(storageStart("Volume2"), "the storage move of sql to Volume2 is in progress")
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "`clusterctl task cancel 1`")
 	if acts := d.storageActs(1, nil); len(acts) != 0 {
-		t.Errorf("one that does not own it does %v", acts)
+		t.Errorf("a node that does not own the VM has the actions %v", acts)
 	}
 	move := only[MoveStorage](t, d.storageActs(2, running))
 	if move.Move != id || move.From != "Volume1" || move.To != "Volume2" || move.Epoch != 1 {
@@ -101,7 +101,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		t.Fatalf("group after the switch = %v, want on Volume2", g)
 	}
 	if d.holdings.nodes[2].volumes["Volume2"] != 1 {
-		t.Errorf("it is counted on %v", d.holdings.nodes[2].volumes)
+		t.Errorf("the VM is counted on the wrong volumes %v", d.holdings.nodes[2].volumes)
 	}
 	d.refused(StorageFailed("sql", id, "x"), "already on Volume2")
 	d.refused(storageStart("Volume1"), "the cleanup after the storage move of sql on Volume1")
@@ -110,7 +110,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		t.Errorf("CleanStorage = %+v, want Volume1, in the move's lane", clean)
 	}
 	if clean = only[CleanStorage](t, d.storageActs(2, running, func(l *Local) { delete(l.Volumes, "Volume1") })); clean.Reached {
-		t.Error("it is to be removed from a volume that is not there")
+		t.Error("the cleanup runs on a volume that is unavailable")
 	}
 	// The VM may migrate to another node meanwhile, and that node cleans up.
 	m := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
@@ -118,7 +118,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	only[CleanStorage](t, d.storageActs(1, running))
 	d.must(StorageEnded("sql", id))
 	if acts := d.storageActs(1, running); len(acts) != 0 {
-		t.Errorf("afterwards: %v", acts)
+		t.Errorf("unexpected actions after the storage move: %v", acts)
 	}
 	d.must(status(1, 2, pb.GroupState_GROUP_STATE_ONLINE))
 	d.must(storageStart("Volume1")) // move the VM back
@@ -168,7 +168,7 @@ func TestInterruptedCopyIsAbandoned(t *testing.T) {
 	d.must(storageBegin(id))
 	rep := only[Report](t, d.storageActs(2, running))
 	if rep.Lane() != move.Lane() {
-		t.Errorf("%q is not the lane of what copies, %q", rep.Lane(), move.Lane())
+		t.Errorf("the lane %q differs from the lane of the copy, %q", rep.Lane(), move.Lane())
 	}
 	d.must(rep.Command)
 	if clean := only[CleanStorage](t, d.storageActs(2, running)); clean.Volume != "Volume2" {

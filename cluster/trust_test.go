@@ -35,12 +35,12 @@ func TestCAIsRotatedStepByStep(t *testing.T) {
 	d := newDB(t)
 	d.refused(authority("new", ""), "no CA ID")
 	if TrustStep(d.State()) != nil || Signers(d.State()) != nil {
-		t.Fatal("a cluster from an older version has something to do")
+		t.Fatal("a cluster from an older version has a pending CA rotation step")
 	}
 	lost := d.must(authority("lost", "old")).Number
 	id := d.must(authority("new", "")).Number // no node has a certificate from the first CA
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "new"}) || id == lost {
-		t.Fatalf("%q count, with the numbers %d and %d", got, lost, id)
+		t.Fatalf("trusted CAs = %q, with the IDs %d and %d", got, lost, id)
 	}
 	step := TrustStep(d.State())
 	d.refused(advance(step), "has no certificate from the new CA")
@@ -64,10 +64,10 @@ func TestCAIsRotatedStepByStep(t *testing.T) {
 	d.must(advance(step))
 	d.must(advance(step)) // idempotent
 	if got := certificates(d.State()); !slices.Equal(got, []string{"new"}) || TrustStep(d.State()) != nil {
-		t.Fatalf("%q count", got)
+		t.Fatalf("unexpected trusted CAs %q", got)
 	}
 	if d.State().Cluster.Trust.Gossip != before+1 {
-		t.Error("gossip's key stays, which removed nodes have")
+		t.Error("the gossip key was not replaced, although removed nodes know it")
 	}
 }
 
@@ -81,13 +81,13 @@ func TestCAWithLostKeyIsReplaced(t *testing.T) {
 	follows(d, 1, &pb.NodeTrust{Has: lost, Shows: lost})
 	id := d.must(authority("new", "")).Number
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "lost", "new"}) {
-		t.Fatalf("%q count", got)
+		t.Fatalf("unexpected trusted CAs %q", got)
 	}
 	d.State().Cluster.Trust.Authorities[2].Shown = true
 	follows(d, 1, &pb.NodeTrust{Fault: "noded does not answer"})
 	d.must(authority("newer", ""))
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "lost", "new", "newer"}) {
-		t.Fatalf("%q count, though nodes show certificates of the third", got)
+		t.Fatalf("trusted CAs = %q, although nodes present certificates from the third CA", got)
 	}
 	id++
 	for _, want := range [][]string{{"old", "lost", "new", "newer"}, {"newer"}} {
@@ -165,17 +165,17 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	d.must(list("ben", "3", 2000))
 	d.refused(list("../ben", "4", 2000), "the name of a user")
 	if AdmitsAdministrator(s, "anna", 1, []byte("1")) != nil || AdmitsAdministrator(s, "carl", 0, []byte("9")) != nil {
-		t.Error("an administrator is refused who is listed, or has a certificate of the authority before")
+		t.Error("an administrator is refused although the certificate is listed or from the previous CA")
 	}
 	if AdmitsAdministrator(s, "carl", 1, []byte("9")) == nil {
-		t.Error("one is let in whose certificate the cluster has not given out")
+		t.Error("a certificate that the cluster has not issued is admitted")
 	}
 	remove := &pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "anna"}}}
 	if n := d.must(remove).Number; n != 2 {
-		t.Errorf("%d certificates were taken back", n)
+		t.Errorf("%d certificates were revoked", n)
 	}
 	if AdmitsAdministrator(s, "anna", 1, []byte("1")) == nil || AdmitsAdministrator(s, "ben", 1, []byte("3")) != nil {
-		t.Error("the wrong certificate was taken back")
+		t.Error("the wrong certificate was revoked")
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "nobody"}}}, "user list")
 }
@@ -233,7 +233,7 @@ func (c *trustingNodes) do(id uint64, act TrustAction) {
 	case GetAuthorityKey, GetCertificate:
 		have := slices.ContainsFunc([]uint64{1, 2, 3}, func(id uint64) bool { return c.at[id].Signs == c.newest })
 		if !have {
-			c.d.t.Fatalf("nobody has the key when node %d is to %s", id, act)
+			c.d.t.Fatalf("no node has the CA key when node %d must %s", id, act)
 		}
 		if act == GetAuthorityKey {
 			n.Signs = c.newest
@@ -265,7 +265,7 @@ func TestNodesFollowACARotation(t *testing.T) {
 		at[id] = &TrustStand{Knows: []uint64{1}, Shows: 1, Signs: 1, Leads: id == 1}
 	}
 	if got := FollowTrust(d.State(), 1, *at[1]); len(got) > 0 {
-		t.Fatalf("a cluster from an older version does %v", got)
+		t.Fatalf("a cluster from an older version has the actions %v", got)
 	}
 	newest := d.must(authority("new", "old")).Number
 	at[3].Signs = newest // the node that created the CA
@@ -290,6 +290,6 @@ func TestNodesFollowACARotation(t *testing.T) {
 		}
 	}
 	if TrustStep(d.State()) != nil {
-		t.Error("it does not end")
+		t.Error("the CA rotation does not finish")
 	}
 }

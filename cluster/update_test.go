@@ -67,7 +67,7 @@ func TestUnhealthyNodeGetsNoFailback(t *testing.T) {
 	s.Volumes["V1"].Status = map[uint64]*pb.VolumeStatus{1: {State: "offline"}, 2: {State: "offline"}}
 	s.Volumes["V2"].Maintenance, s.Volumes["V2"].Status[1].State = true, "closed"
 	if got := unhealthyReason(s, s.Nodes[1]); got != "" {
-		t.Errorf("it is not well since %q", got)
+		t.Errorf("the node is considered unhealthy because %q", got)
 	}
 }
 
@@ -93,10 +93,10 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 		}
 	}
 	if res := d.updateStart(&pb.Command{}, &pb.UpdateStart{}); res.Code != pb.Code_CODE_INVALID {
-		t.Errorf("an update of nothing is answered %v", res)
+		t.Errorf("an empty update got the result %v", res)
 	}
 	if res := d.updateStart(&pb.Command{}, &pb.UpdateStart{Update: right()}); res.Code != pb.Code_CODE_OK || res.Number != 1 {
-		t.Errorf("a right one is answered %v", res)
+		t.Errorf("a valid update got the result %v", res)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestBalanceSettingsRoundTrip(t *testing.T) {
 		}
 	}
 	if l, err := ParseBalanceLevel("wild"); err == nil {
-		t.Errorf("a level wild is read as %v", l)
+		t.Errorf("the invalid level wild is parsed as %v", l)
 	}
 	rule := "hot: when db processor over 80% for 5m move to big"
 	if r, err := ParseBalanceRules(rule); err != nil || BalanceRuleOf(r[0]) != rule {

@@ -31,7 +31,7 @@ func TestRolesOfUsers(t *testing.T) {
 	hasNone := func(name, cert string) {
 		t.Helper()
 		if role, err := RoleOfUser(s, name, []byte(cert)); err == nil || AdmitsAdministrator(s, name, 0, []byte(cert)) == nil {
-			t.Errorf("%s has by %s the role %v", name, cert, role)
+			t.Errorf("user %s with the certificate %s has the wrong role %v", name, cert, role)
 		}
 	}
 	hasNone("anna", "1")
@@ -69,7 +69,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 	d.must(user("anna", "2", pb.UserRole_USER_ROLE_ADMIN, ""))
 	d.must(revoke("anna"))
 	if _, err := RoleOfUser(s, "anna", []byte("2")); err == nil || AdmitsAdministrator(s, "anna", 0, []byte("2")) == nil {
-		t.Error("a certificate counts that was revoked")
+		t.Error("a revoked certificate is still valid")
 	}
 	if role, err := RoleOfUser(s, "carl", []byte("9")); err != nil || role != pb.UserRole_USER_ROLE_ADMIN {
 		t.Errorf("an administrator from an older version is %v, %v", role, err)

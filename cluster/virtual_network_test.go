@@ -89,7 +89,7 @@ func TestVirtualNetworkOfANodeThatLeft(t *testing.T) {
 	n.State, n.Fence = pb.NodeState_NODE_STATE_DOWN, &pb.Fence{DoneMs: 1}
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
 	if own := d.State().VirtualNetworks["x"].Nodes; len(own) > 0 {
-		t.Errorf("it still has %v", own)
+		t.Errorf("the network still has the per-node bridges %v", own)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // this report lists no NICs
 	if got := MachinesOn(d.State(), external); !slices.Equal(got, []string{"sql"}) {
-		t.Fatalf("on it: %v", got)
+		t.Fatalf("unexpected VMs on the network: %v", got)
 	}
 	d.refused(vnetRemove(external), "the virtual network External Virtual Network is used by sql: first assign")
 	report = proto.CloneOf(report)
@@ -113,7 +113,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d.must(report)
 	d.must(vnetRemove("external virtual network"))
 	if len(d.State().VirtualNetworks) > 0 {
-		t.Error("it is still there")
+		t.Error("the network still exists after its removal")
 	}
 	d.refused(vnetRemove(external), "there is no virtual network")
 }
@@ -160,15 +160,15 @@ func TestFailoverPrefersNodesWithTheVMsNetwork(t *testing.T) {
 	}
 	g := &pb.Group{Name: "sql", Volume: "v", MemoryMib: 512, Cards: &pb.Cards{Networks: []string{external}}}
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 || !strings.Contains(p.Explain(), "not 1: the virtual network") || !strings.Contains(p.Explain(), "is down") {
-		t.Errorf("it goes to %d: %s", p.Node, p.Explain())
+		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
 	}
 	s.Nodes[3].Facts.Bridges = has()
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 1 {
-		t.Errorf("it goes to %d: %s", p.Node, p.Explain())
+		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
 	}
 	s.Nodes[3].Facts.Bridges = nil // a node of an older version reports no bridges, and may have the network
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 {
-		t.Errorf("it goes to %d: %s", p.Node, p.Explain())
+		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
 	}
 }
 
@@ -190,7 +190,7 @@ func TestNICsAreReported(t *testing.T) {
 	}
 	step(1)
 	if g.Cards != nil {
-		t.Fatalf("a machine without a card has %v", g.Cards)
+		t.Fatalf("a VM without a NIC has the NICs %v", g.Cards)
 	}
 	l.Machines["sql"] = LocalMachine{Running: true, Networks: []string{external}}
 	step(1)
@@ -199,7 +199,7 @@ func TestNICsAreReported(t *testing.T) {
 	step(1)
 	step(0)
 	if len(g.Cards.GetNetworks()) > 0 {
-		t.Errorf("it still has %v", g.Cards)
+		t.Errorf("the VM still has the NICs %v", g.Cards)
 	}
 }
 

@@ -48,28 +48,28 @@ func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	d.refused(moveVolume(1), "maintenance")
 	closes := func(l Local) bool { _, ok := find[CloseVolume](Act(d.State(), l)); return ok }
 	if closes(at(d, 1)) || closes(at(d, 2, "sql")) {
-		t.Fatal("it is closed while its machine runs")
+		t.Fatal("the volume is closed while its VM runs")
 	}
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	if closes(at(d, 2)) {
-		t.Fatal("the coordinator is not the last")
+		t.Fatal("the coordinator is not the last node to close the volume")
 	}
 	if closes(at(d, 1, "sql")) {
-		t.Fatal("a node closes it that has a process of the machine")
+		t.Fatal("a node closes the volume while it has a process of the VM")
 	}
 	if !closes(at(d, 1)) {
-		t.Fatal("node 1 does not close it")
+		t.Fatal("node 1 does not close the volume")
 	}
 	d.must(hasClosed(1, 1, v.CloseEpoch))
 	if IsClosed(d.State(), v) {
-		t.Fatal("closed, and its coordinator has it")
+		t.Fatal("the volume is considered closed while its coordinator has it open")
 	}
 	if !closes(at(d, 2)) {
-		t.Fatal("the coordinator does not close it")
+		t.Fatal("the coordinator does not close the volume")
 	}
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("not closed")
+		t.Fatal("the volume is not closed")
 	}
 	for node := range uint64(2) {
 		gone := at(d, node+1)
@@ -81,12 +81,12 @@ func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	epoch := v.Epoch
 	d.must(maintenance(false, false))
 	if v.Epoch != epoch+1 || v.Maintenance || v.Held != nil || d.State().Groups["sql"].Desire != pb.Desire_DESIRE_STARTED {
-		t.Fatalf("after it: %v", v)
+		t.Fatalf("unexpected volume state after the maintenance: %v", v)
 	}
 	gone := at(d, 2)
 	gone.Volumes = nil
 	if _, ok := find[Attach](Act(d.State(), gone)); !ok {
-		t.Error("it is not opened again")
+		t.Error("the volume is not opened again")
 	}
 }
 
@@ -102,11 +102,11 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	d.must(down(2, 1))
 	if f := d.State().Nodes[2].Fence; !CannotWriteTo(f, "v") {
-		t.Fatal("its key must be removed from a LUN on which it has none")
+		t.Fatal("the node must be fenced on a LUN on which it has no key")
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("not closed")
+		t.Fatal("the volume is not closed")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: v.Epoch, To: 1}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
@@ -120,11 +120,11 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 		}
 	}
 	if IsClosed(d.State(), v) {
-		t.Fatal("a node that has come up has not said that it has it closed")
+		t.Fatal("the volume is considered closed before the returning node has reported that")
 	}
 	d.must(hasClosed(2, 2, v.CloseEpoch))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("not closed")
+		t.Fatal("the volume is not closed")
 	}
 }
 
@@ -145,16 +145,16 @@ func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 	l := at(d, 1)
 	l.Volumes = nil
 	if _, ok := find[Attach](Act(d.State(), l)); !ok {
-		t.Fatal("the fencer does not open it")
+		t.Fatal("the fencer does not open the volume")
 	}
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); ok {
-		t.Fatal("the fencer closes it")
+		t.Fatal("the fencer closes the volume")
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: v.Epoch, To: 1}}})
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); !ok {
-		t.Fatal("it is not closed after the fence")
+		t.Fatal("the volume is not closed after the fence")
 	}
 }
 
@@ -183,13 +183,13 @@ func TestVolumeIsRemovedWhenItIsClosed(t *testing.T) {
 	d.must(hasClosed(1, 1, v.CloseEpoch))
 	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume1", CloseEpoch: v.CloseEpoch}}}, "not closed")
 	if removed() {
-		t.Fatal("removed, and node 2 has it")
+		t.Fatal("the volume was removed while node 2 has it open")
 	}
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	if !removed() {
-		t.Fatal("not removed")
+		t.Fatal("the volume was not removed")
 	}
 	if d.State().Volumes["Volume1"] != nil || d.State().Disks["v"].Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
-		t.Fatal("its disk is not free")
+		t.Fatal("the disk of the removed volume is not available")
 	}
 }

@@ -29,17 +29,17 @@ func TestCoordinatorMovesAfterRelease(t *testing.T) {
 	key := Key(KeyTag("c1"), 2, 1)
 	at2 := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: key, Coordinating: true, Size: 1}}}
 	if a, ok := find[Relinquish](Act(d.State(), at2)); !ok || a.Epoch != 1 {
-		t.Fatalf("the coordinator is not asked to let go: %v", Act(d.State(), at2))
+		t.Fatalf("the coordinator does not release the volume; actions = %v", Act(d.State(), at2))
 	}
 	// The coordinator restarted instead, so it cannot report a release and must serve the volume first.
 	at2.Volumes["Volume1"] = LocalVolume{State: "direct", Epoch: 1, Key: key}
 	if _, ok := find[Coordinate](Act(d.State(), at2)); !ok {
-		t.Fatalf("nobody serves: %v", Act(d.State(), at2))
+		t.Fatalf("no node coordinates the volume; actions = %v", Act(d.State(), at2))
 	}
 	at2.Volumes["Volume1"] = LocalVolume{State: "direct", Epoch: 1, Key: key, Released: 1}
 	acts := Act(d.State(), at2)
 	if _, ok := find[Coordinate](acts); ok {
-		t.Fatalf("it serves again what it has let go: %v", acts)
+		t.Fatalf("the node coordinates the volume again after releasing it: %v", acts)
 	}
 	said := false
 	for _, a := range acts {
@@ -49,7 +49,7 @@ func TestCoordinatorMovesAfterRelease(t *testing.T) {
 		}
 	}
 	if v := d.State().Volumes["Volume1"]; !said || v.Coordinator != 1 || v.Epoch != 2 || v.MoveTo != 0 {
-		t.Fatalf("after its word: %v", v)
+		t.Fatalf("unexpected volume state after the release: %v", v)
 	}
 	d.refused(letGo(1, 2, 1), "epoch")
 }
@@ -99,7 +99,7 @@ func TestVolumesAreSpread(t *testing.T) {
 		return c.Step(input(d, now, Heard{Raft: now, Renewed: now, Granted: now})).Commands
 	}
 	if got := step(10 * time.Second); len(got) != 0 {
-		t.Fatalf("too early: %v", got)
+		t.Fatalf("coordinators move too early: %v", got)
 	}
 	moved := 0
 	for i := range 10 {
@@ -108,11 +108,11 @@ func TestVolumesAreSpread(t *testing.T) {
 			break
 		}
 		if len(got) != 1 || got[0].GetVolumeMove() == nil {
-			t.Fatalf("got %v", got)
+			t.Fatalf("unexpected controller decisions %v", got)
 		}
 		d.must(got[0])
 		if again := step(2*time.Minute + time.Duration(i)*time.Second); len(again) != 0 {
-			t.Fatalf("two at once: %v", again)
+			t.Fatalf("two coordinators move at once: %v", again)
 		}
 		name := got[0].GetVolumeMove().Name
 		d.must(&pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: name, Epoch: d.s.Volumes[name].Epoch, Node: 2, NodeEpoch: 1}}})
@@ -140,44 +140,44 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 		return c.Step(input(d, now, Heard{Raft: now, Renewed: now, Granted: now})).Commands
 	}
 	if got := step(0); len(got) != 0 {
-		t.Fatalf("at once: %v", got)
+		t.Fatalf("the coordinator moves immediately after the path was lost: %v", got)
 	}
 	got := step(normal.PathLost / 2)
 	if len(got) != 1 || got[0].GetVolumeMove().GetTo() != 1 {
-		t.Fatalf("got %v", got)
+		t.Fatalf("unexpected controller decisions %v", got)
 	}
 	d.must(got[0])
 	key := Key(KeyTag("c1"), 2, 1)
 	at2 := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: PathLost, Epoch: 1, Key: key}}}
 	if _, ok := find[Relinquish](Act(d.State(), at2)); !ok {
-		t.Fatalf("it is not asked to let go: %v", Act(d.State(), at2))
+		t.Fatalf("the coordinator does not release the volume; actions = %v", Act(d.State(), at2))
 	}
 	word := letGo(1, 2, 1)
 	word.GetVolumeReleased().Session = []byte("session of s2")
 	d.must(word)
 	at1 := Local{Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 2, Key: Key(KeyTag("c1"), 1, 1)}}}
 	if a, ok := find[Coordinate](Act(d.State(), at1)); !ok || string(a.Supplant) != "session of s2" {
-		t.Fatalf("the next one does %v", Act(d.State(), at1))
+		t.Fatalf("unexpected actions of the next coordinator: %v", Act(d.State(), at1))
 	}
 	// The node can redirect its I/O from now on, and gets the full timeout for that.
 	if got := step(normal.PathLost); len(got) != 0 {
-		t.Fatalf("given up before it could go on through the next one: %v", got)
+		t.Fatalf("the node is declared dead before it could redirect its I/O through the next coordinator: %v", got)
 	}
 	if got := step(2*normal.PathLost - time.Millisecond); len(got) != 0 {
-		t.Fatalf("given up too early: %v", got)
+		t.Fatalf("the node is declared dead too early: %v", got)
 	}
 	if got := step(2 * normal.PathLost); len(got) != 1 || got[0].GetNodeDown().GetNode() != 2 {
-		t.Fatalf("it stays without a way: %v", got)
+		t.Fatalf("the node stays up without a path: %v", got)
 	}
 	fenced := newDB(t)
 	fenced.s = proto.CloneOf(d.s)
 	fenced.must(down(2, 1))
 	fenced.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if a, ok := find[Coordinate](Act(fenced.State(), at1)); !ok || a.Supplant != nil {
-		t.Fatalf("of a node that was fenced: %v", a)
+		t.Fatalf("unexpected action after the previous coordinator was fenced: %v", a)
 	}
 	report(1, "direct", 2)
 	if v := d.State().Volumes["Volume1"]; v.Unsettled != 0 || v.Session != nil {
-		t.Fatalf("once it is served: %v", v)
+		t.Fatalf("unexpected volume state once the coordinator serves it: %v", v)
 	}
 }

@@ -52,7 +52,7 @@ func TestVoteOutlastsARestart(t *testing.T) {
 	w = NewVoteWatch(normal)
 	d.must(down(3, 1))
 	if got := d.votes(w, t0, 1, 2); !slices.Equal(got, alone) {
-		t.Fatalf("%v vote", got)
+		t.Fatalf("unexpected voters %v", got)
 	}
 }
 
@@ -62,7 +62,7 @@ func TestVoteFollowsRaftNotTheNode(t *testing.T) {
 	d := three(t)
 	d.must(down(3, 1))
 	if got := d.votes(NewVoteWatch(normal), t0, 1, 2, 3); len(got) != 3 {
-		t.Fatalf("%v vote", got)
+		t.Fatalf("unexpected voters %v", got)
 	}
 }
 

@@ -15,12 +15,12 @@ func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 	var due bool
 	for i, see := range []GuestSight{{Disk: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}} {
 		if due {
-			t.Errorf("it is taken for dead at look %d", i)
+			t.Errorf("the guest is considered failed at check %d", i)
 		}
 		h, due = healthOf(w, h, s.Add(t0.Add(time.Duration(i)*5*time.Second), see))
 	}
 	if !due || h.Agent != pb.Health_HEALTH_FAILED {
-		t.Errorf("its agent has been silent for 10 s, and is %v", h.Agent)
+		t.Errorf("the guest agent has been silent for 10 s, but its health is %v", h.Agent)
 	}
 }
 
@@ -57,7 +57,7 @@ func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	s.Add(t0, hangs)
 	s.Add(t0.Add(every), hangs)
 	if got := s.Add(t0.Add(time.Hour), hangs); got.Silent != 1 {
-		t.Errorf("nobody looked for an hour, and it is silent for %v", got.Silent)
+		t.Errorf("after an hour without checks, the guest is considered silent for %v", got.Silent)
 	}
 	stuck := GuestSight{Disk: true, Unseen: true, Hangs: true}
 	for name, c := range map[string]struct {
@@ -81,6 +81,6 @@ func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	s = GuestSights{}
 	s.Add(t0, GuestSight{Runs: true})
 	if got := s.Add(t0.Add(every), GuestSight{}); got.DiskSilent != every {
-		t.Errorf("its disk is silent for %v, also while it is stopped by that", got.DiskSilent)
+		t.Errorf("DiskSilent = %v; it must keep counting while the disk stalls the VM", got.DiskSilent)
 	}
 }

@@ -90,7 +90,7 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	e := ElectorateOf(&pb.State{Quorum: &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessVoter: FirstWitness}, Nodes: d.State().Nodes},
 		quorum.Configuration{Voters: []uint64{1, 2}}, func(uint64) bool { return true })
 	if a := quorum.Assign(e); !slices.Equal(a.Voters, []uint64{1, 2, FirstWitness}) {
-		t.Fatalf("%v vote", a.Voters)
+		t.Fatalf("unexpected voters %v", a.Voters)
 	}
 	d.must(witnessOnShare("/w/c"))
 	d.Force(1, 5)

@@ -20,7 +20,7 @@ func TestSilenceIsPerRecall(t *testing.T) {
 		return s.Of()
 	}
 	if got := tick(); len(got) != 0 {
-		t.Fatalf("nobody was asked, and %v", got)
+		t.Fatalf("no recall was sent, but the silence is %v", got)
 	}
 	leases.Blockers(3, 0, Exclusive) // both nodes get a recall, which is pending from the first poll
 	tick()
@@ -37,10 +37,10 @@ func TestSilenceIsPerRecall(t *testing.T) {
 	}
 	leases.Settle(2, 0, None, ^uint64(0))
 	if got := tick(); got[2] != 0 {
-		t.Fatalf("it has answered what it owed, and is silent for %v", got[2])
+		t.Fatalf("the node has answered its recall, but is considered silent for %v", got[2])
 	}
 	leases.Drop(2)
 	if _, ok := tick()[2]; ok {
-		t.Fatal("it owes something and has nothing")
+		t.Fatal("a node without leases has an unanswered recall")
 	}
 }

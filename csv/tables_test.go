@@ -16,38 +16,38 @@ func TestReconnectReplacesLeases(t *testing.T) {
 		t.Fatalf("Blockers = %v, %v, want a recall of inode 7 from node 1", ask, ok)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
-		t.Fatalf("asked twice: %v, %v", ask, ok)
+		t.Fatalf("the recall was sent twice: %v, %v", ask, ok)
 	}
 	owed := l.Owing()[1]
 	if ask := l.Replace(1, []Claim{{Ino: 7, Mode: Exclusive}, {Ino: 9, Mode: None}}); !slices.Equal(ask, []Recall{{Holder: 1, Ino: 7, Keep: Shared}}) {
-		t.Errorf("not asked again: %v", ask)
+		t.Errorf("the recall was not sent again: %v", ask)
 	}
 	if got := l.Owing()[1]; owed == 0 || got != owed {
-		t.Errorf("it owes %d, and %d before it came back", got, owed)
+		t.Errorf("the pending recall has number %d, want %d as before the reconnect", got, owed)
 	}
 	if l.Mode(1, 7) != Exclusive || l.Mode(1, 8) != None || l.Mode(1, 9) != None || l.Mode(2, 8) != Shared {
 		t.Errorf("leases after Replace = %v, want node 1 exclusive on 7 and node 2 shared on 8", l.byIno)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
-		t.Errorf("asked twice when it came back: %v, %v", ask, ok)
+		t.Errorf("the recall was sent twice after the reconnect: %v, %v", ask, ok)
 	}
 	l.Settle(1, 7, Shared, 0) // the holder has seen all grants that it claims
 	if l.Exclude(7); l.Owing()[1] == 0 || l.Replace(1, []Claim{{Ino: 7, Mode: None}}) != nil || len(l.Owing()) != 0 {
-		t.Errorf("it holds nothing any more, and owes %v", l.Owing())
+		t.Errorf("the holder has no leases, but has the unanswered recalls %v", l.Owing())
 	}
 	l.Grant(1, 7, Shared)
 	if _, ok := l.Blockers(2, 7, Shared); !ok {
-		t.Error("what was given up still stands against another")
+		t.Error("a released lease still blocks another holder")
 	}
 	if ask, ok := l.Exclude(8); ok || !slices.Equal(ask, []Recall{{Holder: 2, Ino: 8, Keep: None}}) {
 		t.Errorf("Exclude(8) = %v, %v, want a recall from node 2", ask, ok)
 	}
 	l.Drop(2)
 	if _, ok := l.Exclude(8); !ok || l.Mode(2, 8) != None {
-		t.Error("who was dropped holds something")
+		t.Error("a dropped holder still has a lease")
 	}
 	if ask, ok := l.Blockers(3, 7, None); !ok || ask != nil {
-		t.Errorf("nothing is wanted, and %v stands against it", ask)
+		t.Errorf("Blockers for the mode None = %v, want no recalls", ask)
 	}
 }
 
@@ -65,7 +65,7 @@ func TestLocksGoWithTheirOwners(t *testing.T) {
 		t.Fatalf("locks = %v, want 5, with a holding inode 5 and b not holding inode 6", l.All())
 	}
 	if _, conflict := l.Conflict(Lock{Ino: 5, Class: WholeFile, Owner: b, Type: ReadLock}); !conflict {
-		t.Error("a lock of the whole file keeps nobody out")
+		t.Error("a whole-file lock does not conflict with other locks")
 	}
 	l.Release(5, a)
 	if l.Holds(5, a) || !l.Holds(6, a) || l.Count() != 3 {
@@ -84,6 +84,6 @@ func TestNamesOfAccess(t *testing.T) {
 		}
 	}
 	if old := (Ownership{1, 4}); !(Ownership{2, 5}).Supersedes(old) || old.Supersedes(old) {
-		t.Error("a later epoch, and no other, supersedes")
+		t.Error("Supersedes must be true only for a later epoch")
 	}
 }

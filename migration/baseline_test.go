@@ -104,7 +104,7 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 			model, err := Baseline(nodes)
 			now := rank(model, err)
 			if now > before {
-				t.Fatalf("%s came with a node that was added, before it was %d: %+v", model, before, nodes)
+				t.Fatalf("the baseline rose to %s when a node was added; its index was %d: %+v", model, before, nodes)
 			}
 			before = now
 			if err != nil {
@@ -126,7 +126,7 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 		}
 	}
 	if found < 1000 {
-		t.Fatalf("only %d clusters had a baseline: the test tries nothing", found)
+		t.Fatalf("only %d clusters had a baseline, too few for the test", found)
 	}
 }
 

@@ -141,14 +141,14 @@ func TestParseMigrationSettings(t *testing.T) {
 		t.Errorf("ParseRemedies of an empty string = %v, %v, want the defaults", r, err)
 	}
 	if _, err := ParseCompression("maybe"); err == nil {
-		t.Error("maybe was taken")
+		t.Error("the invalid value maybe was accepted")
 	}
 	if c, err := ParseCompression(""); c != CompressAuto || err != nil {
 		t.Errorf("ParseCompression of an empty string = %v, %v, want auto", c, err)
 	}
 	for _, c := range []Carriage{{-1, false}, {17, false}, {0, true}} {
 		if c.Validate() == nil {
-			t.Errorf("%v was taken", c)
+			t.Errorf("the invalid settings %v were accepted", c)
 		}
 	}
 }

@@ -247,10 +247,10 @@ func TestOptionsValidate(t *testing.T) {
 	}
 	err := SourceOptions{PauseLimit: time.Second, MaxPause: time.Millisecond, Retry: -1, RaiseRounds: -1, AbortTimeout: 1}.Validate()
 	if err == nil || strings.Count(err.Error(), "migration: ") != 4 {
-		t.Errorf("got %v", err)
+		t.Errorf("unexpected result of Validate: %v", err)
 	}
 	if err := (TargetOptions{Patience: -1}).Validate(); err == nil {
-		t.Error("a negative patience was taken")
+		t.Error("a negative Patience was accepted")
 	}
 }
 
@@ -263,13 +263,13 @@ func TestRecover(t *testing.T) {
 					a := Recover(incoming, run, tr, owner)
 					at := []any{incoming, run, tr, owner, a}
 					if a == ActResume && owner != OwnerSelf {
-						t.Errorf("resumed without owning it: %v", at)
+						t.Errorf("Recover resumes a VM that the node does not own: %v", at)
 					}
 					if (a == ActKill) && owner == OwnerSelf {
-						t.Errorf("ended by its owner: %v", at)
+						t.Errorf("Recover kills a VM that the node owns: %v", at)
 					}
 					if a == ActLeave && run == Running && (owner == OwnerPeer || owner == OwnerElse) {
-						t.Errorf("left running without owning it: %v", at)
+						t.Errorf("Recover leaves a VM running that the node does not own: %v", at)
 					}
 				}
 			}
@@ -321,7 +321,7 @@ func TestCheck(t *testing.T) {
 		got = append(got, fmt.Sprint(f.Severity, f.What))
 	}
 	if want := "[1processor 1memory 1volume 1network 1machine 0qemu]"; fmt.Sprint(got) != want {
-		t.Errorf("got %v", got)
+		t.Errorf("unexpected findings %v", got)
 	}
 	other := good
 	other.CPUFamily = 26

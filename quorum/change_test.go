@@ -77,11 +77,11 @@ func TestChangesReachDesiredConfiguration(t *testing.T) {
 func TestNewMemberGetsNoVoteBeforeItHasCaughtUp(t *testing.T) {
 	v := View{Now: Configuration{Voters: []uint64{1}, Learners: []uint64{2}}, Leader: 1, Members: []uint64{1, 2}, Voters: []uint64{1, 2}, Ready: map[uint64]bool{}}
 	if c := Next(v); c != nil {
-		t.Fatalf("got %+v", c)
+		t.Fatalf("unexpected changes %+v", c)
 	}
 	v.Ready[2] = true
 	if c := Next(v); !slices.Equal(c, []Change{{Promote, 2}}) {
-		t.Fatalf("got %+v", c)
+		t.Fatalf("unexpected changes %+v", c)
 	}
 }
 

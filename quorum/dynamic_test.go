@@ -166,7 +166,7 @@ func TestOfTwoNodesAndAWitnessTheLostOneKeepsItsVote(t *testing.T) {
 	}
 	// The failed node can start alone with the witness.
 	if alone := (Standing{Now: c.now, Here: map[uint64]bool{2: true, witness: true}}); !alone.Stands() {
-		t.Fatal("it cannot come up alone")
+		t.Fatal("the node cannot start alone with the witness")
 	}
 }
 
@@ -203,7 +203,7 @@ func TestLeavingNodeHasNoVote(t *testing.T) {
 		}
 		got := Assign(e)
 		if !slices.Equal(got.Voters, c.want) || got.Why[c.leaves] != NotLeaving {
-			t.Errorf("%+v: %v vote, and it does not since %q", c, got.Voters, got.Why[c.leaves])
+			t.Errorf("%+v: voters = %v, and the leaving node has the reason %q", c, got.Voters, got.Why[c.leaves])
 		}
 	}
 }
@@ -213,7 +213,7 @@ func TestOfTheLastTwoWithoutWitnessOneVotes(t *testing.T) {
 	c.lose(3)
 	c.settle()
 	if !slices.Equal(c.now.Voters, []uint64{1}) || !slices.Equal(c.standing().Fatal(), []uint64{1}) {
-		t.Fatalf("%v vote, the loss of %v is fatal", c.now.Voters, c.standing().Fatal())
+		t.Fatalf("voters = %v, and the loss of %v is fatal", c.now.Voters, c.standing().Fatal())
 	}
 	if why := Assign(c.electorate()).Why; why[2] != NotEven || why[3] != NotAway {
 		t.Fatalf("Assign reasons = %v, want NotEven for node 2 and NotAway for node 3", why)
@@ -223,7 +223,7 @@ func TestOfTheLastTwoWithoutWitnessOneVotes(t *testing.T) {
 func TestDiskOnlyGivesTheWitnessTheOnlyVote(t *testing.T) {
 	e := Electorate{Mode: DiskOnly, Nodes: []Node{{ID: 1, Here: true}, {ID: 2, Here: true}}, Witness: witness, WitnessHere: true, Leader: 1}
 	if got := Assign(e).Voters; !slices.Equal(got, []uint64{witness}) {
-		t.Fatalf("%v vote", got)
+		t.Fatalf("unexpected voters %v", got)
 	}
 }
 
@@ -296,7 +296,7 @@ func TestVotesAreSpreadOverSites(t *testing.T) {
 	e.Voting = Assign(e).Voters
 	for range 20 {
 		if len(e.Voting) != MaxNodeVotes || !slices.Contains(e.Voting, e.Leader) {
-			t.Fatalf("%v vote", e.Voting)
+			t.Fatalf("unexpected voters %v", e.Voting)
 		}
 		for site, n := range sites() {
 			if n != 3 {

@@ -109,12 +109,12 @@ func TestUnreadBlockProvesNothing(t *testing.T) {
 	a.Lost()
 	watch(a, end, 2, still)
 	if a.Decide(Situation{Self: 1, Wanted: true}).Take {
-		t.Error("taken across a failed read")
+		t.Error("the witness was taken over despite a failed read")
 	}
 	a = NewArbiter(timing)
 	end = watch(a, t0, 6, still)
 	watch(a, end.Add(time.Second), 2, still)
 	if a.Decide(Situation{Self: 1, Wanted: true}).Take {
-		t.Error("taken across a gap: the reader itself may have hung")
+		t.Error("the witness was taken over despite a gap between reads, in which the reader may have hung")
 	}
 }

@@ -11,12 +11,12 @@ import (
 func TestNamesDifferInMoreThanCase(t *testing.T) {
 	for _, pair := range [][2]string{{"web", "WEB"}, {"бухгалтерия 1", "Бухгалтерия 1"}, {"größe", "GRÖßE"}, {"数据库", "数据库"}, {"ΣΑΣ", "σας"}} {
 		if !SameLabel(pair[0], pair[1]) {
-			t.Errorf("%s and %s are two", pair[0], pair[1])
+			t.Errorf("SameLabel(%s, %s) = false, want true", pair[0], pair[1])
 		}
 	}
 	for _, pair := range [][2]string{{"web", "web1"}, {"web", "wab"}, {"", "a"}, {"數", "数"}} {
 		if SameLabel(pair[0], pair[1]) {
-			t.Errorf("%s and %s are one", pair[0], pair[1])
+			t.Errorf("SameLabel(%s, %s) = true, want false", pair[0], pair[1])
 		}
 	}
 	for r := range rune(unicode.MaxRune) {

@@ -153,13 +153,13 @@ func (r *Role) Recall(name string, failures []time.Time, fault string) {
 
 // Want sets whether the group should run. A failed or stopped group is retried.
 func (r *Role) Want(up bool) {
-	anew := r.wants && (!r.up || r.fault != "")
+	retry := r.wants && (!r.up || r.fault != "")
 	r.wants, r.up, r.fault = true, up, ""
 	if !up {
 		return
 	}
 	for _, p := range r.parts {
-		if anew || len(p.failures) > p.Restarts && !p.Stays {
+		if retry || len(p.failures) > p.Restarts && !p.Stays {
 			p.failures, p.notBefore = nil, time.Time{}
 		}
 	}

@@ -250,7 +250,7 @@ func TestUnwantedStartIsCancelled(t *testing.T) {
 	w.done("web start: killed")
 	w.next("web stop")
 	if s := w.r.Statuses(w.now)[0]; len(s.Failures) != 0 {
-		t.Fatalf("that counts as a failure: %+v", s)
+		t.Fatalf("the cancelled start is counted as a failure: %+v", s)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestNewProcessProbesResources(t *testing.T) {
 	w.r.Recall("web", []time.Time{w.now.Add(-time.Second)}, "crashed")
 	w.r.Next(w.now)
 	if w.r.State(w.now).Known {
-		t.Fatal("it is known before it was looked at")
+		t.Fatal("the group's state is known before its resources were probed")
 	}
 	w.r.Done(Step{"ip", Probe}, true, nil, w.now)
 	w.r.Done(Step{"web", Probe}, false, errors.New("half of it runs"), w.now)
@@ -275,7 +275,7 @@ func TestNewProcessProbesResources(t *testing.T) {
 	w.pass(5 * time.Second)
 	w.next("ip looks-alive", "web looks-alive: crashed")
 	if s := w.r.State(w.now); s.Failed == "" {
-		t.Fatal("the failure of before does not count")
+		t.Fatal("the recalled earlier failure is not counted")
 	}
 }
 
@@ -318,7 +318,7 @@ func playRole(t *testing.T, rnd *rand.Rand) {
 		p.step()
 	}
 	if s := p.role.State(p.now); s.Any || !s.Settled {
-		t.Fatalf("it does not come to rest: %+v %+v", s, p.role.Statuses(p.now))
+		t.Fatalf("the group does not settle: %+v %+v", s, p.role.Statuses(p.now))
 	}
 	for name, runs := range p.serves {
 		if runs {
@@ -331,7 +331,7 @@ func playRole(t *testing.T, rnd *rand.Rand) {
 		p.step()
 	}
 	if s := p.role.State(p.now); !s.Settled || len(s.Lacks) > 0 || s.Failed != "" {
-		t.Fatalf("it does not run: %+v %+v", s, p.role.Statuses(p.now))
+		t.Fatalf("the group does not run: %+v %+v", s, p.role.Statuses(p.now))
 	}
 }
 
@@ -433,7 +433,7 @@ func (p *rolePlay) step() {
 func (p *rolePlay) begin(s Step) {
 	if s.Op == Cancel {
 		if p.busy[s.Resource] != Start {
-			p.t.Fatalf("%s is cancelled, and nothing starts it", s.Resource)
+			p.t.Fatalf("%s is cancelled, but no start is in progress", s.Resource)
 		}
 		return
 	}
@@ -441,7 +441,7 @@ func (p *rolePlay) begin(s Step) {
 		p.t.Fatalf("%s: %s during %s", s.Resource, s.Op, p.busy[s.Resource])
 	}
 	if s.Op == Start && !p.served(s.Resource) {
-		p.t.Fatalf("%s starts, and what it needs does not run: %v", s.Resource, p.serves)
+		p.t.Fatalf("%s starts while its dependencies do not run: %v", s.Resource, p.serves)
 	}
 	if s.Op == Start && !p.wants {
 		p.t.Fatalf("%s starts, and nobody wants it", s.Resource)

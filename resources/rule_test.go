@@ -20,7 +20,7 @@ func TestRulesRoundTrip(t *testing.T) {
 		t.Errorf("the rules are\n%s\nwant\n%s", strings.Join(got, "\n"), want)
 	}
 	if r := rules[0]; !r.Of("sql1") || r.Of("web") || r.Met(800) || !r.Met(801) || rules[1].Met(100) || !rules[1].Met(99) {
-		t.Errorf("a limit, or a pattern, is not what it says: %v", rules)
+		t.Errorf("a limit or a pattern was parsed wrongly: %v", rules)
 	}
 }
 
@@ -69,6 +69,6 @@ func TestSmoothed(t *testing.T) {
 		t.Errorf("after a minute of 100 the average is %v, or %v measured each second; want 63.2", once, often)
 	}
 	if got := Smooth(7, 50, 0, time.Minute); got != 50 {
-		t.Errorf("the first measurement counts as it is, not as %v", got)
+		t.Errorf("Smooth changed the first measurement to %v", got)
 	}
 }
