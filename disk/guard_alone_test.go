@@ -34,7 +34,7 @@ func TestAdmitAloneWaitsForLateWrites(t *testing.T) {
 		go func() { var err error; next, err = alone(m, "a", 0xa, free); admitted <- err }()
 		select {
 		case err := <-admitted:
-			t.Fatalf("it has the LUN while a write of %s is under way: %v", before, err)
+			t.Fatalf("AdmitAlone returned while a write of %s was in progress: %v", before, err)
 		case <-time.After(20 * time.Millisecond):
 		}
 		release()
@@ -71,7 +71,7 @@ func TestAdmitAloneWithExpiredPermit(t *testing.T) {
 	must(t, err)
 	wantFenced(t, g.AdmitAlone(ctx, 0xa))
 	if next == nil {
-		t.Fatal("nobody came after it")
+		t.Fatal("no successor was admitted")
 	}
 	must(t, next.WriteAt(ctx, block('n'), 0))
 	if r := m.table.read(); !r.Has(0xb) {

@@ -51,7 +51,7 @@ func crashTrial(t *testing.T, seed uint64) []byte {
 	all := make([]byte, 16*testBlock)
 	must(t, c.ReadAt(ctx, all, 0))
 	if all[0] != '3' || all[5*testBlock] != '2' || all[9*testBlock] != '1' {
-		t.Fatal("what was not flushed does not read back")
+		t.Fatal("unflushed writes do not read back")
 	}
 	after, err := c.Crash(ctx)
 	must(t, err)

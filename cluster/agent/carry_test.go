@@ -76,23 +76,23 @@ func TestMigrationUsesASharedNetwork(t *testing.T) {
 		return strings.Join(out, " ")
 	}
 	if got := ways(s1, s2); got != "192.168.101.12 192.168.100.12" {
-		t.Errorf("machines are sent to %s, want the network that is not the clients' first", got)
+		t.Errorf("migration addresses = %s, want the non-client network first", got)
 	}
 	if got := ways(addressed("192.168.100.11"), s2); got != "192.168.100.12" {
-		t.Errorf("machines are sent to %s, want the only network that both have", got)
+		t.Errorf("migration addresses = %s, want the only shared network", got)
 	}
 	if got := ways(addressed("10.0.0.1"), s2); got != "" {
-		t.Errorf("machines are sent to %s, which the source does not share", got)
+		t.Errorf("migration addresses = %s, want none without a shared network", got)
 	}
 	// If networks have a migration order, only those networks are used, in that order.
 	for subnet, order := range map[string]uint32{"192.168.100.0/24": 2, "192.168.101.0/24": 0} {
 		s.Networks[subnet] = &pb.Network{Subnet: subnet, Name: subnet, Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER, MigrationOrder: order}
 	}
 	if got := ways(s1, s2); got != "192.168.100.12" {
-		t.Errorf("machines are sent to %s, want the one that is meant for it", got)
+		t.Errorf("migration addresses = %s, want the configured migration network", got)
 	}
 	s.Networks["192.168.101.0/24"].MigrationOrder = 1
 	if got := ways(s1, s2); got != "192.168.101.12 192.168.100.12" {
-		t.Errorf("machines are sent to %s, want them in their order", got)
+		t.Errorf("migration addresses = %s, want the configured order", got)
 	}
 }

@@ -52,13 +52,13 @@ func TestUnusableLUNIsDetached(t *testing.T) {
 		t.Error("the LUN is still taken")
 	}
 	if is, err := it.Check(t.Context(), true); is || err != nil {
-		t.Errorf("it runs: %v, %v", is, err)
+		t.Errorf("Check = %v, %v; want false, nil", is, err)
 	}
 	k.Disk = &keeperpb.DiskStatus{Name: "shop:data", Path: k.File, Fault: "no path"}
 	if is, err := it.Check(t.Context(), true); !is || err == nil || !strings.Contains(err.Error(), "no path") {
 		t.Errorf("without a path: %v, %v", is, err)
 	}
 	if err := it.Stop(t.Context()); err != nil || k.Disk != nil {
-		t.Errorf("it is not let go: %v", err)
+		t.Errorf("Stop = %v, want nil and a detached disk", err)
 	}
 }

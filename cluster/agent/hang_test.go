@@ -55,7 +55,7 @@ func TestHungQEMUIsPolledInBackground(t *testing.T) {
 		select {
 		case <-poked:
 		case <-t.Context().Done():
-			t.Fatal("it answers, and counts as hanging")
+			t.Fatal("QEMU responds, but is still considered hung")
 		}
 	}
 }

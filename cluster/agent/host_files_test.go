@@ -85,7 +85,7 @@ func TestFilesOverTheNetwork(t *testing.T) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 		if elsewhere := strings.Contains(want, "not below"); elsewhere && (connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "clusterctl media add FILE")) {
-			t.Errorf("%s: %v says not what to do", path, err)
+			t.Errorf("%s: error %v has no remedy", path, err)
 		}
 	}
 }

@@ -69,11 +69,11 @@ func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	a.updateHandles(found, nil)
 	select {
 	case <-before.Done():
-		t.Error("its monitor was closed")
+		t.Error("the adopted VM's monitor was closed")
 	default:
 	}
 	if a.Machine("web") != mc {
-		t.Error("it was forgotten")
+		t.Error("the adopted VM was forgotten")
 	}
 	if found, _, err = a.findMachines(); err != nil || len(found) != 1 || a.updateHandles(found, nil)[0] != mc {
 		t.Errorf("at the next look: %v, %v", found, err)

@@ -102,7 +102,7 @@ func TestNodeReportsUnreachableLUNs(t *testing.T) {
 		luns.set(disk.ErrPathLost)
 		restoreDisk(t, a.DB, "Cluster Disk 1")
 		a.wg.Go(p.run)
-		says("before it has looked it is as the clusterd of before has said", "naa.1")
+		says("before the first poll, the previous clusterd's report applies", "naa.1")
 		luns.set(nil)
 		told()
 		says("it is reached")

@@ -93,7 +93,7 @@ func TestShutdownTimeoutComesFromSettings(t *testing.T) {
 		t.Errorf("shutDown = %v, %q, %v; want ENDING_LATE after 1.5s and the process gone", ending, detail, err)
 	}
 	if took := time.Since(began); took < 1500*time.Millisecond || took > 40*time.Second {
-		t.Errorf("it took %v", took)
+		t.Errorf("the shutdown took %v, want between 1.5 s and 40 s", took)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestPowerOffInterruptsShutdown(t *testing.T) {
 	}()
 	select {
 	case <-done:
-		t.Fatal("it had an hour")
+		t.Fatal("the shutdown returned before its timeout of an hour")
 	case <-time.After(1500 * time.Millisecond): // past the timeout in the settings
 	}
 	committed(t, a, func(s *pb.State) { s.Groups["web"].HardStop = true })

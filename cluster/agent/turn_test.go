@@ -43,13 +43,13 @@ func TestAwaitTurn(t *testing.T) {
 		}
 		state(&pb.Group{Name: "sql", Migration: &pb.Migration{Id: 1, Begun: true}}, &pb.Group{Name: "web", Migration: &pb.Migration{Id: 3}})
 		if err := <-turns["sql"]; err != nil || !v.sources["sql"].copies {
-			t.Errorf("it is its turn: %v, %+v", err, v.sources["sql"])
+			t.Errorf("waiting for the turn of sql = %v with source %+v, want nil and a copying source", err, v.sources["sql"])
 		}
 		if err := <-turns["web"]; err == nil || v.sources["web"].copies {
 			t.Errorf("another migration has taken its place: %v, %+v", err, v.sources["web"])
 		}
 		if got := v.pendingMemory(); got != 2560 {
-			t.Errorf("%d MiB are promised to machines without a process yet", got)
+			t.Errorf("pendingMemory() = %d MiB, want 2560", got)
 		}
 	})
 }

@@ -33,7 +33,7 @@ func TestCommandOfAnUpdateIsFoundAgain(t *testing.T) {
 				t.Fatalf("waiting for it ends with %v, want %v", err, c.err)
 			}
 			if name == "leaves a daemon" && time.Since(began) > 8*time.Second {
-				t.Error("what the command has left behind is waited for")
+				t.Error("the call waited for the daemon that the command left behind")
 			}
 			if exit, err := exitStatus(dir); c.err == nil && (err != nil || exit != c.exit) {
 				t.Errorf("the exit status is %d (%v), want %d", exit, err, c.exit)

@@ -67,7 +67,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		{Path: "disk0.raw", Format: "raw", Size: 2 << 20, Bus: "scsi"}, {Path: "disk1.raw", Format: "raw", Size: 1<<30 + 4096, Bus: "virtio"}, {Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata"},
 	}
 	if !proto.Equal(&apipb.VmShowResponse{Disks: res.Msg.Disks}, &apipb.VmShowResponse{Disks: want}) {
-		t.Errorf("its disks are %v", res.Msg.Disks)
+		t.Errorf("VmShow returned the wrong disks: %v", res.Msg.Disks)
 	}
 	for _, d := range want {
 		if info, err := os.Stat(filepath.Join(folder, d.Path)); err != nil || info.Size() != d.Size {
@@ -121,7 +121,7 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 	})
 	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 30}), connect.CodeFailedPrecondition, "discard-state web")
 	if res, err := r.change(t, &apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Cpus: proto.Int32(2)}}}); err != nil || !res.Saved || len(res.Waits) != 1 {
-		t.Errorf("a setting of a machine that is saved: %v, %v", res, err)
+		t.Errorf("changing a saved VM = %v, %v; want one pending change", res, err)
 	}
 }
 
@@ -162,7 +162,7 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 	}
 	res, err := r.root.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))
 	if err != nil || len(res.Msg.Waits) != 1 || res.Msg.Waits[0].Setting != "memory_mib" || len(res.Msg.Disks) != 2 {
-		t.Errorf("it shows %v, %v", res, err)
+		t.Errorf("VmShow = %v, %v; want two disks and a pending memory_mib", res, err)
 	}
 	nicLosesTheRaceForItsAddress(t, r, folder)
 }

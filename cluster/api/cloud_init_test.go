@@ -42,7 +42,7 @@ func TestMachineWithCloudInit(t *testing.T) {
 		}
 		for _, part := range []string{"packages: [nginx]", "instance-id: " + s.UUID, "local-hostname: " + name} {
 			if !bytes.Contains(text, []byte(part)) {
-				t.Errorf("the medium of %s has no %q", name, part)
+				t.Errorf("the cloud-init image of %s does not contain %q", name, part)
 			}
 		}
 	}
@@ -51,6 +51,6 @@ func TestMachineWithCloudInit(t *testing.T) {
 	}))
 	wantError(t, "an address without a card", err, connect.CodeInvalidArgument, "--network")
 	if _, err := os.Stat(filepath.Join(r.storage, "Volume2/web3")); !os.IsNotExist(err) {
-		t.Errorf("its folder: %v", err)
+		t.Errorf("Stat of the VM's directory = %v, want not exist", err)
 	}
 }

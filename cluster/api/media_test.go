@@ -204,7 +204,7 @@ func TestHostsFilesStayWithTheHost(t *testing.T) {
 		wantError(t, "an administrator, through another node", insert(r.member, path, false), connect.CodePermissionDenied, path)
 	}
 	if _, err := os.Stat(filepath.Join(r.storage, "Volume1/a")); err == nil {
-		t.Error("a machine was made all the same")
+		t.Error("a VM was created despite the refusal")
 	}
 	if err := create(r.root, "roots", r.secret, r.secret); err != nil {
 		t.Errorf("root makes one: %v", err)
@@ -250,7 +250,7 @@ func TestMediumLifecycle(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(filepath.Join(r.storage, "Volume2/web/disk0.raw")); err != nil || !strings.HasPrefix(string(got), "data") {
-		t.Errorf("its disk has %.10q, %v", got, err)
+		t.Errorf("the VM's disk begins with %.10q (%v), want \"data\"", got, err)
 	}
 	if err := r.create(t, "mail", "установка 1.iso", ""); err != nil {
 		t.Error("differ only in case:", err)
@@ -319,7 +319,7 @@ func TestAddedVMMayUseOnlyItsOwnFiles(t *testing.T) {
 	}
 	place := vm.Place{Settings: s, Folder: folder}
 	if err := r.m.FilesAllowed(place); err != nil {
-		t.Errorf("what root has named: %v", err)
+		t.Errorf("FilesAllowed for files that root configured = %v, want nil", err)
 	}
 	if err := os.Chmod(vm.SettingsPath(folder), 0o666); err != nil {
 		t.Fatal(err)
@@ -357,7 +357,7 @@ func TestDisconnectedCallerLeavesNothing(t *testing.T) {
 	}
 	there(1)
 	if got := r.list(t); len(got) != 0 {
-		t.Errorf("it is seen already: %q", got)
+		t.Errorf("the incomplete upload is listed: %q", got)
 	}
 	there(1)
 	cancel()
@@ -408,7 +408,7 @@ func TestUnsuitableFilesAreRefused(t *testing.T) {
 		}
 	}
 	if err := unix.Access(filepath.Join(r.storage, "Volume1/web"), unix.F_OK); err == nil {
-		t.Error("a machine was made")
+		t.Error("a VM was created from an unsuitable file")
 	}
 }
 

@@ -67,7 +67,7 @@ func TestAutoCPUModelIsReported(t *testing.T) {
 		t.Errorf("CPU() = %v, want auto with the model IvyBridge", got)
 	}
 	if text := agent.LacksOfMachines(s, s.Nodes[2]); text != "" {
-		t.Errorf("of machines that run with less: %s", text)
+		t.Errorf("LacksOfMachines for VMs with a lower CPU model = %s, want none", text)
 	}
 	s.Groups["own"].Status.CpuModel = "Haswell-noTSX"
 	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the CPU model used by own") || !strings.Contains(text, "which gives them IvyBridge") {
@@ -111,6 +111,6 @@ func TestFactsOfANewNode(t *testing.T) {
 		t.Errorf("FactsBefore = %v, want the version, format, CPU and accelerator of the description", f)
 	}
 	if f.Cpus != 8 || f.MemoryMib != 4096 || f.QemuVersion != "9.0" {
-		t.Errorf("there would be no room on it, and its QEMU would be old: %v", f)
+		t.Errorf("facts = %v, want 8 CPUs, 4096 MiB and QEMU 9.0", f)
 	}
 }

@@ -46,6 +46,6 @@ func TestSettingsShowNoOtherFile(t *testing.T) {
 	}
 	_, err = r.admin.VmAdd(t.Context(), connect.NewRequest(&apipb.VmAddRequest{Name: "web"}))
 	if err == nil || strings.Contains(err.Error(), "the host's own key") {
-		t.Errorf("its content is told: %v", err)
+		t.Errorf("error = %v, want a refusal that does not disclose the file's content", err)
 	}
 }

@@ -46,6 +46,6 @@ func TestBridgesOfANewNodeAreKnown(t *testing.T) {
 		t.Errorf("bridges = %v, want br0 up and br1 down", f.Bridges)
 	}
 	if answer.Bridges(nil) != nil || agent.FactsBefore(&apipb.NodeDescription{}).Bridges != nil {
-		t.Error("a node that has not said has bridges")
+		t.Error("a node that has not reported its bridges has bridges")
 	}
 }

@@ -179,7 +179,7 @@ func TestRepeatedlyRemovedAddressIsReportedOnce(t *testing.T) {
 	n.Keeper.mu.Unlock()
 	n.flushTaken()
 	if again := n.fetchStatus().TakenAddresses; len(again) != 1 || again[0].Times != 19 || again[0].Id == told[0].Id {
-		t.Fatalf("told later: %v", again)
+		t.Fatalf("later report = %v, want one new entry with 19 removals", again)
 	}
 }
 

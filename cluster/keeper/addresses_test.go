@@ -125,7 +125,7 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	}
 	if err := n.hold(); err == nil || p.holds() {
-		t.Fatalf("it came up after the lease was lost: %v", err)
+		t.Fatalf("the address was added after the lease was lost: %v", err)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestMachinesAreKilledWhileAnInterfaceHangs(t *testing.T) {
 	select {
 	case <-killed:
 	case <-time.After(20 * time.Second):
-		t.Error("the lease is over, and the machines run")
+		t.Error("the lease has expired, but the VMs still run")
 	}
 	close(goesOn)
 	wait.For(t, "the address is gone", func() bool {
@@ -205,7 +205,7 @@ func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 		return err
 	}
 	if err := hold(1); err == nil || p.holds() {
-		t.Fatalf("it came up by the next epoch: %v", err)
+		t.Fatalf("the address was added under the next epoch: %v", err)
 	}
 	p.probing = nil
 	if err := hold(1); err == nil || !strings.Contains(err.Error(), "epoch 1 of the node is over") || p.holds() {
@@ -227,7 +227,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	_, err := n.api.DropAddress(background, connect.NewRequest(&keeperpb.DropAddressRequest{Address: held.String()}))
 	must(t, err)
 	if p.holds() || len(n.fetchStatus().Addresses) != 0 {
-		t.Fatal("it was not let go")
+		t.Fatal("the address was not released")
 	}
 }
 
@@ -246,6 +246,6 @@ func TestNodedRemovesAddressesOfItsPredecessor(t *testing.T) {
 	must(t, k.Start(background))
 	t.Cleanup(func() { _ = k.Stop(background) })
 	if p.holds() {
-		t.Fatal("it is still there")
+		t.Fatal("the previous noded's address was not removed")
 	}
 }

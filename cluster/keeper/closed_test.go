@@ -50,7 +50,7 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	must(t, err)
 	other := r.lun.Nexus("other")
 	if k := keysOn(t, other); len(k) > 0 {
-		t.Fatalf("it left keys %v", k)
+		t.Fatalf("keys %v are left on the LUN", k)
 	}
 	got, err := check(false)
 	must(t, err)

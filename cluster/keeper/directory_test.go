@@ -60,7 +60,7 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	_, err = a.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Shared"}))
 	must(t, err)
 	if !gone() || state() != "" {
-		t.Fatal("it is still there")
+		t.Fatal("the directory is still attached")
 	}
 	_, err = attach("id1")
 	must(t, err)
@@ -68,6 +68,6 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	wait.For(t, "the node is fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	wait.For(t, "it has left its place", gone)
 	if got, err := os.ReadFile(filepath.Join(dir, "x")); err != nil || string(got) != "through its place" {
-		t.Fatalf("what was in the directory: %q, %v", got, err)
+		t.Fatalf("the file in the directory = %q, %v; want its original content", got, err)
 	}
 }

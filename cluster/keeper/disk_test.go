@@ -125,7 +125,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 
 	release := r.lun.Hold(b.diskNexus())
 	go func() { _ = os.WriteFile(filepath.Join(fb.Mount, "late"), make([]byte, 1<<20), 0o600); unix.Sync() }()
-	wait.For(t, "a write is under way", func() bool { return r.lun.InFlight() > 0 })
+	wait.For(t, "a write is in progress", func() bool { return r.lun.InFlight() > 0 })
 	r.leader.set(r.leader.silent, 2, true)
 	wait.For(t, "b has lost its lease", func() bool { return b.fetchStatus().State == string(fenced) })
 	took := make(chan error, 1)
@@ -135,7 +135,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	}()
 	select {
 	case err := <-took:
-		t.Fatalf("a has the disk while a write of b is under way: %v", err)
+		t.Fatalf("node a got the disk while a write of b was in progress: %v", err)
 	case <-time.After(200 * time.Millisecond):
 	}
 	release()
@@ -163,7 +163,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	}
 	must(t, a.letDisk(false))
 	if mounted(t, fa.Mount) {
-		t.Error("it is still mounted on a")
+		t.Error("the disk is still mounted on node a")
 	}
 }
 
@@ -207,7 +207,7 @@ func TestDiskWithoutAPath(t *testing.T) {
 	wait.For(t, "the disk has failed", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
 	must(t, a.letDisk(false))
 	if mounted(t, f.Mount) {
-		t.Error("it is still mounted")
+		t.Error("the disk is still mounted")
 	}
 	a.onLUN(func(disk.Op) error { return nil })
 	f = r.takeDisk(a, 1)
@@ -318,7 +318,7 @@ func TestDiskAfterLongNodedOutage(t *testing.T) {
 	})
 	p.start()
 	if mounted(t, f.Mount) {
-		t.Fatal("it is mounted still")
+		t.Fatal("the disk is still mounted")
 	}
 	p.configure(p.r, 2)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })

@@ -42,7 +42,7 @@ func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 	got := make([]byte, 512)
 	must(t, g.ReadAt(background, got, 0))
 	if !bytes.Equal(got, old) {
-		t.Fatal("written while what was given up could land")
+		t.Fatal("a write was executed while an abandoned write could still land")
 	}
 	kind = ""
 	for range 2 { // the second write needs no reset

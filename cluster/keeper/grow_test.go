@@ -45,7 +45,7 @@ func TestVolumeGrows(t *testing.T) {
 		t.Fatalf("Grow = %v, want from %d to %d", res, was, is)
 	}
 	if got := a.fetchStatus().Volumes[0].Size - before; got != is-was {
-		t.Fatalf("it grew by %d", got)
+		t.Fatalf("the volume grew by %d bytes, which differs from the LUN's growth", got)
 	}
 	data := bytes.Repeat([]byte("behind the old end"), 1<<20)
 	must(t, os.WriteFile(filepath.Join(pb, "x"), data, 0o600))
@@ -57,7 +57,7 @@ func TestVolumeGrows(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(pa, "x"))
 	must(t, err)
 	if !bytes.Equal(got, data) {
-		t.Fatal("it reads something else")
+		t.Fatal("the data read differs from the data written")
 	}
 	if size := b.fetchStatus().Volumes[0].Size - before; size != is-was {
 		t.Fatalf("the next coordinator has %d more", size)

@@ -104,7 +104,7 @@ func TestLeaseLost(t *testing.T) {
 		if dead.CompareAndSwap(false, true) {
 			select {
 			case err := <-answered:
-				t.Errorf("a write was answered before the machines were killed: %v", err)
+				t.Errorf("a write completed before the VMs were killed: %v", err)
 			default:
 			}
 			close(killed)
@@ -207,7 +207,7 @@ func TestUncleanRelease(t *testing.T) {
 	r.leader.set(r.leader.silent, 1, true)
 	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{})); err == nil {
-		t.Fatal("the node said that it stopped while a write was under way")
+		t.Fatal("Release succeeded while a write was in progress")
 	}
 	before := r.lun.Resets()
 	a.onLUN(func(disk.Op) error { return nil })
@@ -257,7 +257,7 @@ func TestKillMachines(t *testing.T) {
 	for _, c := range []*exec.Cmd{mine, hidden} {
 		_ = c.Wait()
 		if ws, ok := c.ProcessState.Sys().(syscall.WaitStatus); !ok || ws.Signal() != syscall.SIGKILL {
-			t.Fatalf("it ended by %v", c.ProcessState)
+			t.Fatalf("the process ended with %v, want SIGKILL", c.ProcessState)
 		}
 	}
 	for _, c := range []*exec.Cmd{other, shell} {
@@ -418,7 +418,7 @@ func TestWritesOfANodedThatWasKilledAreSettled(t *testing.T) {
 		return nil
 	})
 	if _, err := b.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{})); err == nil {
-		t.Fatal("it says that it stopped though the LUN does not answer")
+		t.Fatal("Release succeeded although the LUN does not respond")
 	}
 	b.onLUN(func(disk.Op) error { return nil })
 	before := r.lun.Resets()

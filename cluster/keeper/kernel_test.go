@@ -35,7 +35,7 @@ func TestInside(t *testing.T) {
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
 	r.coordinate(a, 1)
 	for _, n := range []*testNode{a, b} {
-		n.kills = func() { t.Errorf("the machines of node %d were killed", n.id) }
+		n.kills = func() { t.Errorf("the VMs of node %d were killed", n.id) }
 	}
 	onA, onB := filepath.Join(pa, "x"), filepath.Join(pb, "x")
 	put(t, onB, 'a')
@@ -48,7 +48,7 @@ func TestInside(t *testing.T) {
 			put(t, path, byte('a'+c%26))
 			longest = max(longest, time.Since(each))
 			if time.Since(began) > time.Minute {
-				t.Fatalf("it is not redirected: %v", n.shared())
+				t.Fatalf("the volume is not redirected: %v", n.shared())
 			}
 		}
 		t.Logf("redirected after %v, the longest write took %v", time.Since(began), longest)
@@ -129,7 +129,7 @@ func TestDiskInside(t *testing.T) {
 	r.put(fb, "y", "from b")
 	scsivm.Cut(0, false)
 	if err := <-wrote; err == nil {
-		t.Error("a was told that its write is durable")
+		t.Error("node a's write was acknowledged as durable")
 	}
 	wait.For(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.fetchStatus().Disks) == 0 })
 	must(t, fb.Stop(background))

@@ -27,9 +27,9 @@ func TestLeaseIsCappedByConfiguration(t *testing.T) {
 	}))
 	must(t, err)
 	if st := n.fetchStatus(); st.LeaseMs != 1000 || st.Lease.SpanMs != 5000 {
-		t.Fatalf("the lease of before is forgotten: %v", st)
+		t.Fatalf("status = %v, want the previous lease to be kept", st)
 	}
-	wait.For(t, "the lease of before has run out", func() bool { return n.fetchStatus().Lease.SpanMs == 1000 })
+	wait.For(t, "the previous lease has expired", func() bool { return n.fetchStatus().Lease.SpanMs == 1000 })
 	if st := n.fetchStatus(); st.State != string(active) || st.Lease.RemainingMs > 1000 {
 		t.Fatalf("status = %v, want active with at most 1000 ms remaining", st)
 	}

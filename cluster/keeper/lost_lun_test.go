@@ -97,7 +97,7 @@ func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 		Volume: "Volume1", Id: r.lun.Info().ID, Lun: r.at(), Key: 0x101, Epoch: 1, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
 	}))
 	if err == nil || !strings.Contains(err.Error(), errUnclean.Error()) {
-		t.Fatalf("%v: what was under way to the LUN was forgotten", err)
+		t.Fatalf("error = %v, want an unclean release: the writes in progress were forgotten", err)
 	}
 
 	const id = "naa.6000000000000002"

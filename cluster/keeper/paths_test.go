@@ -28,7 +28,7 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
 	r.coordinate(a, 1)
-	b.kills = func() { t.Error("its machines were killed") }
+	b.kills = func() { t.Error("the node's VMs were killed") }
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
 	wait.For(t, "both paths are ready", func() bool {

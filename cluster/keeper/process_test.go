@@ -140,7 +140,7 @@ func killed(t *testing.T, c *exec.Cmd) {
 	t.Helper()
 	var e *exec.ExitError
 	if err := c.Wait(); !errors.As(err, &e) || e.Sys().(syscall.WaitStatus).Signal() != syscall.SIGKILL {
-		t.Fatalf("the machine ended otherwise: %v", err)
+		t.Fatalf("the VM ended with %v, want SIGKILL", err)
 	}
 }
 
@@ -181,7 +181,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 	w.end(kills)
 	p.checkVolume()
 	if err := m.Process.Signal(syscall.Signal(0)); err != nil {
-		t.Errorf("the machine: %v", err)
+		t.Errorf("the VM is not running: %v", err)
 	}
 	_ = m.Process.Kill()
 	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
@@ -297,7 +297,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	p.kill()
 	// On a just-aborted FUSE connection, pending requests get ECONNABORTED and later ones ENOTCONN.
 	if _, err := os.Stat(filepath.Join(path, "x")); !errors.Is(err, syscall.ENOTCONN) && !errors.Is(err, syscall.ECONNABORTED) {
-		t.Fatalf("the dead mount answers: %v", err)
+		t.Fatalf("Stat on the dead mount = %v, want ENOTCONN or ECONNABORTED", err)
 	}
 	p.start()
 	killed(t, m)

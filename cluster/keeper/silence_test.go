@@ -30,7 +30,7 @@ func TestUnresponsiveNodeIsTimed(t *testing.T) {
 		return -1
 	}
 	if n := owed(); n >= 0 {
-		t.Fatalf("nobody was asked, and it is said to be silent for %d ms", n)
+		t.Fatalf("a silence of %d ms is reported although no request was sent", n)
 	}
 	hangs, goOn := make(chan struct{}, 16), make(chan struct{})
 	b.onLUN(func(op disk.Op) error {

@@ -68,7 +68,7 @@ func TestNodedReportsItsTrustedCAs(t *testing.T) {
 	res, err := service{k}.Trust(t.Context(), connect.NewRequest(&keeperpb.TrustRequest{Members: map[uint64][]byte{1: nil}, NextNode: 2}))
 	must(t, err)
 	if len(res.Msg.Authorities) != 2 || len(id.Authorities()) != 2 {
-		t.Errorf("it says that %d authorities count, and goes by %d", len(res.Msg.Authorities), len(id.Authorities()))
+		t.Errorf("noded reports %d CAs and trusts %d, want 2 and 2", len(res.Msg.Authorities), len(id.Authorities()))
 	}
 }
 
@@ -83,11 +83,11 @@ func TestUnknownNodeGetsNoVolume(t *testing.T) {
 	now := time.Hour
 	k := &Keeper{o: Options{Clock: func() time.Duration { return now }}, log: zap.NewNop(), conf: &config{Members: trust.Members{Keys: map[uint64][]byte{1: nil}, Next: 5}}}
 	if err := k.admits(cert); err != nil {
-		t.Errorf("before clusterd has said anything: %v", err)
+		t.Errorf("admits before clusterd has sent the members = %v, want nil", err)
 	}
 	k.membersAt = now
 	if err := k.admits(cert); !errors.Is(err, trust.ErrUnknown) {
-		t.Errorf("while clusterd says who is a member: %v", err)
+		t.Errorf("admits after clusterd has sent the members = %v, want ErrUnknown", err)
 	}
 	now += membersLife
 	if err := k.admits(cert); err != nil {

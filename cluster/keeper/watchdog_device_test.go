@@ -25,7 +25,7 @@ func TestInsideAWatchedMachine(t *testing.T) {
 		t.Helper()
 		state, err := os.ReadFile("/sys/class/watchdog/watchdog0/state")
 		if got := strings.TrimSpace(string(state)); err != nil || got != want {
-			t.Errorf("it is %s, want %s: %v", got, want, err)
+			t.Errorf("watchdog state = %s, want %s: %v", got, want, err)
 		}
 	}
 	open := func() Watchdog {
@@ -34,14 +34,14 @@ func TestInsideAWatchedMachine(t *testing.T) {
 		must(t, err)
 		got, err := w.SetTimeout(timeout)
 		if err != nil || got != timeout {
-			t.Fatalf("it has a timeout of %v, want %v: %v", got, timeout, err)
+			t.Fatalf("watchdog timeout = %v, want %v: %v", got, timeout, err)
 		}
 		return w
 	}
 	w := open()
 	runs("active")
 	if _, err := openWatchdog(device); err == nil || !strings.Contains(err.Error(), "another program uses it") {
-		t.Errorf("it was opened twice: %v", err)
+		t.Errorf("opening the watchdog twice = %v, want an error that it is in use", err)
 	}
 	for began := time.Now(); time.Since(began) < 2*timeout; time.Sleep(timeout / petsPerTimeout) {
 		must(t, w.Pet())

@@ -85,7 +85,7 @@ func guardedNode(t *testing.T) (r *rig, n *testNode, d *dog, has *workloads) {
 	n = r.start(1, 1)
 	wait.For(t, "the watchdog is running", d.has(func(d *dog) bool { return d.pets > 2 }))
 	if w := n.fetchStatus().Watchdog; w.GetDevice() != "/dev/watchdog" || w.TimeoutMs != 1000 || w.Fault != "" {
-		t.Errorf("its status is %v", w)
+		t.Errorf("watchdog status = %v, want /dev/watchdog with 1000 ms and no fault", w)
 	}
 	return r, n, d, has
 }

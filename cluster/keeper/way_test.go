@@ -73,13 +73,13 @@ func TestRedirectedByItsKey(t *testing.T) {
 	r.coordinate(a, 1)
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
-	b.kills = func() { t.Error("its machines were killed") }
+	b.kills = func() { t.Error("the node's VMs were killed") }
 	for _, what := range []byte{'b', 'c'} {
 		b.cut(true)
 		put(t, x, what)
 		wait.For(t, "redirected", func() bool { return b.shared().State == csv.Redirected.String() })
 		if r.keys().Has(0x102) {
-			t.Fatal("it is redirected, and its key is on the LUN")
+			t.Fatal("the node is redirected, but its key is still on the LUN")
 		}
 		shows(t, filepath.Join(pa, "x"), what)
 		b.cut(false)
@@ -87,7 +87,7 @@ func TestRedirectedByItsKey(t *testing.T) {
 		put(t, x, what+10)
 		shows(t, filepath.Join(pa, "x"), what+10)
 		if !r.keys().Has(0x102) {
-			t.Fatal("it writes without its key")
+			t.Fatal("the node writes without its key")
 		}
 	}
 	b.kills = func() {}
@@ -122,7 +122,7 @@ func TestLateWriteOfARedirectedNode(t *testing.T) {
 	mu.Lock()
 	defer mu.Unlock()
 	if len(held) == 0 {
-		t.Fatal("nothing was under way when the path was lost")
+		t.Fatal("no write was in progress when the path was lost")
 	}
 	nexus := r.lun.Nexus(b.nexus)
 	for _, op := range held {
@@ -146,14 +146,14 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	r.coordinate(a, 1)
 	x := filepath.Join(pa, "x")
 	put(t, x, 'a')
-	a.kills = func() { t.Error("its machines were killed") }
+	a.kills = func() { t.Error("the node's VMs were killed") }
 	a.cut(true)
 	wait.For(t, "the path is lost", func() bool { return a.shared().Reason == string(csv.ReasonPathLost) })
 	_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 1}))
 	must(t, err)
 	session := a.shared().Session
 	if len(session) == 0 {
-		t.Fatal("it does not say what it may have under way")
+		t.Fatal("the node does not report the session that may have writes in progress")
 	}
 	a.cut(false) // the key is not removed yet, but the node must wait anyway
 	_, err = b.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Supplant: session}))

@@ -25,7 +25,7 @@ func TestAuthorityIsReplacedBeforeItExpires(t *testing.T) {
 		years       int
 		due, needed bool
 	}{
-		"a cluster of before":            {&pb.Trust{}, 14, false, false},
+		"an older cluster":               {&pb.Trust{}, 14, false, false},
 		"13 of 20 years":                 {&pb.Trust{Authorities: []*pb.Authority{first}}, 13, false, false},
 		"14 years, and no users":         {&pb.Trust{Authorities: []*pb.Authority{first}}, 14, true, false},
 		"a user":                         {&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 0)}}, 14, true, true},

@@ -22,6 +22,6 @@ func TestLookAheadLimitsPendingRequests(t *testing.T) {
 		c.LookAhead(dir+1, entries)
 	}
 	if n := len(c.link.calls); n != maxAhead {
-		t.Errorf("%d requests are under way, want %d", n, maxAhead)
+		t.Errorf("%d requests are in progress, want %d", n, maxAhead)
 	}
 }

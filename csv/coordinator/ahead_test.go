@@ -34,7 +34,7 @@ func TestLatePreallocationIsFreed(t *testing.T) {
 			return
 		}
 		if time.Since(began) > 10*time.Second {
-			t.Fatalf("it still has %d blocks", blocks)
+			t.Fatalf("the file still has %d blocks", blocks)
 		}
 		c.Evict(csv.NodeID(look))
 	}

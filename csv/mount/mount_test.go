@@ -79,7 +79,7 @@ func TestTwoMounts(t *testing.T) {
 	}
 	must(t, os.RemoveAll(filepath.Join(b.dir, "vm")))
 	if _, err := os.Stat(filepath.Join(a.dir, "vm")); !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("what was removed: %v", err)
+		t.Fatalf("Stat of the removed entry = %v, want ErrNotExist", err)
 	}
 }
 
@@ -152,7 +152,7 @@ func TestPartsOfABlock(t *testing.T) {
 		must(t, err)
 		for n := range 2 * rounds {
 			if got[n*size] != byte(1+n%2) {
-				t.Fatalf("what node %d wrote at %d is undone", 1+n%2, n*size)
+				t.Fatalf("the write of node %d at offset %d was lost", 1+n%2, n*size)
 			}
 		}
 	}
@@ -298,7 +298,7 @@ func TestLocks(t *testing.T) {
 	second.Stdin = strings.NewReader("quit\n") // do not hang if QEMU wrongly gets the lock
 	said, err := second.CombinedOutput()
 	if err == nil || !strings.Contains(string(said), "lock") {
-		t.Errorf("a second machine on the same image: %v %s", err, said)
+		t.Errorf("a second VM on the same image = %v %s, want a lock error", err, said)
 	}
 	_, err = io.WriteString(in, "quit\n")
 	must(t, err)

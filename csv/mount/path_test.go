@@ -126,7 +126,7 @@ func TestRedirected(t *testing.T) {
 	wait.For(t, "the reset has begun", func() bool { return r.resetting.Load() > 0 })
 	select {
 	case <-done:
-		t.Fatal("it went on while a write was under way")
+		t.Fatal("the call returned while a write was in progress")
 	default:
 	}
 	release()
@@ -162,7 +162,7 @@ func TestRedirected(t *testing.T) {
 	}
 	reads(t, other, ino, 'g')
 	if d := c.Redirected(); d <= 0 || d != c.Redirected() {
-		t.Errorf("it was redirected for %v, and then for %v", d, c.Redirected())
+		t.Errorf("Redirected() = %v and then %v, want the same positive duration", d, c.Redirected())
 	}
 }
 
@@ -252,7 +252,7 @@ func TestBlockedReadIsRedirected(t *testing.T) {
 	select {
 	case <-done:
 	case <-asked:
-		t.Fatal("it tried the lost path again")
+		t.Fatal("the client retried the lost path")
 	}
 	if s := c.Status(); s.Access != csv.Redirected {
 		t.Fatalf("status %+v", s)
@@ -275,7 +275,7 @@ func TestEvictedNodeWritesNothingRedirected(t *testing.T) {
 	wait.For(t, "the session has ended", func() bool { return len(r.coord.Status().Sessions) == 0 })
 	select {
 	case <-evicted:
-		t.Fatal("evicted while a write in its name was under way")
+		t.Fatal("the node was evicted while a write on its behalf was in progress")
 	default:
 	}
 	release()

@@ -97,7 +97,7 @@ func TestStartedTransferThatFails(t *testing.T) {
 	data, got := bytes.Repeat([]byte{1}, 4096), make([]byte, 4096)
 	s.fails <- &disk.SenseError{Key: 3}
 	if _, err := f.WriteAt(data, 0); !errors.Is(err, syscall.EIO) {
-		t.Errorf("after a medium error: %v", err)
+		t.Errorf("WriteAt after a SCSI medium error = %v, want EIO", err)
 	}
 	s.fails <- disk.ErrPathLost
 	_, err := f.WriteAt(data, 0)

@@ -158,7 +158,7 @@ func TestGrace(t *testing.T) {
 		r.coord.Evict(2)
 	}
 	if n := said.FilterMessage("node evicted").Len(); n != 1 {
-		t.Errorf("that node 2 is evicted is said %d times", n)
+		t.Errorf("the eviction of node 2 was logged %d times, want once", n)
 	}
 	must(t, a.SetLock(csv.Lock{Ino: i.Ino, Type: csv.ReadLock, End: 1, Owner: csv.Owner{Owner: 9}}, false, nil))
 	r.mu.Lock()

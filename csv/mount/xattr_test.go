@@ -65,7 +65,7 @@ func TestXattrs(t *testing.T) {
 		t.Errorf("the length of an attribute: %d, %v", n, err)
 	}
 	if _, err := unix.Lgetxattr(there, "trusted.b", make([]byte, 10)); !errors.Is(err, unix.ERANGE) {
-		t.Errorf("an attribute that has no room: %v", err)
+		t.Errorf("Lgetxattr with a short buffer = %v, want ERANGE", err)
 	}
 	for what, c := range map[string]struct{ got, want error }{
 		"create what is there": {unix.Lsetxattr(there, "user.a", nil, unix.XATTR_CREATE), unix.EEXIST},

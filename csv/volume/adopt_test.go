@@ -97,6 +97,6 @@ func TestInspectWritesNothing(t *testing.T) {
 	}
 	checkClean(t, seen)
 	if _, err := seen.Lookup(RootIno, "late"); err != nil {
-		t.Errorf("what is in the journal: %v", err)
+		t.Errorf("Lookup of an entry that is only in the journal = %v, want nil", err)
 	}
 }

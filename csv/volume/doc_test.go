@@ -23,14 +23,14 @@ func TestFormatIsAsDocumented(t *testing.T) {
 		"root directory": RootIno, "kept blocks": minKept, "kept share": keptShare, "longest value of an attribute": MaxXattr, "attributes of an inode": maxXattrs, "cost of an attribute": xattrCost,
 	} {
 		if row := fmt.Sprintf("| %s | %d |", name, value); !strings.Contains(doc, row) {
-			t.Errorf("no line says %q", row)
+			t.Errorf("the documentation lacks the row %q", row)
 		}
 	}
 	for name, kind := range map[string]uint32{
 		"label": kindLabel, "root": kindRoot, "index": kindIndex, "leaf": kindLeaf, "record": kindRecord, "wrap": kindWrap,
 	} {
 		if row := fmt.Sprintf("| %s | %#x |", name, kind); !strings.Contains(doc, row) {
-			t.Errorf("no line says %q", row)
+			t.Errorf("the documentation lacks the row %q", row)
 		}
 	}
 	for name, prefix := range map[string]string{
@@ -38,7 +38,7 @@ func TestFormatIsAsDocumented(t *testing.T) {
 		"result": prefixResult, "session": prefixSession, "extended attribute": prefixXattr, "next inode": keyNextIno,
 	} {
 		if row := fmt.Sprintf("| %s | `%s` |", name, prefix); !strings.Contains(doc, row) {
-			t.Errorf("no line says %q", row)
+			t.Errorf("the documentation lacks the row %q", row)
 		}
 	}
 	if !strings.Contains(doc, "`"+magic+"`") {

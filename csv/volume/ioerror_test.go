@@ -31,7 +31,7 @@ func TestEveryIOErrorIsReported(t *testing.T) {
 			durable, err := runWorkload(dev)
 			more = failed
 			if failed != errors.Is(err, lost) {
-				t.Fatalf("operation %d failed: %v, and the user was told %v", at, failed, err)
+				t.Fatalf("operation %d failed: %v, but the caller got %v", at, failed, err)
 			}
 			v, err := Open(background, mem, 9)
 			if err != nil {

@@ -107,7 +107,7 @@ func TestRenamesAreRefused(t *testing.T) {
 			"rename a directory over a file":  {rename(RootIno, "d", RootIno, "f", 0), syscall.ENOTDIR},
 			"rename over a full directory":    {rename(RootIno, "d", below.Ino, "x", 0), syscall.EINVAL},
 			"exchange with nothing":           {rename(RootIno, "f", RootIno, "no", RenameExchange), syscall.ENOENT},
-			"exchange with what it lies in":   {rename(dir.Ino, "below", RootIno, "d", RenameExchange), syscall.EINVAL},
+			"exchange with its own parent":    {rename(dir.Ino, "below", RootIno, "d", RenameExchange), syscall.EINVAL},
 			"rename with both flags":          {rename(RootIno, "f", RootIno, "x", RenameNoReplace|RenameExchange), syscall.EINVAL},
 			"rename with a flag that is not":  {rename(RootIno, "f", RootIno, "x", 1<<7), syscall.EINVAL},
 		}
@@ -142,7 +142,7 @@ func testRefusals(t *testing.T, try func(v *Volume, dir, file, below, gone Inode
 		}
 	}
 	if after := snapshot(t, reopened(t, v, mem)); after != before {
-		t.Errorf("what was refused has changed something:\n%s\nbefore:\n%s", after, before)
+		t.Errorf("a refused rename changed the volume:\n%s\nbefore:\n%s", after, before)
 	}
 }
 
@@ -314,7 +314,7 @@ func TestSessionsAndResultsOutliveTheirCoordinator(t *testing.T) {
 	v.DropSession(Session{Node: 2, Incarnation: 20})
 	v = reopened(t, v, mem)
 	if _, ok := v.Result(20, 6); ok || len(v.Sessions()) != 1 {
-		t.Errorf("of a node that left there is still something: %v", v.Sessions())
+		t.Errorf("state remains of a node that left: %v", v.Sessions())
 	}
 	if ino, ok := v.Result(10, 5); !ok || ino != 77 {
 		t.Errorf("another node's result: %d, %v", ino, ok)

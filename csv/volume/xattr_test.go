@@ -90,7 +90,7 @@ func TestXattrsAreRefused(t *testing.T) {
 	}
 	v = reopened(t, v, mem)
 	if names, err := v.Xattrs(f.Ino); err != nil || !slices.Equal(names, []string{"user.a"}) {
-		t.Errorf("what was refused has changed something: %q, %v", names, err)
+		t.Errorf("a refused change altered the attributes: %q, %v", names, err)
 	}
 }
 

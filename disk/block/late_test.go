@@ -71,7 +71,7 @@ func TestLongFlush(t *testing.T) {
 		close(free)
 		must(t, errors.Join(<-done, <-done))
 		if d.Session() != session {
-			t.Error("the path was given up")
+			t.Error("the path was abandoned")
 		}
 		free = make(chan struct{})
 		done = both()
@@ -84,7 +84,7 @@ func TestLongFlush(t *testing.T) {
 			}
 		}
 		if took := time.Since(cut); took > 3*defaultTimeout {
-			t.Errorf("they learned after %v that the path is lost", took)
+			t.Errorf("the commands detected the lost path only after %v", took)
 		}
 		b.set("sda", false)
 		close(free)
@@ -115,11 +115,11 @@ func TestWriteThatAResetDropped(t *testing.T) {
 			t.Fatalf("dropped write = %v, want a unit attention for the reset", err)
 		}
 		if err := d.run(opWrite, 0); !errors.As(err, &ua) {
-			t.Errorf("nobody was told of the reset: %v", err)
+			t.Errorf("write = %v, want the reset's unit attention", err)
 		}
 		must(t, d.run(opWrite, 0))
 		if d.Session() != session || d.Lingers() {
-			t.Error("the path was given up")
+			t.Error("the path was abandoned")
 		}
 	})
 }

@@ -212,7 +212,7 @@ func TestUnitIsGone(t *testing.T) {
 		h.lack("sdb")
 		_ = command()
 		if err := command(); !errors.Is(err, disk.ErrPathLost) || errors.Is(err, disk.ErrNoUnit) {
-			t.Fatalf("one path does not answer: %v", err)
+			t.Fatalf("command with one unresponsive path = %v, want ErrPathLost without ErrNoUnit", err)
 		}
 		h.set("sda", false)
 		synctest.Wait()

@@ -69,7 +69,7 @@ func TestWhenAPathIsLeft(t *testing.T) {
 		busy        bool // commands complete on the active path
 		from, to    time.Duration
 	}{
-		{"both are well", well, well, false, 0, 0},
+		{"both are healthy", well, well, false, 0, 0},
 		{"it falls silent", until(5*s, well, dead), well, false, 5*s + silentFor, 6 * s},
 		{"only its probes hang", until(5*s, well, dead), well, true, 0, 0},
 		{"the other falls silent", well, until(5*s, well, dead), false, 0, 0},

@@ -62,7 +62,7 @@ func TestCommandsThatAResetDrops(t *testing.T) {
 			writes.Wait()
 			t.Logf("%d writes and 3 resets took %v", done.Load(), time.Since(begin))
 			if now := g.LUN().(disk.Sessioned).Session(); now != session {
-				t.Error("the session was given up")
+				t.Error("the session was abandoned")
 			}
 		})
 	}

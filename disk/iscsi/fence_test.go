@@ -132,7 +132,7 @@ func startVictim(t *testing.T, url string) (*exec.Cmd, *bufio.Scanner) {
 	must(t, cmd.Start())
 	s := bufio.NewScanner(out)
 	if !s.Scan() || s.Text() != "writing" {
-		t.Fatalf("the victim says %q", s.Text())
+		t.Fatalf("the victim printed %q, want \"writing\"", s.Text())
 	}
 	return cmd, s
 }
@@ -232,7 +232,7 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 	if mode != "killed" {
 		must(t, cmd.Process.Signal(syscall.SIGCONT))
 		if !says.Scan() || says.Text() != "refused" {
-			t.Fatalf("the victim says %q", says.Text())
+			t.Fatalf("the victim printed %q, want \"refused\"", says.Text())
 		}
 	}
 	// Do several round trips to drain the target's queue.
@@ -243,7 +243,7 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 	must(t, g.ReadAt(ctx, got, 0))
 	late = slow.landed.Load() - landed
 	if late == 0 && !bytes.Equal(got, mine) {
-		t.Error("what was written after the proof is not there")
+		t.Error("the data written after the proof was lost")
 	}
 	return took, late
 }

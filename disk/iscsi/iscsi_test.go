@@ -135,7 +135,7 @@ func TestSlowFlush(t *testing.T) {
 	must(t, l.Flush(ctx))
 	write.Wait()
 	if l.(disk.Sessioned).Session() != session {
-		t.Error("the session was given up")
+		t.Error("the session was abandoned")
 	}
 	must(t, target.Pause())
 	begin := time.Now()
@@ -412,7 +412,7 @@ func TestRubbish(t *testing.T) {
 		})
 	}
 	if _, err := Open(ctx, Options{URL: "iscsi://127.0.0.1:1/" + testIQN + "/1", InitiatorName: testName + "r"}); !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("nobody listens: %v", err)
+		t.Errorf("Open without a listener = %v, want ErrPathLost", err)
 	}
 }
 

@@ -105,7 +105,7 @@ func TestWriteOnALostPathNeverLands(t *testing.T) {
 				got := make([]byte, len(newer))
 				must(t, g.ReadAt(ctx, got, 0))
 				if !bytes.Equal(got, newer) {
-					t.Fatal("the write that was given up has landed on the newer one")
+					t.Fatal("the abandoned write overwrote the newer write")
 				}
 				if r, err := g.LUN().Reservations(ctx); err != nil || len(r.Keys) != 2 || r.Type == 0 {
 					t.Fatalf("Reservations = %+v, %v; want 2 keys and a reservation", r, err)

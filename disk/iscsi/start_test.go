@@ -18,7 +18,7 @@ func start(t *testing.T, ctx context.Context, d disk.Starter, x disk.Transfer) <
 	t.Helper()
 	ended := make(chan error, 1)
 	if !d.Start(ctx, x, func(err error) { ended <- err }) {
-		t.Fatal("it was not started")
+		t.Fatal("Start returned false")
 	}
 	return ended
 }
@@ -109,12 +109,12 @@ func TestStartedTransferTimesOut(t *testing.T) {
 	b[0] = 1
 	must(t, target.Resume())
 	if awaitPending(t, ctx, s, 0); b[0] != 1 {
-		t.Error("a read that was given up changed its caller's memory")
+		t.Error("an abandoned read changed its caller's buffer")
 	}
 
 	must(t, target.Pause())
 	if err := <-start(t, ctx, l, disk.Transfer{Write: true, Data: b}); !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("a write without an answer: %v", err)
+		t.Errorf("a write without a response = %v, want ErrPathLost", err)
 	}
 	must(t, target.Resume())
 }

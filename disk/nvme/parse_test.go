@@ -111,7 +111,7 @@ func TestOnlyACompletionFinishesAWrite(t *testing.T) {
 		}
 	}
 	if status(0x370).answered() || status(0x371).answered() || !errors.Is(status(0x4083).err(), disk.ErrConflict) {
-		t.Error("the kernel's own codes are no answers, and 0x83 is a conflict")
+		t.Error("want the kernel's own codes not to be completions, and 0x83 to be a conflict")
 	}
 }
 

@@ -97,7 +97,7 @@ func TestAddressIsAddedAndRemoved(t *testing.T) {
 			check(t, err)
 			contested, err := i.Probe(t.Context(), c.addr, Hasty, nil)
 			if contested || err != nil {
-				t.Fatalf("nobody has it: %v, %v", contested, err)
+				t.Fatalf("Probe of an unused address = %v, %v; want false, nil", contested, err)
 			}
 			check(t, i.Add(c.addr, c.subnet))
 			check(t, i.Add(c.addr, c.subnet)) // repeating the call is not an error
@@ -114,7 +114,7 @@ func TestAddressIsAddedAndRemoved(t *testing.T) {
 			w.over(func() {
 				j, _ := Find(c.subnet)
 				if contested, err := j.Probe(t.Context(), c.addr, Hasty, nil); contested || err != nil {
-					t.Fatalf("it was let go: %v, %v", contested, err)
+					t.Fatalf("Probe of a released address = %v, %v; want false, nil", contested, err)
 				}
 			})
 		})
@@ -225,6 +225,6 @@ func TestAddressesOfTheClusterDoNotChangePlaces(t *testing.T) {
 	look()
 	look()
 	if now := order(); now[0] != "192.0.2.11" {
-		t.Errorf("the node's own came back, and stands at its place in %v", now)
+		t.Errorf("addresses = %v, want the node's own address first after it came back", now)
 	}
 }

@@ -58,7 +58,7 @@ func must(t *testing.T, err error) {
 func runs(t *testing.T, f Filesystem, want bool) {
 	t.Helper()
 	if got, err := f.Check(t.Context(), true); got != want || err != nil {
-		t.Fatalf("it is mounted: %v, %v", got, err)
+		t.Fatalf("Check returned the wrong mount state: %v, %v", got, err)
 	}
 }
 
@@ -219,7 +219,7 @@ func TestFreedSpaceIsTrimmed(t *testing.T) {
 			_, err = f.Check(ctx, false)
 			must(t, err)
 			if trimming.Load() || allocated() < full {
-				t.Error("it is trimmed twice a day")
+				t.Error("the file system was trimmed twice in one day")
 			}
 			must(t, f.Stop(ctx))
 		})

@@ -67,7 +67,7 @@ func TestUploadIsStoredIntact(t *testing.T) {
 		}
 	})
 	if got := entries(t, s); len(got) != 1 {
-		t.Errorf("left in the folder: %q", got)
+		t.Errorf("the directory contains %q, want one file", got)
 	}
 }
 
@@ -99,7 +99,7 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 		t.Errorf("damaged: %v", err)
 	}
 	if got := entries(t, s); len(got) != 0 {
-		t.Fatalf("left in the folder: %q", got)
+		t.Fatalf("the directory contains %q, want nothing", got)
 	}
 	goesOn := begin()
 	if err := os.WriteFile(filepath.Join(s.Folder, unfinished+"OF-BEFORE-A-CRASH"), []byte("dat"), 0o600); err != nil {
@@ -127,7 +127,7 @@ func TestOpenImageIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := add(s, "a.iso", []byte("second"), false, 10); !errors.Is(err, ErrExists) {
-		t.Fatalf("it is replaced unasked: %v", err)
+		t.Fatalf("upload without replace = %v, want ErrExists", err)
 	}
 	drive, err := os.Open(filepath.Join(s.Folder, "a.iso"))
 	if err != nil {
@@ -162,7 +162,7 @@ func TestBeginChecksFreeSpace(t *testing.T) {
 		t.Errorf("Begin of a huge image = %v, want ErrNoRoom", err)
 	}
 	if got := entries(t, s); len(got) != 0 {
-		t.Errorf("left in the folder: %q", got)
+		t.Errorf("the directory contains %q, want nothing", got)
 	}
 }
 
@@ -186,7 +186,7 @@ func TestLinksLeadNowhere(t *testing.T) {
 		t.Errorf("replaced: %v", err)
 	}
 	if err := s.Remove("a.iso"); err == nil {
-		t.Error("a link is removed as a medium")
+		t.Error("Remove of a symlink succeeded, want an error")
 	}
 	linked := Store{Folder: filepath.Join(t.TempDir(), ".media")}
 	if err := os.Symlink(filepath.Dir(secret), linked.Folder); err != nil {
@@ -209,7 +209,7 @@ func TestUploadCannotCreateVMSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := add(s, "iso.yaml", []byte("disks: [{path: /etc/shadow}]"), false, 100); !errors.Is(err, ErrBadName) {
-		t.Errorf("it becomes one: %v", err)
+		t.Errorf("upload of a settings file = %v, want ErrBadName", err)
 	}
 	if err := add(s, "link.yaml", []byte("x"), false, 100); err != nil {
 		t.Error(err)

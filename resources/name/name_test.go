@@ -77,7 +77,7 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	is := func(want bool) {
 		t.Helper()
 		if got, err := n.Check(ctx, true); got != want || err != nil {
-			t.Fatalf("it is there: %v, %v", got, err)
+			t.Fatalf("Check returned the wrong registration state: %v, %v", got, err)
 		}
 	}
 	must := func(err error) {
@@ -92,7 +92,7 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	n.Addresses = n.Addresses[1:]
 	must(n.Start(ctx))
 	if z.mu.Lock(); len(z.have) != 1 {
-		t.Errorf("an address of before is left: %v", z.have)
+		t.Errorf("a previous address is left: %v", z.have)
 	}
 	z.mu.Unlock()
 	must(n.Stop(ctx))
@@ -115,6 +115,6 @@ func TestServerThatRefusesIsQuoted(t *testing.T) {
 	}
 	away := Name{Host: "shop.example.com", Server: "127.0.0.1:1"}
 	if there, err := away.Check(ctx, true); !there || err != nil {
-		t.Errorf("a server that does not answer has forgotten the name: %v", err)
+		t.Errorf("Check with an unresponsive server reports the name as missing: %v", err)
 	}
 }

@@ -30,7 +30,7 @@ func TestAgentsRunByTheOCFInterface(t *testing.T) {
 		t.Helper()
 		for _, quick := range []bool{true, false} {
 			if got, err := a.Check(ctx, quick); got != want || err != nil {
-				t.Fatalf("it runs: %v, %v", got, err)
+				t.Fatalf("Check returned the wrong running state: %v, %v", got, err)
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func TestAgentsRunByTheOCFInterface(t *testing.T) {
 	must(t, a.Start(ctx))
 	runs(true)
 	if !h.cell("shop", "ocf").populated() {
-		t.Error("what it started is not in its cgroup")
+		t.Error("the agent's processes are not in its cgroup")
 	}
 	must(t, a.Stop(ctx))
 	runs(false)
@@ -92,10 +92,10 @@ func TestAgentsGetCheckIntervalAndLevel(t *testing.T) {
 	} {
 		a.Interval, a.CheckLevel = c.interval, c.level
 		if runs, err := a.Check(ctx, c.quick); !runs || err != nil {
-			t.Fatalf("it runs: %v, %v", runs, err)
+			t.Fatalf("Check = %v, %v; want true, nil", runs, err)
 		}
 		if told, err := os.ReadFile(filepath.Join(dir, "told")); strings.TrimSpace(string(told)) != c.want {
-			t.Errorf("%+v: it was told %q, %v", c, told, err)
+			t.Errorf("%+v: the agent got %q, %v", c, told, err)
 		}
 	}
 	must(t, a.Stop(ctx))
@@ -117,7 +117,7 @@ func TestDegradedResourceRuns(t *testing.T) {
 	must(t, a.Start(ctx))
 	for _, quick := range []bool{true, false} {
 		if runs, err := a.Check(ctx, quick); !runs || err != nil {
-			t.Errorf("it runs: %v, %v", runs, err)
+			t.Errorf("Check = %v, %v; want true, nil", runs, err)
 		}
 	}
 	a.Parameters["monitor_hook"] = "exit 191"

@@ -58,11 +58,11 @@ func TestPostgreSQLRunsAsDocumented(t *testing.T) {
 	a.Interval = time.Minute
 	for _, quick := range []bool{true, false} {
 		if runs, err := a.Check(ctx, quick); !runs || err != nil {
-			t.Errorf("it runs: %v, %v", runs, err)
+			t.Errorf("Check = %v, %v; want true, nil", runs, err)
 		}
 	}
 	must(t, a.Stop(ctx))
 	if runs, err := a.Check(ctx, true); runs || err != nil {
-		t.Errorf("it runs: %v, %v", runs, err)
+		t.Errorf("Check = %v, %v; want false, nil", runs, err)
 	}
 }

@@ -64,7 +64,7 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 		t.Helper()
 		got, err := c.Check(ctx, quick)
 		if got != want {
-			t.Fatalf("it runs: %v, %v", got, err)
+			t.Fatalf("Check returned the wrong running state: %v, %v", got, err)
 		}
 		return err
 	}
@@ -81,7 +81,7 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 	must(t, os.Remove(dir+"/works"))
 	must(t, runs(true, true))
 	if err := runs(true, false); err == nil || !strings.Contains(err.Error(), "returned 3: broken") {
-		t.Errorf("it is broken: %v", err)
+		t.Errorf("Check of a broken service = %v, want its exit status and output", err)
 	}
 	must(t, c.Stop(ctx))
 	must(t, runs(false, false))
@@ -114,11 +114,11 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	short, end := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer end()
 	if err := c.Stop(short); err == nil || !strings.Contains(err.Error(), "still running") {
-		t.Errorf("it obeyed: %v", err)
+		t.Errorf("Stop = %v, want an error that the service is still running", err)
 	}
 	must(t, c.Force(ctx))
 	if c.cell().populated() {
-		t.Error("it is still there")
+		t.Error("the service still has processes")
 	}
 }
 
@@ -147,10 +147,10 @@ func TestNothingRunsAfterShut(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := <-done; err == nil {
-		t.Error("it was started")
+		t.Error("Start succeeded after Shut")
 	}
 	if _, err := os.Stat(sign); err == nil {
-		t.Error("it ran")
+		t.Error("the command ran after Shut")
 	}
 	must(t, h.Admit())
 	must(t, c.Start(ctx))

@@ -169,7 +169,7 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	for quick, want := range map[bool]string{true: "", false: "returned 3: broken"} {
 		runs, err := u.Check(ctx, quick)
 		if !runs || want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("it runs: %v, %v", runs, err)
+			t.Errorf("Check returned an unexpected result: %v, %v", runs, err)
 		}
 	}
 	if names, err := h.Populated(); err != nil || !slices.Equal(names, []string{"shop"}) {
@@ -207,14 +207,14 @@ func TestUnitEndsWithTheLease(t *testing.T) {
 		t.Error("Restart=always started it")
 	}
 	if err := u.Start(ctx); err == nil || !strings.Contains(err.Error(), "no lease") {
-		t.Errorf("it was started late: %v", err)
+		t.Errorf("Start after the lease expired = %v, want a refusal", err)
 	}
 	must(t, h.Admit())
 	if runs, err := u.Check(ctx, true); runs || err != nil {
-		t.Errorf("it runs: %v, %v", runs, err)
+		t.Errorf("Check = %v, %v; want false, nil", runs, err)
 	}
 	if err := s.byHand("restart", u.Name); err == nil {
-		t.Error("it started by a permit of before")
+		t.Error("the unit started with an expired permit")
 	}
 	must(t, u.Start(ctx))
 	must(t, u.Stop(ctx))
@@ -234,11 +234,11 @@ func TestSystemdHangs(t *testing.T) {
 	short, end := context.WithTimeout(ctx, 20*time.Millisecond)
 	defer end()
 	if err := u.Stop(short); err == nil {
-		t.Error("it has stopped")
+		t.Error("Stop succeeded although systemd hangs")
 	}
 	must(t, u.Force(ctx))
 	if h.unitCell(u.Name).populated() {
-		t.Error("it runs")
+		t.Error("the unit still has processes")
 	}
 	close(s.hangs)
 	must(t, s.spawn(u.Name)) // systemd had checked the permit before it hung

@@ -77,7 +77,7 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	is := func(want bool) {
 		t.Helper()
 		if got, err := s.Check(ctx, true); got != want || err != nil {
-			t.Fatalf("it is exported: %v, %v", got, err)
+			t.Fatalf("Check returned the wrong export state: %v, %v", got, err)
 		}
 	}
 	is(false)
@@ -88,11 +88,11 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	}
 	answer <- true
 	if runs, err := s.Check(ctx, false); !runs || err != nil {
-		t.Errorf("a server that answers: %v, %v", runs, err)
+		t.Errorf("Check with a responsive server = %v, %v; want true, nil", runs, err)
 	}
 	answer <- false
 	if runs, err := s.Check(ctx, false); !runs || err == nil || !strings.Contains(err.Error(), "does not respond") {
-		t.Errorf("a server that does not answer: %v, %v", runs, err)
+		t.Errorf("Check with an unresponsive server = %v, %v; want true and an error", runs, err)
 	}
 	must(t, s.Stop(ctx))
 	is(false)
@@ -100,7 +100,7 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	must(t, s.Start(ctx))
 	must(t, srv.EndAll(ctx))
 	if all := exported(t, dir); all != others {
-		t.Errorf("what is not the cluster's is touched:\n%s", all)
+		t.Errorf("exports that are not the cluster's were changed:\n%s", all)
 	}
 }
 

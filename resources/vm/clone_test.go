@@ -77,7 +77,7 @@ func TestMachineIsOffWhileItIsCloned(t *testing.T) {
 	c := vm.Clone{From: l.folder, To: l.folder + "2"}
 	c.Copied = func(int64, int64) {
 		if _, err := h.Start(t.Context(), l.settings, l.folder); !errors.Is(err, vm.ErrLocked) {
-			t.Errorf("it starts while it is copied: %v", err)
+			t.Errorf("Start during the clone = %v, want ErrLocked", err)
 		}
 	}
 	if _, err := c.Make(t.Context()); err != nil {
@@ -86,9 +86,9 @@ func TestMachineIsOffWhileItIsCloned(t *testing.T) {
 	start(t, h, l)
 	c = vm.Clone{From: l.folder, To: l.folder + "3"}
 	if _, err := c.Make(t.Context()); !errors.Is(err, vm.ErrLocked) {
-		t.Errorf("it is copied while it runs: %v", err)
+		t.Errorf("cloning a running VM = %v, want ErrLocked", err)
 	}
 	if _, err := os.Stat(c.To); !os.IsNotExist(err) {
-		t.Errorf("its folder: %v", err)
+		t.Errorf("Stat of the clone's directory = %v, want not exist", err)
 	}
 }

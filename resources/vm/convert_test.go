@@ -60,7 +60,7 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 				t.Errorf("the disk has %d bytes, its settings say %d", size, s.Disks[0].Size)
 			}
 			if total != s.Disks[0].Size || done < total-4096 {
-				t.Errorf("at the end %d of %d bytes are said to be copied", done, total)
+				t.Errorf("the final progress is %d of %d bytes", done, total)
 			}
 		})
 	}
@@ -89,7 +89,7 @@ func TestTruncatedImageIsRejected(t *testing.T) {
 		if _, err := Create(t.Context(), root, sp); err == nil {
 			t.Errorf("a disk was made of a part of a %s", format)
 		} else if strings.Count(err.Error(), "\n") > 1 {
-			t.Errorf("%s: it says too much: %v", format, err)
+			t.Errorf("%s: the error has too many lines: %v", format, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
 			t.Errorf("%s left %q", format, left)
@@ -115,7 +115,7 @@ func TestGrowingImageIsRejected(t *testing.T) {
 		t.Errorf("Create from a growing image = %+v, %v; want \"changed during the copy\"", s.Disks, err)
 	}
 	if left := entries(t, root); len(left) != 0 {
-		t.Errorf("it left %q", left)
+		t.Errorf("the failed import left %q", left)
 	}
 }
 

@@ -176,7 +176,7 @@ func TestInstalledVMStartsWithoutItsISO(t *testing.T) {
 	iso := filepath.Join(dir, "install.iso")
 	spec := Spec{Name: "m", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, ISO: iso}
 	if _, err := Create(t.Context(), dir, spec); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("made without its medium: %v", err)
+		t.Errorf("Create without the ISO image = %v, want ErrNotExist", err)
 	}
 	if err := os.WriteFile(iso, nil, 0o600); err != nil {
 		t.Fatal(err)

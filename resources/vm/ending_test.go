@@ -71,6 +71,6 @@ func TestExitingProcessIsNotGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if busy() {
-		t.Error("it has ended, and is not gone")
+		t.Error("the process has exited, but is still reported as busy")
 	}
 }

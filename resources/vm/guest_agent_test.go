@@ -25,7 +25,7 @@ func TestGuestAgentIsReached(t *testing.T) {
 		return is
 	}
 	if there() {
-		t.Error("its agent is there before the guest is")
+		t.Error("the agent is reported before the guest has booted")
 	}
 	wait.For(t, "its agent is there", there)
 	c := agentOf(t, m)
@@ -46,13 +46,13 @@ func TestGuestAgentIsReached(t *testing.T) {
 
 	ticks(t, m, 5)
 	_, _ = c.Start(t.Context(), "/bin/busybox", "killall", "-STOP", "agent") // the agent may stop before it responds
-	wait.For(t, "an agent that stands still answers nothing", func() bool {
+	wait.For(t, "the hung agent stops responding", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		return c.Ping(ctx) != nil
 	})
 	if !there() {
-		t.Error("the port of an agent that stands still is closed")
+		t.Error("the port of a hung agent is reported as closed")
 	}
 	if err := m.Reset(t.Context()); err != nil {
 		t.Fatal(err)

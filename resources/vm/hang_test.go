@@ -52,13 +52,13 @@ func TestStoppedQEMUHangs(t *testing.T) {
 		return m.Hangs(ctx)
 	}
 	if hangs(time.Minute) {
-		t.Error("it runs, and is taken for one that hangs")
+		t.Error("a running QEMU is considered hung")
 	}
 	if err := syscall.Kill(m.PID(), syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	if !hangs(500*time.Millisecond) || h.Ending("web") {
-		t.Error("it stands still, and is not taken for one that hangs")
+		t.Error("a stopped QEMU is not considered hung")
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Error(err)
@@ -110,7 +110,7 @@ func TestProcessStoppedAsItReadHangs(t *testing.T) {
 			t.Fatal(err)
 		}
 		threads, _ := filepath.Glob(task + "/*")
-		wait.For(t, "all threads stand still", func() bool {
+		wait.For(t, "all threads are stopped", func() bool {
 			return !slices.ContainsFunc(threads, func(dir string) bool {
 				stat, _ := os.ReadFile(dir + "/stat")
 				return !strings.Contains(string(stat), ") T ")
@@ -123,7 +123,7 @@ func TestProcessStoppedAsItReadHangs(t *testing.T) {
 		return reads || cmd.Process.Signal(syscall.SIGCONT) != nil
 	})
 	if !only(t, newHost(t, dir)).Hangs(t.Context()) {
-		t.Error("it stands still, and is taken for one that waits for its disk")
+		t.Error("a stopped process is considered to be waiting for its disk")
 	}
 }
 
@@ -161,7 +161,7 @@ func TestProcessThatWaitsForItsDisk(t *testing.T) {
 	<-f.asked
 	h := newHost(t, dir)
 	if only(t, h).Hangs(t.Context()) || h.Ending("m") {
-		t.Error("it waits for its disk, and is taken for one that hangs, or ends")
+		t.Error("a process that waits for its disk is considered hung or exiting")
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -169,10 +169,10 @@ func TestProcessThatWaitsForItsDisk(t *testing.T) {
 	wait.For(t, "it is told that it ends", func() bool { return h.Ending("m") })
 	close(f.answer)
 	if err := cmd.Wait(); err == nil {
-		t.Error("it was not killed")
+		t.Error("the process was not killed")
 	}
 	if h.Ending("m") {
-		t.Error("it has gone, and is said to end")
+		t.Error("the process is gone, but is reported as exiting")
 	}
 }
 
@@ -225,6 +225,6 @@ func TestDiskThatDoesNotOpen(t *testing.T) {
 	select {
 	case <-f.closed:
 	case <-time.After(time.Minute):
-		t.Error("it stays open")
+		t.Error("the file that opened late was not closed")
 	}
 }

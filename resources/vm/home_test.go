@@ -54,7 +54,7 @@ func TestHomeHasAllOfTheFormerOne(t *testing.T) {
 	}
 	got, err := Load(to)
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(s) {
-		t.Errorf("its settings are %v, %v", got, err)
+		t.Errorf("the copy has the wrong settings: %v, %v", got, err)
 	}
 	if b, err := os.ReadFile(filepath.Join(to, "link")); err != nil || string(b) != "hello" {
 		t.Errorf("behind the link is %q, %v", b, err)
@@ -71,10 +71,10 @@ func TestHomeHasAllOfTheFormerOne(t *testing.T) {
 		t.Errorf("the disk of %d bytes is another: %v", len(b), err)
 	}
 	if err := unix.Stat(filepath.Join(to, s.Disks[0].Path), &disk); err != nil || disk.Blocks*512 > 2<<20 {
-		t.Errorf("of a sparse disk %d bytes were written, %v", disk.Blocks*512, err)
+		t.Errorf("the copy of a sparse disk allocates %d bytes (%v), want at most 2 MiB", disk.Blocks*512, err)
 	}
 	if copied < s.Disks[0].Size {
-		t.Errorf("it is told that %d bytes were copied", copied)
+		t.Errorf("the progress reports only %d bytes copied", copied)
 	}
 	if err := RemoveHome(from, 3); err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestOnlyTheDirectoryOfTheMoveIsRemoved(t *testing.T) {
 			t.Error(err)
 		}
 		if _, err := Load(folder); err != nil {
-			t.Errorf("it is gone: %v", err)
+			t.Errorf("the VM's directory was removed: %v", err)
 		}
 	}
 	stays(from, 1) // the directory has no move number
@@ -112,7 +112,7 @@ func TestOnlyTheDirectoryOfTheMoveIsRemoved(t *testing.T) {
 	stays(from, 2)
 	stays(to, 4)
 	if err := RemoveHome(filepath.Join(t.TempDir(), "gone"), 3); err != nil {
-		t.Errorf("what is gone already: %v", err)
+		t.Errorf("RemoveHome of a missing directory = %v, want nil", err)
 	}
 	// The remover has opened the directory, and then another directory takes its name.
 	root, err := os.OpenRoot(from)
@@ -127,7 +127,7 @@ func TestOnlyTheDirectoryOfTheMoveIsRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := removeMarkedDir(root, from, moveMark); err == nil {
-		t.Error("a folder that is another's was removed")
+		t.Error("another VM's directory was removed")
 	}
 	if _, err := Load(from); err != nil {
 		t.Errorf("the new one: %v", err)
@@ -186,7 +186,7 @@ func TestHomeRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := entries(t, filepath.Dir(to)); len(left) != 1 || left[0] != "sql01" {
-		t.Errorf("what was there is %v", left)
+		t.Errorf("the volume contains %v, want only sql01", left)
 	}
 }
 

@@ -120,7 +120,7 @@ func TestProcessIsKnownByItsDisks(t *testing.T) {
 	other := l
 	other.folder = filepath.Join(t.TempDir(), "sql01")
 	if _, err := h.Start(t.Context(), other.settings, other.folder); err == nil || !strings.Contains(err.Error(), l.folder) {
-		t.Fatalf("it is taken for the machine in %s: %v", other.folder, err)
+		t.Fatalf("the process is mistaken for the VM in %s: %v", other.folder, err)
 	}
 	if again := start(t, h, l); again.PID() != m.PID() {
 		t.Fatalf("process %d runs, and %d was found", m.PID(), again.PID())
@@ -267,7 +267,7 @@ func TestMachineSurvivesItsParent(t *testing.T) {
 	var pid int
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if _, scanErr := fmt.Sscanf(line, "started %d", &pid); err != nil || scanErr != nil {
-		t.Fatalf("the starter said %q, %v", line, err)
+		t.Fatalf("the starter printed %q, %v", line, err)
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -327,7 +327,7 @@ func TestFindDoesNotBlock(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := h.Lookup(ctx, "hanging"); !errors.Is(err, vm.ErrBusy) || !errors.Is(err, context.Canceled) {
-		t.Errorf("who waits for it in vain is told %v", err)
+		t.Errorf("cancelled Lookup = %v, want ErrBusy and Canceled", err)
 	}
 	if err := lock.Close(); err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func changed(t *testing.T, h *vm.Host, l lab, m *vm.Machine, c changes.Change) c
 func now(t *testing.T, out changes.Result) changes.Result {
 	t.Helper()
 	if !out.Running || len(out.Waits) != 0 || out.Why != "" {
-		t.Fatalf("it waits for the next start: %+v", out)
+		t.Fatalf("the change is pending until the next start: %+v", out)
 	}
 	return out
 }
@@ -72,7 +72,7 @@ func TestDiskHotplug(t *testing.T) {
 	guest := agentOf(t, m)
 	added := now(t, changed(t, h, l, m, changes.AddDisk{Size: 64 << 20}))
 	if added.Device != "disk1.raw" {
-		t.Errorf("it is named %q", added.Device)
+		t.Errorf("the new disk is named %q, want disk1.raw", added.Device)
 	}
 	sees(t, guest, "the guest has the disk", "[ $(cat /sys/block/vdb/size) = 131072 ]")
 	now(t, changed(t, h, l, m, changes.GrowDisk{Disk: "disk1", Size: 96 << 20}))
@@ -96,7 +96,7 @@ func TestDiskHotplug(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw disk2.raw" {
-		t.Errorf("it continues with %s", got)
+		t.Errorf("the VM resumed with the wrong disks: %s", got)
 	}
 	guest = agentOf(t, m)
 	sees(t, guest, "the guest writes to the disk", "echo kept >/dev/vdb && sync")
@@ -121,7 +121,7 @@ func TestAddedDiskMovesWithTheVM(t *testing.T) {
 	now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}))
 	l = goOver(t, m, l, filepath.Join(t.TempDir(), "sql01"), 7)
 	if path := filepath.Join(l.folder, "disk1.raw"); !opened(t, m, path) {
-		t.Errorf("it does not use %s", path)
+		t.Errorf("the VM does not use %s", path)
 	}
 	now(t, changed(t, h, l, m, changes.GrowDisk{Disk: "disk1", Size: 2 << 20}))
 	now(t, changed(t, h, l, m, changes.RemoveDisk{Disk: "disk1", Delete: true}))
@@ -155,10 +155,10 @@ func TestChangeThatFailsChangesNothing(t *testing.T) {
 			t.Errorf("%s: the settings are\n%s\nthey were\n%s", what, after, before)
 		}
 		if got := strings.Join(entriesOf(t, l.folder), " "); got != files {
-			t.Errorf("%s: the folder has %s, it had %s", what, got, files)
+			t.Errorf("%s: the directory contains %s, want %s", what, got, files)
 		}
 		if got := disksOf(t, m); got != "disk0.raw" {
-			t.Errorf("%s: the machine has %s", what, got)
+			t.Errorf("%s: the VM has the disks %s, want disk0.raw", what, got)
 		}
 	}
 	try := func(c changes.Change, allowed func(_, _ vm.Settings) error) error {
@@ -208,7 +208,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 		t.Errorf("a guest that does not release it: %+v, %v", out, err)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw" {
-		t.Errorf("it has %s", got)
+		t.Errorf("the VM has the wrong disks: %s", got)
 	}
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
@@ -231,7 +231,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	}
 	m = start(t, h, l)
 	if got := disksOf(t, m); got != fmt.Sprintf("disk0.raw disk2.raw %s", out.Device) {
-		t.Errorf("it starts with %s", got)
+		t.Errorf("the VM started with the wrong disks: %s", got)
 	}
 }
 
@@ -249,7 +249,7 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 	l := lab{settings: s, folder: filepath.Join(root, "sql01")}
 	m := start(t, h, l)
 	if out := changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}); len(out.Waits) != 1 || !strings.Contains(out.Why, "without free slots") {
-		t.Errorf("its first disk: %+v", out)
+		t.Errorf("adding a disk = %+v, want a pending change for lack of slots", out)
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)
@@ -263,7 +263,7 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 		t.Errorf("another bus: %+v", out)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw disk2.raw" {
-		t.Errorf("it has %s", got)
+		t.Errorf("the VM has the wrong disks: %s", got)
 	}
 }
 
@@ -318,11 +318,11 @@ func TestInterruptedChangeIsRetried(t *testing.T) {
 	m = found[0]
 	defer m.Close()
 	if got := disksOf(t, m); got != "disk0.raw" {
-		t.Errorf("it would go elsewhere with %s", got)
+		t.Errorf("the VM would migrate with the disks %s, want disk0.raw", got)
 	}
 	now(t, changed(t, h, l, m, changes.AddDisk{Path: "data.raw"}))
 	if got := disksOf(t, m); got != "disk0.raw data.raw" {
-		t.Errorf("it has %s", got)
+		t.Errorf("the VM has the wrong disks: %s", got)
 	}
 }
 
@@ -344,7 +344,7 @@ func TestMachineWithUEFIIsChanged(t *testing.T) {
 	before := disksOf(t, m)
 	added := now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}))
 	if got := disksOf(t, m); got != before+" "+added.Device {
-		t.Errorf("it has %s, it had %s", got, before)
+		t.Errorf("the VM has the disks %s, want %s and the new disk", got, before)
 	}
 	for _, c := range []changes.Change{changes.RemoveDisk{Disk: "firmware.fd"}, changes.GrowDisk{Disk: "firmware", Size: 1 << 30}} {
 		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil || !strings.Contains(err.Error(), "its disks are disk0.raw, disk1.raw") {
@@ -372,7 +372,7 @@ func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 		if err == nil {
 			complete = strings.Contains(settingsText(t, l), out.Device)
 		} else if got := entriesOf(t, l.folder); settingsText(t, l) != text || len(got) != 1 {
-			t.Errorf("room for %d files: %v, and there are %s", inodes, err, got)
+			t.Errorf("with space for %d files: %v, and the directory contains %s", inodes, err, got)
 		}
 	}
 	if !complete {
@@ -414,7 +414,7 @@ func TestNICHotplug(t *testing.T) {
 	backup, gone := "backup", "gone"
 	now(t, changed(t, h, l, m, changes.SetCard{Card: strings.ToUpper(mac), Network: &backup}))
 	if at := bridgeOfTap(t); at != "backup" {
-		t.Errorf("it is on %s", at)
+		t.Errorf("the tap is on the bridge %s, want backup", at)
 	}
 	before := settingsText(t, l)
 	vlan := 7

@@ -63,7 +63,7 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := load().Shares(original); got != "" {
-		t.Errorf("it still has %s", got)
+		t.Errorf("the copy still shares %s", got)
 	}
 	text, err := os.ReadFile(SettingsPath(folder))
 	if err != nil || !strings.Contains(string(text), "# a copy") || !strings.Contains(string(text), "name: web1-copy") {

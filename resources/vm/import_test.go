@@ -113,7 +113,7 @@ func TestSeveralImagesBecomeOneMachine(t *testing.T) {
 		}
 	}
 	if total != int64(6*len(content)) || done < total-6*4096 {
-		t.Errorf("at the end %d of %d bytes are said to be copied", done, total)
+		t.Errorf("the final progress is %d of %d bytes", done, total)
 	}
 	if back, err := Load(filepath.Join(root, "a")); err != nil || cmp.Diff(s, back) != "" {
 		t.Errorf("Load = %+v, %v; want the imported settings", back, err)

@@ -35,11 +35,11 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if size := fs.Blocks * uint64(fs.Bsize); fs.Type != unix.TMPFS_MAGIC || size == 0 || size > info.Totalram*uint64(info.Unit)/10 {
-		t.Errorf("they have %d bytes of the file system %x", size, fs.Type)
+		t.Errorf("the logs have %d bytes on a file system of type %x, want a small tmpfs", size, fs.Type)
 	}
 
 	old := filepath.Join(dir, "web", "console.log")
-	if err := errors.Join(os.Mkdir(filepath.Dir(old), 0o700), os.WriteFile(old, append(make([]byte, 3<<20), "of before\n"...), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Dir(old), 0o700), os.WriteFile(old, append(make([]byte, 3<<20), "old line\n"...), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	h, err := vm.NewHost(vm.Options{RunDir: dir, LogDir: logs, Accel: vm.AccelTCG})
@@ -51,10 +51,10 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 		m := start(t, h, labs[0])
 		for _, name := range []string{"console.log", "qemu.log"} {
 			if !opened(t, m, filepath.Join(own, name)) || opened(t, m, filepath.Join(dir, "web", name)) {
-				t.Errorf("%s does not lie in the folder for logs", name)
+				t.Errorf("%s is not in the log directory", name)
 			}
 		}
-		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 || !bytes.HasSuffix(text, []byte("of before\n")) {
+		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 || !bytes.HasSuffix(text, []byte("old line\n")) {
 			t.Errorf("%d bytes of the old log are left, %v", len(text), err)
 		}
 		if err := os.WriteFile(h.ConsoleLog("web"), []byte("of today\n"), 0); err != nil {

@@ -36,10 +36,10 @@ func (l *lockedDrive) OpenTray(_ context.Context, _ string, force bool) error {
 func TestGuestIsAskedToReleaseItsISO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		if err := openTray(t.Context(), &lockedDrive{after: 20}, "cd", false); err != nil {
-			t.Errorf("it lets go: %v", err)
+			t.Errorf("openTray with a guest that unlocks the drive = %v, want nil", err)
 		}
 		if err := openTray(t.Context(), &lockedDrive{}, "cd", false); !errors.Is(err, ErrMediumInUse) {
-			t.Errorf("it does not let go: %v", err)
+			t.Errorf("openTray with a locked drive = %v, want ErrMediumInUse", err)
 		}
 		if err := openTray(t.Context(), &lockedDrive{}, "cd", true); err != nil {
 			t.Errorf("by force: %v", err)

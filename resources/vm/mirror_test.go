@@ -77,7 +77,7 @@ func TestStorageMoveAndBack(t *testing.T) {
 	l = goOver(t, m, l, filepath.Join(t.TempDir(), "sql01"), 7)
 	ticks(t, m, 20)
 	if _, err := os.Stat(first); !os.IsNotExist(err) {
-		t.Errorf("the former folder: %v", err)
+		t.Errorf("Stat of the old directory = %v, want not exist", err)
 	}
 	if found, _, err := newHost(t, dir).Find(nil); err != nil || len(found) != 1 || found[0].Folder() != l.folder || m.Folder() != l.folder {
 		t.Errorf("found %v, %v", found, err)
@@ -197,7 +197,7 @@ func TestFailedMirrorDoesNotAffectTheGuest(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := h.Make(t.Context(), true); err == nil || !strings.Contains(err.Error(), "free some space") {
-		t.Errorf("a volume without room is taken: %v", err)
+		t.Errorf("Make on a full volume = %v, want a free space error", err)
 	}
 	// The volume had enough free space when it was checked.
 	if err := os.Mkdir(to, 0o755); err != nil {

@@ -24,7 +24,7 @@ type namedFiles struct {
 
 func (n *namedFiles) open(in, path string) (*os.File, error) {
 	if in != n.folder {
-		n.t.Errorf("the machine's folder is %s", in)
+		n.t.Errorf("Open got the wrong VM directory: %s", in)
 	}
 	n.asked = append(n.asked, strings.TrimPrefix(path, n.folder+"/"))
 	if path == n.refused {
@@ -95,7 +95,7 @@ func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 			t.Fatal(err)
 		}
 		if opened(t, m, files.swapped) || !opened(t, m, files.swapped+".was") {
-			t.Errorf("it has what got the name of %s", files.swapped)
+			t.Errorf("the VM opened the file that replaced %s", files.swapped)
 		}
 		if err := errors.Join(m.Kill(t.Context()), m.Close()); err != nil {
 			t.Fatal(err)
@@ -113,11 +113,11 @@ func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 	other := medium(t, "other.iso")
 	files.swapped = other
 	if err := m.ChangeMedium(t.Context(), other, false); err != nil || opened(t, m, other) || !opened(t, m, other+".was") {
-		t.Errorf("a medium was swapped: %v", err)
+		t.Errorf("the ISO image was swapped after the check: %v", err)
 	}
 	files.swapped, files.refused = "", other
 	if err := m.ChangeMedium(t.Context(), other, false); err == nil || !strings.Contains(err.Error(), "is not for it") {
-		t.Errorf("a medium that it may not have: %v", err)
+		t.Errorf("inserting a forbidden ISO image = %v, want a refusal", err)
 	}
 	if now, err := m.Now(t.Context()); err != nil || now.ISO != other {
 		t.Errorf("%q is in its drive, %v", now.ISO, err)

@@ -112,11 +112,11 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	}
 
 	if cards, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", web.PID())); err != nil || strings.Count(string(cards), ":") != 1 {
-		t.Errorf("it reaches networks, and so the SAN, by more than lo: %s %v", cards, err)
+		t.Errorf("QEMU has interfaces besides lo, and could reach the SAN: %s %v", cards, err)
 	}
 	// An earlier version of clusterd, after a downgrade, recognises the VM by this option.
 	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", web.PID())); err != nil || !strings.Contains(string(line), "\x00-pidfile\x00"+filepath.Join(run, "web", "qemu.pid")+"\x00") {
-		t.Errorf("its command line is %q, %v", line, err)
+		t.Errorf("QEMU's command line = %q, %v; want -pidfile", line, err)
 	}
 
 	// A description of that user's permissions.
@@ -148,7 +148,7 @@ func TestProcessWithoutPIDFileIsFound(t *testing.T) {
 		t.Fatalf("Find = %v, %v; want process %d", found, err, m.PID())
 	}
 	if text, err := os.ReadFile(note); err != nil || strings.TrimSpace(string(text)) != fmt.Sprint(m.PID()) {
-		t.Errorf("it is noted as %q, %v", text, err)
+		t.Errorf("the pid file contains %q, %v; want the VM's PID", text, err)
 	}
 }
 
@@ -218,7 +218,7 @@ func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 		t.Fatal(err)
 	}
 	if user, _, _ := identity(t, m.PID()); user != 0 {
-		t.Errorf("it was started as user %d", user)
+		t.Errorf("the VM was started as user %d, want root", user)
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)
@@ -229,7 +229,7 @@ func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 	}
 	defer again.Close()
 	if user, _, _ := identity(t, again.PID()); user == 0 {
-		t.Error("it goes on as root")
+		t.Error("the VM resumed as root")
 	}
 	if s, err := again.Now(t.Context()); err != nil || s.ISO != iso {
 		t.Errorf("%q is in its drive, %v", s.ISO, err)

@@ -27,6 +27,6 @@ func TestDisksAreMeasuredByTheirNames(t *testing.T) {
 		}
 	}
 	if found != len(disks) {
-		t.Errorf("QEMU counts for %+v, and the machine has %v", all, disks)
+		t.Errorf("QEMU has statistics for %+v, but the VM has the disks %v", all, disks)
 	}
 }

@@ -42,6 +42,6 @@ func TestProbeAgainFindsKVMThatWorksLater(t *testing.T) {
 		t.Fatalf("the second probe: %+v, %v", a, err)
 	}
 	if a, err := h.Probe(t.Context()); err != nil || !a.KVM {
-		t.Errorf("machines start with %+v, %v", a, err)
+		t.Errorf("Probe = %+v, %v; want KVM", a, err)
 	}
 }

@@ -35,7 +35,7 @@ func TestQEMUMayHaveAnyName(t *testing.T) {
 	}
 	m := start(t, h, l)
 	if !vm.Owned(run)(m.PID()) {
-		t.Error("nobody would end it with the node's lease")
+		t.Error("Owned does not match the VM, so it would survive the node's lease")
 	}
 	if found, _, err := newHost(t, run).Find(nil); err != nil || len(found) != 1 || found[0].PID() != m.PID() {
 		t.Errorf("found %v, %v", found, err)

@@ -80,7 +80,7 @@ func TestCopiedDiskAppearsWhenItIsComplete(t *testing.T) {
 	during := observer{t.Context(), func() {
 		observed = true
 		if remains, _ := SweepIncomplete(root); len(entries(t, folder)) > 0 || !remains {
-			t.Errorf("during the copy the machine has %v, want the copy where a sweep finds it", entries(t, folder))
+			t.Errorf("during the copy the VM's directory has %v, want the copy where a sweep finds it", entries(t, folder))
 		}
 	}}
 	err := errors.Join(os.Mkdir(folder, 0o700), os.WriteFile(from, []byte("data"), 0o600), CopyDiskInto(during, from, folder, "d.raw"))

@@ -58,7 +58,7 @@ func TestSavedVMResumes(t *testing.T) {
 		t.Fatalf("on a full disk: %v", err)
 	}
 	if err := m.Cont(t.Context()); err != nil {
-		t.Fatalf("it does not run on after that: %v", err)
+		t.Fatalf("Cont after the failed save = %v, want nil", err)
 	}
 	ticks(t, m, 5)
 
@@ -68,7 +68,7 @@ func TestSavedVMResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := m.Status(t.Context()); err != nil || s.Running {
-		t.Fatalf("it is %+v, %v", s, err)
+		t.Fatalf("Status = %+v, %v; want not running", s, err)
 	}
 	before := console(t, m)
 	if err := m.Kill(t.Context()); err != nil {
@@ -87,13 +87,13 @@ func TestSavedVMResumes(t *testing.T) {
 	}
 	defer m.Close()
 	if s, err := m.Status(t.Context()); err != nil || s.Status != qmp.RunStatePaused {
-		t.Fatalf("it is %+v, %v", s, err)
+		t.Fatalf("Status = %+v, %v; want paused", s, err)
 	}
 	if err := vm.UseUp(path); err != nil {
 		t.Fatal(err)
 	}
 	if err := vm.UseUp(path); err == nil {
-		t.Fatal("it was used up twice")
+		t.Fatal("UseUp succeeded twice")
 	}
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
@@ -105,10 +105,10 @@ func TestSavedVMResumes(t *testing.T) {
 	}
 	after := console(t, m)
 	if len(after.Boots) != 0 {
-		t.Errorf("it booted again")
+		t.Errorf("the guest booted again instead of resuming")
 	}
 	if first := after.Ticks[0]; first.Seq > last+1 {
-		t.Errorf("it goes on with %+v after %d", first, last)
+		t.Errorf("the guest resumed with tick %+v after %d", first, last)
 	}
 	nothingLost(t, before, l.disk())
 	nothingLost(t, after, l.disk())

@@ -37,7 +37,7 @@ func TestScreenAndKeyboard(t *testing.T) {
 		return m.Gone()
 	})
 	if !m.EndedByGuest() {
-		t.Error("it has ended for another reason")
+		t.Error("the VM did not exit by a guest shutdown")
 	}
 }
 
@@ -49,7 +49,7 @@ func TestSecondFindsTheConsoleHeld(t *testing.T) {
 	}
 	m := start(t, newHost(t, runDir(t)), booting(t, "web", []byte{0xf4, 0xeb, 0xfd})) // hlt, for ever
 	if m.ConsoleHeld(t.Context()) {
-		t.Error("nobody has the console, and it is held")
+		t.Error("the console is reported as held without a client")
 	}
 	conn, err := net.Dial("unix", m.ConsolePath())
 	if err != nil {

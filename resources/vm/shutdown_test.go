@@ -27,7 +27,7 @@ func TestGuestShutsDown(t *testing.T) {
 		m := start(t, h, booting(t, name, code))
 		if name == "waits" {
 			if m.EndedByGuest() {
-				t.Error("it has just started")
+				t.Error("EndedByGuest is true for a VM that has just started")
 			}
 			if p, err := os.FindProcess(m.PID()); err != nil || p.Kill() != nil {
 				t.Fatalf("failed to kill QEMU: %v", err)

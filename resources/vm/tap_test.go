@@ -96,7 +96,7 @@ func TestNICs(t *testing.T) {
 	}
 	offersNoReset(t, m)
 	if n := taps(t); n != 2 {
-		t.Errorf("%d taps for two cards", n)
+		t.Errorf("%d taps for two NICs", n)
 	}
 	if err := m.Announce(t.Context()); err != nil {
 		t.Error(err)
@@ -157,7 +157,7 @@ func offersNoReset(t *testing.T, m *vm.Machine) {
 		}
 	}
 	if cards != 2 {
-		t.Errorf("%d cards among %v", cards, all)
+		t.Errorf("%d NICs among %v, want 2", cards, all)
 	}
 }
 

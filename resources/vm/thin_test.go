@@ -61,7 +61,7 @@ func TestThinDiskStaysThin(t *testing.T) {
 	after := takes(t, to.disk())
 	t.Logf("%d KiB before, %d KiB after", before>>10, after>>10)
 	if after > before+1<<20 {
-		t.Errorf("it took up %d KiB, and takes %d KiB now", before>>10, after>>10)
+		t.Errorf("the disk grew from %d KiB to %d KiB", before>>10, after>>10)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestFailedStartLeavesNoTPM(t *testing.T) {
 	missing := s
 	missing.Kernel = "missing"
 	if _, err := h.Start(t.Context(), missing, folder); err == nil {
-		t.Fatal("it starts without its kernel")
+		t.Fatal("the VM started without its kernel")
 	}
 	user, err := account.Pick(string(h.paths(s.Name)), nil)
 	if err != nil {

@@ -73,7 +73,7 @@ func TestNICInAVLAN(t *testing.T) {
 		found[strings.Join(all, ", ")] = true
 	}
 	if len(found) != 2 || !found["42 true true"] || !found["1 true true"] {
-		t.Errorf("the cards are in the VLANs %v", found)
+		t.Errorf("the NICs are in the VLANs %v, want 42 and 1", found)
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Error(err)

@@ -93,7 +93,7 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	must(t, r.Close())
 	must(t, c.Close())
 	if len(kills) != 0 {
-		t.Error("machines were killed")
+		t.Error("VMs were killed")
 	}
 }
 

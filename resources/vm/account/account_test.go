@@ -18,7 +18,7 @@ func TestEachVMGetsItsOwnUser(t *testing.T) {
 	for i := range userCount {
 		user, err := Pick(fmt.Sprint("/run/quorate/machines/sql", i), taken)
 		if err != nil || taken[user] || !IsMachine(user) {
-			t.Fatalf("after %d machines: %d (taken: %v), %v", len(taken), user, taken[user], err)
+			t.Fatalf("after %d VMs: user %d (taken: %v), %v", len(taken), user, taken[user], err)
 		}
 		taken[user] = true
 	}
@@ -27,7 +27,7 @@ func TestEachVMGetsItsOwnUser(t *testing.T) {
 	}
 	// 0x7FFE0000 is where those of systemd's foreign files begin.
 	if IsMachine(0) || IsMachine(65534) || IsMachine(Probe) || IsMachine(1879048191) || IsMachine(2000200000) || IsMachine(0x7FFE0000) {
-		t.Error("a number that others hand out is a machine's")
+		t.Error("a user ID that other software assigns is considered a VM's")
 	}
 }
 

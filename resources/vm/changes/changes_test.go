@@ -64,7 +64,7 @@ func TestChangePreservesOtherSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		if now, err := vm.Load(folder); err != nil || !reflect.DeepEqual(now.Disks, next.Disks) || now.MemoryMiB != next.MemoryMiB {
-			t.Fatalf("it became %+v, %v, want %+v", now, err, next)
+			t.Fatalf("Load = %+v, %v, want %+v", now, err, next)
 		}
 	}
 	apply(Set{MemoryMiB: &memory, StopTimeout: &limit, Tags: &[]string{" shop ", "shop", ""}})
@@ -83,7 +83,7 @@ func TestChangePreservesOtherSettings(t *testing.T) {
 		}
 	}
 	if strings.Contains(string(text), "br1") || strings.Contains(string(text), "disk1.raw") {
-		t.Errorf("what was removed is still there:\n%s", text)
+		t.Errorf("the removed devices are still in the file:\n%s", text)
 	}
 }
 
@@ -104,13 +104,13 @@ func TestFileIsPutBack(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(vm.SettingsPath(folder)); err != nil || string(text) != byHand {
-		t.Errorf("it has %q, %v", text, err)
+		t.Errorf("the file contains %q, %v; want the original text", text, err)
 	}
 	if err := os.WriteFile(vm.SettingsPath(folder), []byte(byHand+"append: x\n"), 0o640); err != nil {
 		t.Fatal(err)
 	}
 	if err := putBack(); err == nil {
-		t.Error("what somebody has written since is lost")
+		t.Error("putBack overwrote a later edit")
 	}
 }
 
@@ -214,7 +214,7 @@ func TestDiskGoesBackToItsPlace(t *testing.T) {
 		}
 	}
 	if !reflect.DeepEqual(next.Disks, s.Disks) {
-		t.Errorf("it became %+v, it was %+v", next.Disks, s.Disks)
+		t.Errorf("disks = %+v, want %+v", next.Disks, s.Disks)
 	}
 }
 
@@ -228,7 +228,7 @@ func TestDifferencesListPendingChanges(t *testing.T) {
 	now.SCSIDrive, now.FixedAddressBits = 1, true
 	now.Disks = []vm.Disk{next.Disks[0], {Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: vm.SCSI, Slot: 3}}
 	if got := Differences(now, now); len(got) != 0 {
-		t.Errorf("of itself it differs in %+v", got)
+		t.Errorf("Differences of equal settings = %+v, want none", got)
 	}
 	next.MemoryMiB, next.StopTimeout, next.Description, next.Firmware = 4096, time.Minute, "new", vm.BIOS
 	next.Networks = []vm.Network{{Name: "br1", MAC: next.Networks[0].MAC, VLAN: 7}}

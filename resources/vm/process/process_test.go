@@ -32,7 +32,7 @@ func TestProcessIsAwaited(t *testing.T) {
 	enough := errors.New("enough")
 	cancel(enough)
 	if err := p.Wait(impatient); !errors.Is(err, enough) {
-		t.Errorf("who waits no more is told %v", err)
+		t.Errorf("cancelled Wait = %v, want the context's cause", err)
 	}
 	if gone, err := p.Gone(0); gone || err != nil || !p.Lives() {
 		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.Lives())

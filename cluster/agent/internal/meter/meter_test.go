@@ -53,7 +53,7 @@ func TestNodeMeasuresItsLoad(t *testing.T) {
 		t.Errorf("the node's load is %+v, want %+v, waiting for 125, 3 and 0", l, want)
 	}
 	if want := (resources.Load{CPUMilli: 800, MemoryMiB: 512}); len(l.Machines) != 1 || l.Machines["web"] != want {
-		t.Errorf("the machines' is %+v, want %+v of web alone", l.Machines, want)
+		t.Errorf("VM load = %+v, want %+v for web only", l.Machines, want)
 	}
 	// A peak of ten seconds has little weight.
 	writeProc(t, dir, 4500, 5500, 900)
@@ -67,6 +67,6 @@ func TestNodeMeasuresItsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := m.Measure(now.Add(30*time.Second), pids); err == nil {
-		t.Error("a node that cannot measure says nothing")
+		t.Error("Measure succeeded on a node that cannot measure, want an error")
 	}
 }
