@@ -44,7 +44,7 @@ type Reserver interface {
 	// Reservations reads the keys and the reservation (PERSISTENT RESERVE IN, READ KEYS and READ
 	// RESERVATION), both at the same generation.
 	Reservations(ctx context.Context) (Reservations, error)
-	// Reserve carries out one PERSISTENT RESERVE OUT command.
+	// Reserve executes one PERSISTENT RESERVE OUT command.
 	Reserve(ctx context.Context, r ReserveOut) error
 	// ResetUnit sends LOGICAL UNIT RESET, and returns nil only if the target responds with Function Complete.
 	ResetUnit(ctx context.Context) error

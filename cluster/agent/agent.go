@@ -233,7 +233,7 @@ func (a *Agent) catchUp() {
 	}
 }
 
-// step polls this node once, and starts the actions that the replica calls for.
+// step polls this node once, and starts the actions that the replicated state requires.
 func (a *Agent) step() {
 	local := a.poll(a.Ctx)
 	var actions []cluster.Action

@@ -402,7 +402,7 @@ func (v *moves) switcher(act cluster.MoveMachine) func(context.Context) (migrati
 	}
 }
 
-// refused finds out which node owns the VM after a refusal.
+// refused determines which node owns the VM after the database has refused the switch.
 func (v *moves) refused(ctx context.Context, act cluster.MoveMachine) (migration.Answer, error) {
 	g, err := v.a.GroupNow(ctx, act.Group)
 	if err != nil {

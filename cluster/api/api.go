@@ -40,7 +40,7 @@ type Node interface {
 	Join(ctx context.Context, r *apipb.JoinRequest) error
 	// Force starts a new incarnation of the cluster from the node's state, if m is still its membership.
 	Force(m *member.Member) error
-	// Leave takes the node, which is the last one of m's cluster, out of that cluster.
+	// Leave removes the node, the last member of m's cluster, from that cluster.
 	Leave(m *member.Member)
 }
 

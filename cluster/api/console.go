@@ -213,7 +213,7 @@ func (h *API) UserAuthorities() *x509.CertPool {
 	}
 	pool := x509.NewCertPool()
 	for _, der := range m.ID.Authorities() {
-		if cert, err := x509.ParseCertificate(der); err == nil { // package trust has validated it
+		if cert, err := x509.ParseCertificate(der); err == nil { // package trust has validated the certificate
 			pool.AddCert(cert)
 		}
 	}

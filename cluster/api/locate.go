@@ -16,7 +16,7 @@ import (
 type location struct {
 	volume, folder string
 	there          apipbconnect.ClusterServiceClient // nil if this node makes the change
-	done           func()                            // closes there
+	done           func()                            // closes the connection to the other node
 }
 
 // locate finds a VM. Any node can change a VM that is not highly available.

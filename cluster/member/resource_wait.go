@@ -24,7 +24,7 @@ func (m *Member) AwaitResource(ctx context.Context, group, name string) error {
 	m.DB.View(func(s *pb.State) {
 		g := s.Groups[group]
 		epoch = g.GetEpoch()
-		if r := ResourceOf(g, name); r != nil { // its start may take longer than usual
+		if r := ResourceOf(g, name); r != nil { // the VM's start may take longer than usual
 			limit += max(0, cluster.TimeoutOf(r)-cluster.ResourceTimeout)
 		}
 	})

@@ -146,7 +146,7 @@ func (c *checker) checkEntry(e dirent) {
 	}
 	c.names[e.ino]++
 	if e.kind == syscall.S_IFDIR {
-		c.names[e.dir]++ // its ".."
+		c.names[e.dir]++ // the directory's ".." entry
 	}
 }
 
@@ -171,7 +171,7 @@ func (c *checker) compare() {
 		if i.IsDir() {
 			c.Directories++
 			if want > 0 {
-				want++ // its "."
+				want++ // the directory's "." entry
 			}
 		} else {
 			c.Files++
