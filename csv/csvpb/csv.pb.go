@@ -134,15 +134,15 @@ type ToCoordinator_Request struct {
 }
 
 type ToCoordinator_Settled struct {
-	Settled *Settled `protobuf:"bytes,3,opt,name=settled,proto3,oneof"` // the answer to Recall
+	Settled *Settled `protobuf:"bytes,3,opt,name=settled,proto3,oneof"` // the response to Recall
 }
 
 type ToCoordinator_Cancel struct {
-	Cancel *Cancel `protobuf:"bytes,4,opt,name=cancel,proto3,oneof"` // give up a request that waits for a lock
+	Cancel *Cancel `protobuf:"bytes,4,opt,name=cancel,proto3,oneof"` // cancels a request that waits for a lock
 }
 
 type ToCoordinator_Goodbye struct {
-	Goodbye *Goodbye `protobuf:"bytes,5,opt,name=goodbye,proto3,oneof"` // nothing is open or held any more
+	Goodbye *Goodbye `protobuf:"bytes,5,opt,name=goodbye,proto3,oneof"` // the client has no open files, leases or locks left
 }
 
 func (*ToCoordinator_Hello) isToCoordinator_Body() {}
@@ -236,7 +236,7 @@ type isToClient_Body interface {
 }
 
 type ToClient_Welcome struct {
-	Welcome *Welcome `protobuf:"bytes,1,opt,name=welcome,proto3,oneof"` // the answer to Hello
+	Welcome *Welcome `protobuf:"bytes,1,opt,name=welcome,proto3,oneof"` // the response to Hello
 }
 
 type ToClient_Response struct {
@@ -266,7 +266,7 @@ type Hello struct {
 	// incarnation raises it: the earlier requests are abandoned, and none is in progress once the session is
 	// accepted.
 	First         uint64 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
-	NodeEpoch     uint64 `protobuf:"varint,8,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // at which the node uses the volume; 0: it does not say
+	NodeEpoch     uint64 `protobuf:"varint,8,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // the node epoch at which the node uses the volume; 0: not reported
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -533,7 +533,7 @@ type Settled struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ino           uint64                 `protobuf:"varint,1,opt,name=ino,proto3" json:"ino,omitempty"`
 	Mode          uint32                 `protobuf:"varint,2,opt,name=mode,proto3" json:"mode,omitempty"`
-	Seen          uint64                 `protobuf:"varint,3,opt,name=seen,proto3" json:"seen,omitempty"` // the last grant on the inode that came in
+	Seen          uint64                 `protobuf:"varint,3,opt,name=seen,proto3" json:"seen,omitempty"` // the number of the last grant on the inode that the client received
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -775,7 +775,7 @@ type Inode struct {
 	Mtime  int64                  `protobuf:"varint,10,opt,name=mtime,proto3" json:"mtime,omitempty"`
 	Ctime  int64                  `protobuf:"varint,11,opt,name=ctime,proto3" json:"ctime,omitempty"`
 	Target []byte                 `protobuf:"bytes,12,opt,name=target,proto3" json:"target,omitempty"`
-	// has_xattrs reports whether it has extended attributes; without it that is not known.
+	// has_xattrs reports whether the inode has extended attributes; unset: unknown.
 	HasXattrs     *bool `protobuf:"varint,13,opt,name=has_xattrs,json=hasXattrs,proto3,oneof" json:"has_xattrs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3010,11 +3010,11 @@ type Response struct {
 	Extents       []*Extent              `protobuf:"bytes,6,rep,name=extents,proto3" json:"extents,omitempty"` // the extents of the requested blocks
 	Entries       []*Entry               `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
 	Lock          *Lock                  `protobuf:"bytes,8,opt,name=lock,proto3" json:"lock,omitempty"`  // the conflicting lock
-	Size          int64                  `protobuf:"varint,9,opt,name=size,proto3" json:"size,omitempty"` // of the volume, in bytes
+	Size          int64                  `protobuf:"varint,9,opt,name=size,proto3" json:"size,omitempty"` // the volume's size, in bytes
 	Free          int64                  `protobuf:"varint,10,opt,name=free,proto3" json:"free,omitempty"`
-	Grant         uint64                 `protobuf:"varint,11,opt,name=grant,proto3" json:"grant,omitempty"` // numbers the grant of lease; 0: none was granted
-	Data          []byte                 `protobuf:"bytes,12,opt,name=data,proto3" json:"data,omitempty"`    // of ReadDevice and GetXattr
-	Names         [][]byte               `protobuf:"bytes,13,rep,name=names,proto3" json:"names,omitempty"`  // of ListXattr
+	Grant         uint64                 `protobuf:"varint,11,opt,name=grant,proto3" json:"grant,omitempty"` // the sequence number of the lease grant; 0: no lease was granted
+	Data          []byte                 `protobuf:"bytes,12,opt,name=data,proto3" json:"data,omitempty"`    // the result of ReadDevice and GetXattr
+	Names         [][]byte               `protobuf:"bytes,13,rep,name=names,proto3" json:"names,omitempty"`  // the result of ListXattr
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -604,7 +604,7 @@ type ToSource_Running struct {
 }
 
 type ToSource_Gone struct {
-	Gone *Gone `protobuf:"bytes,5,opt,name=gone,proto3,oneof"` // the process has ended, as was asked
+	Gone *Gone `protobuf:"bytes,5,opt,name=gone,proto3,oneof"` // the process was killed, as requested
 }
 
 type ToSource_Failed struct {

@@ -39,8 +39,8 @@ type Callers struct {
 	// set if clusterctl has a command for the rpc.
 	Refusal       string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
 	FormerNode    bool   `protobuf:"varint,7,opt,name=former_node,json=formerNode,proto3" json:"former_node,omitempty"` // a node that was removed from the cluster, by its former certificate
-	Reader        bool   `protobuf:"varint,8,opt,name=reader,proto3" json:"reader,omitempty"`                           // a user who may see everything but secrets
-	Operator      bool   `protobuf:"varint,9,opt,name=operator,proto3" json:"operator,omitempty"`                       // a user who may also run the VMs, and do maintenance
+	Reader        bool   `protobuf:"varint,8,opt,name=reader,proto3" json:"reader,omitempty"`                           // a user who may see everything except secrets
+	Operator      bool   `protobuf:"varint,9,opt,name=operator,proto3" json:"operator,omitempty"`                       // a user who may also operate VMs and do maintenance
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

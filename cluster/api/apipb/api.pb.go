@@ -138,8 +138,7 @@ type ChallengeResponse struct {
 	Name      string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	NodeNonce []byte                 `protobuf:"bytes,2,opt,name=node_nonce,json=nodeNonce,proto3" json:"node_nonce,omitempty"`
 	Version   string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	// proofs by the one-time secret and, where the node has one, by the shared
-	// enrolment key.
+	// Proofs that the node knows the one-time secret and, if it has one, the shared enrolment key.
 	SecretProof   []byte `protobuf:"bytes,4,opt,name=secret_proof,json=secretProof,proto3" json:"secret_proof,omitempty"`
 	KeyProof      []byte `protobuf:"bytes,5,opt,name=key_proof,json=keyProof,proto3" json:"key_proof,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -320,7 +319,7 @@ type Address struct {
 	Network       string                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"` // subnet
 	Host          string                 `protobuf:"bytes,2,opt,name=host,proto3" json:"host,omitempty"`
 	Interface     string                 `protobuf:"bytes,3,opt,name=interface,proto3" json:"interface,omitempty"`
-	Mtu           uint32                 `protobuf:"varint,390,opt,name=mtu,proto3" json:"mtu,omitempty"` // of the interface, in bytes; 0: not known
+	Mtu           uint32                 `protobuf:"varint,390,opt,name=mtu,proto3" json:"mtu,omitempty"` // the interface's MTU, in bytes; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -452,14 +451,14 @@ type NodeDescription struct {
 	VirtualNetworks     []*VirtualNetworkInfo  `protobuf:"bytes,173,rep,name=virtual_networks,json=virtualNetworks,proto3" json:"virtual_networks,omitempty"`                                // the virtual networks of the node's cluster
 	Instance            string                 `protobuf:"bytes,390,opt,name=instance,proto3" json:"instance,omitempty"`                                                                     // random ID of this clusterd process
 	Machine             string                 `protobuf:"bytes,391,opt,name=machine,proto3" json:"machine,omitempty"`                                                                       // derived from systemd's machine-id without revealing it; empty: none
-	Initiator           string                 `protobuf:"bytes,392,opt,name=initiator,proto3" json:"initiator,omitempty"`                                                                   // its iSCSI name
+	Initiator           string                 `protobuf:"bytes,392,opt,name=initiator,proto3" json:"initiator,omitempty"`                                                                   // the node's iSCSI initiator name
 	NvmeHostIds         []string               `protobuf:"bytes,1290,rep,name=nvme_host_ids,json=nvmeHostIds,proto3" json:"nvme_host_ids,omitempty"`                                         // the host IDs of the node's NVMe over Fabrics connections
 	FuseLimits          *FuseLimits            `protobuf:"bytes,393,opt,name=fuse_limits,json=fuseLimits,proto3" json:"fuse_limits,omitempty"`                                               // unset: not known
 	Disks               map[string]string      `protobuf:"bytes,394,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the role of each disk in the node's cluster, by disk identity
-	SigningRequest      []byte                 `protobuf:"bytes,430,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`                                   // of a node in no cluster, for its certificate (PKCS #10, DER)
-	KeeperFault         string                 `protobuf:"bytes,760,opt,name=keeper_fault,json=keeperFault,proto3" json:"keeper_fault,omitempty"`                                            // why its noded could not serve a cluster; empty: nothing is known to be wrong
+	SigningRequest      []byte                 `protobuf:"bytes,430,opt,name=signing_request,json=signingRequest,proto3" json:"signing_request,omitempty"`                                   // the certificate request of a node that is in no cluster (PKCS #10, DER)
+	KeeperFault         string                 `protobuf:"bytes,760,opt,name=keeper_fault,json=keeperFault,proto3" json:"keeper_fault,omitempty"`                                            // why the node's noded could not serve a cluster; empty: no known fault
 	AuthorityEverywhere bool                   `protobuf:"varint,431,opt,name=authority_everywhere,json=authorityEverywhere,proto3" json:"authority_everywhere,omitempty"`                   // every node that was ever in the cluster has the CA key
-	Profile             string                 `protobuf:"bytes,1301,opt,name=profile,proto3" json:"profile,omitempty"`                                                                      // the timings of its cluster, or without one those of its clusterd.yaml
+	Profile             string                 `protobuf:"bytes,1301,opt,name=profile,proto3" json:"profile,omitempty"`                                                                      // the timing profile of the node's cluster or, if it has none, of its clusterd.yaml
 	unknownFields       protoimpl.UnknownFields
 	sizeCache           protoimpl.SizeCache
 }
@@ -767,7 +766,7 @@ func (x *NodeDescription) GetProfile() string {
 	return ""
 }
 
-// FuseLimits are the kernel's time limits for answers of FUSE servers, in seconds; 0 is none.
+// FuseLimits are the kernel's timeouts for FUSE requests, in seconds; 0: no timeout.
 type FuseLimits struct {
 	state                 protoimpl.MessageState `protogen:"open.v1"`
 	DefaultRequestTimeout uint32                 `protobuf:"varint,1,opt,name=default_request_timeout,json=defaultRequestTimeout,proto3" json:"default_request_timeout,omitempty"`
@@ -1068,7 +1067,7 @@ type JoinRequest struct {
 	NodeId        uint64                 `protobuf:"varint,6,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
 	Peers         []*Peer                `protobuf:"bytes,7,rep,name=peers,proto3" json:"peers,omitempty"`
 	Incarnation   uint64                 `protobuf:"varint,30,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	NodeCert      []byte                 `protobuf:"bytes,430,opt,name=node_cert,json=nodeCert,proto3" json:"node_cert,omitempty"` // PEM. Empty: the node signs one itself, with ca_key
+	NodeCert      []byte                 `protobuf:"bytes,430,opt,name=node_cert,json=nodeCert,proto3" json:"node_cert,omitempty"` // PEM; if empty, the node signs its own certificate with ca_key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1425,7 +1424,7 @@ type SanTarget struct {
 	Luns          []*Lun                 `protobuf:"bytes,3,rep,name=luns,proto3" json:"luns,omitempty"`
 	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"` // why its LUNs could not be listed
 	Favourite     bool                   `protobuf:"varint,5,opt,name=favourite,proto3" json:"favourite,omitempty"`
-	Withheld      []string               `protobuf:"bytes,1290,rep,name=withheld,proto3" json:"withheld,omitempty"` // LUNs of the kernel that are not offered, each with the reason
+	Withheld      []string               `protobuf:"bytes,1290,rep,name=withheld,proto3" json:"withheld,omitempty"` // kernel block devices that are not offered, each with the reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1512,7 +1511,7 @@ type Lun struct {
 	Size          int64                  `protobuf:"varint,6,opt,name=size,proto3" json:"size,omitempty"`
 	BlockSize     int32                  `protobuf:"varint,7,opt,name=block_size,json=blockSize,proto3" json:"block_size,omitempty"`
 	Holds         string                 `protobuf:"bytes,8,opt,name=holds,proto3" json:"holds,omitempty"`                    // the LUN's detected content, or empty
-	HostId        string                 `protobuf:"bytes,1290,opt,name=host_id,json=hostId,proto3" json:"host_id,omitempty"` // with which the node reaches a namespace of NVMe
+	HostId        string                 `protobuf:"bytes,1290,opt,name=host_id,json=hostId,proto3" json:"host_id,omitempty"` // the host ID with which the node reaches an NVMe namespace
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1613,7 +1612,7 @@ func (x *Lun) GetHostId() string {
 type SanLoginRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Portal        string                 `protobuf:"bytes,1,opt,name=portal,proto3" json:"portal,omitempty"`
-	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"` // empty: all of the portal
+	Target        string                 `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"` // empty: all targets of the portal
 	Chap          *Chap                  `protobuf:"bytes,3,opt,name=chap,proto3" json:"chap,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1899,8 +1898,8 @@ type ProbeLunResponse struct {
 	Reservations  bool                   `protobuf:"varint,7,opt,name=reservations,proto3" json:"reservations,omitempty"`
 	Persist       bool                   `protobuf:"varint,8,opt,name=persist,proto3" json:"persist,omitempty"`
 	PreemptAbort  bool                   `protobuf:"varint,9,opt,name=preempt_abort,json=preemptAbort,proto3" json:"preempt_abort,omitempty"`
-	LatencyUs     []int64                `protobuf:"varint,10,rep,packed,name=latency_us,json=latencyUs,proto3" json:"latency_us,omitempty"`       // sorted: of single reads, or for "load" of single writes with their flush
-	WriteCache    *bool                  `protobuf:"varint,815,opt,name=write_cache,json=writeCache,proto3,oneof" json:"write_cache,omitempty"`    // volatile, so that only a flush makes writes durable; unset: not known
+	LatencyUs     []int64                `protobuf:"varint,10,rep,packed,name=latency_us,json=latencyUs,proto3" json:"latency_us,omitempty"`       // sorted latencies of single reads or, for "load", of single writes with their flush
+	WriteCache    *bool                  `protobuf:"varint,815,opt,name=write_cache,json=writeCache,proto3,oneof" json:"write_cache,omitempty"`    // the write cache is volatile, so only a flush makes writes durable; unset: unknown
 	TaskAborted   *bool                  `protobuf:"varint,390,opt,name=task_aborted,json=taskAborted,proto3,oneof" json:"task_aborted,omitempty"` // whether commands aborted by another node's reset get a response; unset: not known
 	Fua           *bool                  `protobuf:"varint,816,opt,name=fua,proto3,oneof" json:"fua,omitempty"`                                    // the target says that it supports writes with FUA; unset: not known
 	Spared        bool                   `protobuf:"varint,817,opt,name=spared,proto3" json:"spared,omitempty"`                                    // "mark" and "unmark" found data, and wrote nothing
@@ -2327,7 +2326,7 @@ func (x *StandingResponse) GetIncarnation() uint64 {
 type ReachRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"`
-	Sizes         []uint32               `protobuf:"varint,390,rep,packed,name=sizes,proto3" json:"sizes,omitempty"` // of a packet that is sent to each address unfragmented, in bytes; 0: none
+	Sizes         []uint32               `protobuf:"varint,390,rep,packed,name=sizes,proto3" json:"sizes,omitempty"` // for each address, the size in bytes of a packet to send unfragmented; 0: none
 	Gossip        bool                   `protobuf:"varint,391,opt,name=gossip,proto3" json:"gossip,omitempty"`      // the addresses are gossip addresses, so also test UDP
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2436,7 +2435,7 @@ type Reached struct {
 	Error         string                 `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
 	Passed        uint32                 `protobuf:"varint,390,opt,name=passed,proto3" json:"passed,omitempty"`                             // the size of the packet that was answered, or 0
 	SizeError     string                 `protobuf:"bytes,391,opt,name=size_error,json=sizeError,proto3" json:"size_error,omitempty"`       // why packets of that size get no reply although smaller ones do
-	Gossips       bool                   `protobuf:"varint,392,opt,name=gossips,proto3" json:"gossips,omitempty"`                           // it answers over UDP
+	Gossips       bool                   `protobuf:"varint,392,opt,name=gossips,proto3" json:"gossips,omitempty"`                           // the address responds over UDP
 	GossipError   string                 `protobuf:"bytes,393,opt,name=gossip_error,json=gossipError,proto3" json:"gossip_error,omitempty"` // why UDP gets no reply; both fields are unset if UDP was not tested
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2705,7 +2704,7 @@ type SurveyedBridge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	VlanFiltering bool                   `protobuf:"varint,2,opt,name=vlan_filtering,json=vlanFiltering,proto3" json:"vlan_filtering,omitempty"`
-	GuestVlans    []uint32               `protobuf:"varint,3,rep,packed,name=guest_vlans,json=guestVlans,proto3" json:"guest_vlans,omitempty"` // of the VMs that run there, except the bridge's default VLAN
+	GuestVlans    []uint32               `protobuf:"varint,3,rep,packed,name=guest_vlans,json=guestVlans,proto3" json:"guest_vlans,omitempty"` // the VLANs of the running VMs on the bridge, except its default VLAN
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2881,12 +2880,12 @@ func (x *ProbeVlansResponse) GetInterfaces() []*ProbedInterface {
 	return nil
 }
 
-// ProbedInterface is an uplink of the bridge, or a member of a bond that is one.
+// ProbedInterface is an uplink of the bridge, or a member of a bonded uplink.
 type ProbedInterface struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Uplink        string                 `protobuf:"bytes,2,opt,name=uplink,proto3" json:"uplink,omitempty"` // the bridge's port: this interface, or its bond
-	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`   // why it was not tested
+	Error         string                 `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`   // why the interface was not tested
 	Received      []*ReceivedProbes      `protobuf:"bytes,4,rep,name=received,proto3" json:"received,omitempty"`
 	Mistagged     []uint32               `protobuf:"varint,5,rep,packed,name=mistagged,proto3" json:"mistagged,omitempty"`                                                                  // VLANs whose frames arrived without their tag, or with another
 	Diverted      map[uint32]string      `protobuf:"bytes,6,rep,name=diverted,proto3" json:"diverted,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the node's VLAN interfaces on the uplink, which take frames from the bridge
@@ -2969,7 +2968,7 @@ func (x *ProbedInterface) GetDiverted() map[uint32]string {
 type ReceivedProbes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sender        string                 `protobuf:"bytes,1,opt,name=sender,proto3" json:"sender,omitempty"`
-	Interface     string                 `protobuf:"bytes,2,opt,name=interface,proto3" json:"interface,omitempty"` // of the sender
+	Interface     string                 `protobuf:"bytes,2,opt,name=interface,proto3" json:"interface,omitempty"` // the sender's interface
 	Vlans         []uint32               `protobuf:"varint,3,rep,packed,name=vlans,proto3" json:"vlans,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3138,7 +3137,7 @@ func (x *ResolvedHost) GetError() string {
 	return ""
 }
 
-// Program is one that nodes run, whether it is installed or not.
+// Program is an external program that nodes run. It may or may not be installed.
 type Program struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -3146,7 +3145,7 @@ type Program struct {
 	Package       string                 `protobuf:"bytes,3,opt,name=package,proto3" json:"package,omitempty"`
 	Installed     bool                   `protobuf:"varint,4,opt,name=installed,proto3" json:"installed,omitempty"`
 	Required      bool                   `protobuf:"varint,5,opt,name=required,proto3" json:"required,omitempty"` // every node needs the program; otherwise only the feature in use does
-	Fault         string                 `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`        // why it does not work although it is installed
+	Fault         string                 `protobuf:"bytes,6,opt,name=fault,proto3" json:"fault,omitempty"`        // why the program does not work although it is installed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3594,7 +3593,7 @@ func (x *StorageUpdate) GetReason() string {
 
 type Progress struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"` // what is being done
+	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"` // the current step
 	Detail        string                 `protobuf:"bytes,2,opt,name=detail,proto3" json:"detail,omitempty"`
 	Warning       string                 `protobuf:"bytes,3,opt,name=warning,proto3" json:"warning,omitempty"`
 	Done          bool                   `protobuf:"varint,4,opt,name=done,proto3" json:"done,omitempty"` // set in the last update
@@ -3802,7 +3801,7 @@ func (x *ValidateRequest) GetDisks() []string {
 
 type ValidateUpdate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Running       string                 `protobuf:"bytes,1,opt,name=running,proto3" json:"running,omitempty"` // the test that begins
+	Running       string                 `protobuf:"bytes,1,opt,name=running,proto3" json:"running,omitempty"` // the test that is starting
 	Check         *Check                 `protobuf:"bytes,2,opt,name=check,proto3" json:"check,omitempty"`     // a test that has ended
 	Report        *Report                `protobuf:"bytes,3,opt,name=report,proto3" json:"report,omitempty"`   // the last update
 	unknownFields protoimpl.UnknownFields
@@ -4034,8 +4033,8 @@ type CreateRequest struct {
 	Ip            string                 `protobuf:"bytes,2,opt,name=ip,proto3" json:"ip,omitempty"`
 	Nodes         []string               `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Portals       []string               `protobuf:"bytes,4,rep,name=portals,proto3" json:"portals,omitempty"`
-	Quorum        string                 `protobuf:"bytes,5,opt,name=quorum,proto3" json:"quorum,omitempty"`   // mode; empty: chosen
-	Witness       string                 `protobuf:"bytes,6,opt,name=witness,proto3" json:"witness,omitempty"` // disk; empty: chosen
+	Quorum        string                 `protobuf:"bytes,5,opt,name=quorum,proto3" json:"quorum,omitempty"`   // the quorum mode; empty: chosen automatically
+	Witness       string                 `protobuf:"bytes,6,opt,name=witness,proto3" json:"witness,omitempty"` // the witness disk; empty: chosen automatically
 	Force         bool                   `protobuf:"varint,7,opt,name=force,proto3" json:"force,omitempty"`    // overwrite existing data on the witness LUN
 	Share         string                 `protobuf:"bytes,8,opt,name=share,proto3" json:"share,omitempty"`     // directory for a witness on a share
 	unknownFields protoimpl.UnknownFields
@@ -4321,7 +4320,7 @@ func (*LoadRequest) Descriptor() ([]byte, []int) {
 	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{65}
 }
 
-// LoadResponse is averaged over a minute. Shares of time are thousandths.
+// LoadResponse is a node's load, averaged over a minute. Fractions of time are in thousandths.
 type LoadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Used          *Use                   `protobuf:"bytes,1,opt,name=used,proto3" json:"used,omitempty"`
@@ -4628,7 +4627,7 @@ type UpdateInfo struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`      // 0: no update has run
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // goes on, stopped, cancelled, done
 	Why           string                 `protobuf:"bytes,3,opt,name=why,proto3" json:"why,omitempty"`     // why the update stopped
-	Waits         string                 `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"` // what it waits for
+	Waits         string                 `protobuf:"bytes,4,opt,name=waits,proto3" json:"waits,omitempty"` // what the update is waiting for
 	Command       string                 `protobuf:"bytes,5,opt,name=command,proto3" json:"command,omitempty"`
 	SinceMs       int64                  `protobuf:"varint,6,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	EndedMs       int64                  `protobuf:"varint,7,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"`
@@ -4863,7 +4862,7 @@ type BalanceSetRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Level         *string                `protobuf:"bytes,1,opt,name=level,proto3,oneof" json:"level,omitempty"`                     // off, rules, low, medium, high
 	Hours         *string                `protobuf:"bytes,2,opt,name=hours,proto3,oneof" json:"hours,omitempty"`                     // as in 22-6,12-13, UTC; any
-	AfterMs       *int64                 `protobuf:"varint,3,opt,name=after_ms,json=afterMs,proto3,oneof" json:"after_ms,omitempty"` // 0: by the level
+	AfterMs       *int64                 `protobuf:"varint,3,opt,name=after_ms,json=afterMs,proto3,oneof" json:"after_ms,omitempty"` // 0: the level's default
 	Rules         *string                `protobuf:"bytes,4,opt,name=rules,proto3,oneof" json:"rules,omitempty"`                     // one rule per line
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5741,9 +5740,9 @@ type DrainInfo struct {
 	Force         string                 `protobuf:"bytes,4,opt,name=force,proto3" json:"force,omitempty"` // wait, stop, save
 	Shutdown      bool                   `protobuf:"varint,5,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
 	Waits         string                 `protobuf:"bytes,6,opt,name=waits,proto3" json:"waits,omitempty"` // why the drain is blocked, or empty
-	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`   // what keeps the node from being drained
+	Left          []string               `protobuf:"bytes,7,rep,name=left,proto3" json:"left,omitempty"`   // the groups and volumes that are still on the node
 	Away          []string               `protobuf:"bytes,8,rep,name=away,proto3" json:"away,omitempty"`   // VMs and volumes that were moved away
-	Held          []string               `protobuf:"bytes,9,rep,name=held,proto3" json:"held,omitempty"`   // VMs that start again when it is resumed
+	Held          []string               `protobuf:"bytes,9,rep,name=held,proto3" json:"held,omitempty"`   // VMs that start again when the node is resumed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6376,10 +6375,10 @@ type NotifyInfo struct {
 	Server        string                 `protobuf:"bytes,4,opt,name=server,proto3" json:"server,omitempty"`
 	User          string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
 	Webhook       string                 `protobuf:"bytes,6,opt,name=webhook,proto3" json:"webhook,omitempty"`
-	Secret        bool                   `protobuf:"varint,7,opt,name=secret,proto3" json:"secret,omitempty"` // it has a password or a token
+	Secret        bool                   `protobuf:"varint,7,opt,name=secret,proto3" json:"secret,omitempty"` // the target has a password or a token
 	Severity      string                 `protobuf:"bytes,8,opt,name=severity,proto3" json:"severity,omitempty"`
 	Kinds         []string               `protobuf:"bytes,9,rep,name=kinds,proto3" json:"kinds,omitempty"`
-	Failing       string                 `protobuf:"bytes,10,opt,name=failing,proto3" json:"failing,omitempty"`  // why it cannot be reached; empty: it can
+	Failing       string                 `protobuf:"bytes,10,opt,name=failing,proto3" json:"failing,omitempty"`  // why the target is unreachable; empty if it is reachable
 	Waiting       uint32                 `protobuf:"varint,11,opt,name=waiting,proto3" json:"waiting,omitempty"` // number of undelivered events
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6851,7 +6850,7 @@ func (x *NotifyTestResponse) GetResults() []*SentTest {
 type SentTest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // empty: it was accepted
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // empty if the message was accepted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6992,8 +6991,8 @@ type BackupTargetInfo struct {
 	AppendOnly    bool                   `protobuf:"varint,7,opt,name=append_only,json=appendOnly,proto3" json:"append_only,omitempty"`
 	Size          int64                  `protobuf:"varint,8,opt,name=size,proto3" json:"size,omitempty"` // bytes
 	Free          int64                  `protobuf:"varint,9,opt,name=free,proto3" json:"free,omitempty"`
-	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"`     // why this node cannot use it; empty: it can
-	Archive       string                 `protobuf:"bytes,11,opt,name=archive,proto3" json:"archive,omitempty"` // the bucket that gets copies of its restore points
+	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"`     // why this node cannot use the target; empty if it can
+	Archive       string                 `protobuf:"bytes,11,opt,name=archive,proto3" json:"archive,omitempty"` // the bucket that gets copies of the target's restore points
 	Folder        string                 `protobuf:"bytes,12,opt,name=folder,proto3" json:"folder,omitempty"`   // the local path on this node: the directory, or the mount point of the share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7550,7 +7549,7 @@ func (*BackupTargetRemoveResponse) Descriptor() ([]byte, []int) {
 type BackupReachRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Directory     string                 `protobuf:"bytes,1,opt,name=directory,proto3" json:"directory,omitempty"`
-	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // unmount its share instead
+	Release       bool                   `protobuf:"varint,2,opt,name=release,proto3" json:"release,omitempty"` // unmount the target's share instead
 	Id            string                 `protobuf:"bytes,1420,opt,name=id,proto3" json:"id,omitempty"`         // the ID that the directory's marker file must have; empty: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -7654,7 +7653,7 @@ type BackupScheduleInfo struct {
 	Window        string                 `protobuf:"bytes,6,opt,name=window,proto3" json:"window,omitempty"`
 	TimeZone      string                 `protobuf:"bytes,7,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	Keep          string                 `protobuf:"bytes,8,opt,name=keep,proto3" json:"keep,omitempty"`
-	NextMs        int64                  `protobuf:"varint,9,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"` // when its next backups begin
+	NextMs        int64                  `protobuf:"varint,9,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"` // the time of the schedule's next run
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8525,14 +8524,14 @@ type TaskInfo struct {
 	Machine       string `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
 	Detail        string `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"` // such as "to Volume2"
 	State         string `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"`   // waiting, running, cancelling, done, failed, cancelled
-	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // why it waits, or has failed
+	Reason        string `protobuf:"bytes,6,opt,name=reason,proto3" json:"reason,omitempty"` // why the task is waiting or has failed
 	By            string `protobuf:"bytes,7,opt,name=by,proto3" json:"by,omitempty"`         // the requesting user; empty: the cluster
 	Node          string `protobuf:"bytes,8,opt,name=node,proto3" json:"node,omitempty"`     // the node that runs the task
 	Done          int64  `protobuf:"varint,9,opt,name=done,proto3" json:"done,omitempty"`    // bytes done so far
 	Total         int64  `protobuf:"varint,10,opt,name=total,proto3" json:"total,omitempty"` // 0: not known
 	Percent       uint32 `protobuf:"varint,11,opt,name=percent,proto3" json:"percent,omitempty"`
 	BegunMs       int64  `protobuf:"varint,12,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
-	EndedMs       int64  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: it has not ended
+	EndedMs       int64  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: the task has not ended
 	CancelledBy   string `protobuf:"bytes,14,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -8670,7 +8669,7 @@ type BackupRunRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machines      []string               `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
 	All           bool                   `protobuf:"varint,2,opt,name=all,proto3" json:"all,omitempty"`
-	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"` // empty: the only one
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"` // empty: the only target
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -8778,7 +8777,7 @@ func (x *BackupJobsRequest) GetIds() []uint64 {
 	return nil
 }
 
-// BackupJobsResponse has jobs by their numbers: those that have not ended, and the last 500 that have.
+// BackupJobsResponse lists jobs by ID: all open jobs, and the last 500 that have ended.
 type BackupJobsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jobs          []*BackupJobInfo       `protobuf:"bytes,1,rep,name=jobs,proto3" json:"jobs,omitempty"`
@@ -9022,13 +9021,13 @@ type BackupPointInfo struct {
 	Schedule      string                 `protobuf:"bytes,10,opt,name=schedule,proto3" json:"schedule,omitempty"` // empty for a manual backup, which no schedule expires
 	Encrypted     bool                   `protobuf:"varint,11,opt,name=encrypted,proto3" json:"encrypted,omitempty"`
 	HeldUntilMs   int64                  `protobuf:"varint,12,opt,name=held_until_ms,json=heldUntilMs,proto3" json:"held_until_ms,omitempty"`
-	VerifiedMs    int64                  `protobuf:"varint,13,opt,name=verified_ms,json=verifiedMs,proto3" json:"verified_ms,omitempty"` // when it was last read back; 0: never
+	VerifiedMs    int64                  `protobuf:"varint,13,opt,name=verified_ms,json=verifiedMs,proto3" json:"verified_ms,omitempty"` // when the restore point was last verified; 0: never
 	Damage        string                 `protobuf:"bytes,14,opt,name=damage,proto3" json:"damage,omitempty"`                            // the damage found by that verification, or empty
 	Disks         []*BackupDiskInfo      `protobuf:"bytes,15,rep,name=disks,proto3" json:"disks,omitempty"`
 	Uuid          string                 `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"`           // the VM's UUID; empty: unknown
 	Directory     string                 `protobuf:"bytes,1421,opt,name=directory,proto3" json:"directory,omitempty"` // the VM's directory in the target
 	Namesake      bool                   `protobuf:"varint,1422,opt,name=namesake,proto3" json:"namesake,omitempty"`  // the cluster's VM of that name is a different one
-	Cluster       string                 `protobuf:"bytes,1423,opt,name=cluster,proto3" json:"cluster,omitempty"`     // the name of the cluster that made it; empty: this one
+	Cluster       string                 `protobuf:"bytes,1423,opt,name=cluster,proto3" json:"cluster,omitempty"`     // the name of the cluster that created the restore point; empty: this cluster
 	Retained      string                 `protobuf:"bytes,1424,opt,name=retained,proto3" json:"retained,omitempty"`   // after a removal: why some of its space is still in use
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -9335,7 +9334,7 @@ func (x *BackupListRequest) GetTarget() string {
 type BackupListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Points        []*BackupPointInfo     `protobuf:"bytes,1,rep,name=points,proto3" json:"points,omitempty"` // by VM, the oldest first
-	Faults        []string               `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty"` // what could not be read
+	Faults        []string               `protobuf:"bytes,2,rep,name=faults,proto3" json:"faults,omitempty"` // errors that occurred while reading the targets
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9644,7 +9643,7 @@ type BackupVerifyRequest struct {
 	Boot          bool                   `protobuf:"varint,3,opt,name=boot,proto3" json:"boot,omitempty"`                                 // also restore it to a scratch directory, and start it without networks
 	ConsoleText   string                 `protobuf:"bytes,4,opt,name=console_text,json=consoleText,proto3" json:"console_text,omitempty"` // console text that shows that the VM has booted; empty: wait for the guest agent
 	BootMs        int64                  `protobuf:"varint,5,opt,name=boot_ms,json=bootMs,proto3" json:"boot_ms,omitempty"`               // boot timeout; 0: 5 minutes
-	Volume        string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`                              // for the scratch directory; empty: the VM's, or the only one
+	Volume        string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`                              // the volume for the scratch directory; empty: the VM's volume, or the only volume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9726,7 +9725,7 @@ type BackupRestoreRequest struct {
 	Point         *BackupChoice          `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"`                 // empty: the original name. With another name the VM gets a new UUID and MAC addresses
-	Volume        string                 `protobuf:"bytes,4,opt,name=volume,proto3" json:"volume,omitempty"`                                  // empty: the VM's, or the only one
+	Volume        string                 `protobuf:"bytes,4,opt,name=volume,proto3" json:"volume,omitempty"`                                  // empty: the VM's volume, or the only volume
 	Replace       bool                   `protobuf:"varint,5,opt,name=replace,proto3" json:"replace,omitempty"`                               // delete the VM of that name, which must be off
 	KeepIdentity  bool                   `protobuf:"varint,6,opt,name=keep_identity,json=keepIdentity,proto3" json:"keep_identity,omitempty"` // keep the UUID and MAC addresses even with another name
 	Check         bool                   `protobuf:"varint,7,opt,name=check,proto3" json:"check,omitempty"`                                   // dry run: only find the restore point and validate the request
@@ -9829,13 +9828,13 @@ type BackupUpdate struct {
 	Read          int64                  `protobuf:"varint,3,opt,name=read,proto3" json:"read,omitempty"` // bytes read so far
 	Total         int64                  `protobuf:"varint,4,opt,name=total,proto3" json:"total,omitempty"`
 	Done          bool                   `protobuf:"varint,5,opt,name=done,proto3" json:"done,omitempty"` // set in the last update
-	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`  // of the restored VM
+	Name          string                 `protobuf:"bytes,6,opt,name=name,proto3" json:"name,omitempty"`  // the name of the restored VM
 	Volume        string                 `protobuf:"bytes,7,opt,name=volume,proto3" json:"volume,omitempty"`
 	Replaces      bool                   `protobuf:"varint,8,opt,name=replaces,proto3" json:"replaces,omitempty"`
 	Warning       string                 `protobuf:"bytes,9,opt,name=warning,proto3" json:"warning,omitempty"`
 	DroppedDisks  []string               `protobuf:"bytes,1440,rep,name=dropped_disks,json=droppedDisks,proto3" json:"dropped_disks,omitempty"` // disks of the replaced VM that the restore point does not have
 	Trash         string                 `protobuf:"bytes,1441,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the replaced VM; empty: there is none
-	TrashKeepMs   int64                  `protobuf:"varint,1442,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
+	TrashKeepMs   int64                  `protobuf:"varint,1442,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: the trash is off
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10498,21 +10497,21 @@ type StatusResponse struct {
 	Disks           []*DiskInfo            `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty"`
 	Volumes         []*VolumeInfo          `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty"`
 	Groups          []*GroupInfo           `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty"`
-	Stale           bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"` // from this node's replica, without a majority
+	Stale           bool                   `protobuf:"varint,7,opt,name=stale,proto3" json:"stale,omitempty"` // the status is from this node's replica, without quorum
 	AnsweredBy      string                 `protobuf:"bytes,8,opt,name=answered_by,json=answeredBy,proto3" json:"answered_by,omitempty"`
 	Portals         []string               `protobuf:"bytes,9,rep,name=portals,proto3" json:"portals,omitempty"`
 	Profile         *Profile               `protobuf:"bytes,10,opt,name=profile,proto3" json:"profile,omitempty"`
 	Networks        []*NetworkInfo         `protobuf:"bytes,50,rep,name=networks,proto3" json:"networks,omitempty"`
 	VirtualNetworks []*VirtualNetworkInfo  `protobuf:"bytes,170,rep,name=virtual_networks,json=virtualNetworks,proto3" json:"virtual_networks,omitempty"`
-	Disarmed        *DisarmInfo            `protobuf:"bytes,190,opt,name=disarmed,proto3" json:"disarmed,omitempty"` // unset: it is armed
+	Disarmed        *DisarmInfo            `protobuf:"bytes,190,opt,name=disarmed,proto3" json:"disarmed,omitempty"` // unset: the cluster is armed
 	Rules           []*RuleInfo            `protobuf:"bytes,200,rep,name=rules,proto3" json:"rules,omitempty"`
 	Shortages       []*ShortageInfo        `protobuf:"bytes,210,rep,name=shortages,proto3" json:"shortages,omitempty"` // as last computed by the leader
 	Update          *UpdateInfo            `protobuf:"bytes,240,opt,name=update,proto3" json:"update,omitempty"`       // unset: no update is running or stopped
-	Backups         []*BackupStanding      `protobuf:"bytes,1020,rep,name=backups,proto3" json:"backups,omitempty"`    // VMs without a recent restore point, or whose last backup made none
+	Backups         []*BackupStanding      `protobuf:"bytes,1020,rep,name=backups,proto3" json:"backups,omitempty"`    // VMs without a recent restore point, or whose last backup failed
 	Replicas        []*ReplicaInfo         `protobuf:"bytes,1080,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	Peers           []*PeerInfo            `protobuf:"bytes,1081,rep,name=peers,proto3" json:"peers,omitempty"`
-	Problems        []*ProblemInfo         `protobuf:"bytes,800,rep,name=problems,proto3" json:"problems,omitempty"`                  // the worst first
-	SanPaths        []*SanPathInfo         `protobuf:"bytes,1260,rep,name=san_paths,json=sanPaths,proto3" json:"san_paths,omitempty"` // to the disks that have several portals
+	Problems        []*ProblemInfo         `protobuf:"bytes,800,rep,name=problems,proto3" json:"problems,omitempty"`                  // most severe first
+	SanPaths        []*SanPathInfo         `protobuf:"bytes,1260,rep,name=san_paths,json=sanPaths,proto3" json:"san_paths,omitempty"` // the paths to disks that have several portals
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -10702,8 +10701,8 @@ type SanPathInfo struct {
 	Portal        string                 `protobuf:"bytes,3,opt,name=portal,proto3" json:"portal,omitempty"`                         // host:port
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`                           // active, ready, connecting, lost, unreached
 	Access        string                 `protobuf:"bytes,5,opt,name=access,proto3" json:"access,omitempty"`                         // by ALUA: optimized, non-optimized, standby, unavailable, transitioning; empty: the SAN has none
-	LatencyUs     int64                  `protobuf:"varint,6,opt,name=latency_us,json=latencyUs,proto3" json:"latency_us,omitempty"` // a short round trip, reported again when it has halved or doubled; 0: it does not respond
-	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                         // why it is lost or unreached
+	LatencyUs     int64                  `protobuf:"varint,6,opt,name=latency_us,json=latencyUs,proto3" json:"latency_us,omitempty"` // a short round-trip time, reported again when it has halved or doubled; 0: the path does not respond
+	Reason        string                 `protobuf:"bytes,7,opt,name=reason,proto3" json:"reason,omitempty"`                         // why the path is lost or unreached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10787,12 +10786,12 @@ func (x *SanPathInfo) GetReason() string {
 	return ""
 }
 
-// ProblemInfo is something that is wrong in the cluster.
+// ProblemInfo describes a current problem in the cluster.
 type ProblemInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update
-	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // its name; empty: the cluster
+	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // the name of the affected object; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
 	Remedy        string                 `protobuf:"bytes,6,opt,name=remedy,proto3" json:"remedy,omitempty"`
@@ -11610,7 +11609,7 @@ type PlanItem struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // machine, volume, address
 	From          string                 `protobuf:"bytes,3,opt,name=from,proto3" json:"from,omitempty"`
-	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"` // empty: nowhere
+	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"` // empty: no node can take the group or volume
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
 	Off           bool                   `protobuf:"varint,6,opt,name=off,proto3" json:"off,omitempty"` // the group does not start on the new node
 	unknownFields protoimpl.UnknownFields
@@ -11847,7 +11846,7 @@ type VirtualNetworkSetRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Add           bool                   `protobuf:"varint,2,opt,name=add,proto3" json:"add,omitempty"`
 	Bridge        *string                `protobuf:"bytes,3,opt,name=bridge,proto3,oneof" json:"bridge,omitempty"`
-	Nodes         map[string]string      `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // bridges by node; empty: the same as elsewhere
+	Nodes         map[string]string      `protobuf:"bytes,4,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // bridges by node; an empty value selects the default bridge
 	Vlan          *uint32                `protobuf:"varint,5,opt,name=vlan,proto3,oneof" json:"vlan,omitempty"`                                                                      // 0: none
 	Trunk         *string                `protobuf:"bytes,6,opt,name=trunk,proto3,oneof" json:"trunk,omitempty"`                                                                     // as in 10-30,40; empty: none
 	unknownFields protoimpl.UnknownFields
@@ -12866,9 +12865,9 @@ type ClusterRestoreRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          []byte                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	Passphrase    string                 `protobuf:"bytes,2,opt,name=passphrase,proto3" json:"passphrase,omitempty"`
-	Nodes         []string               `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`      // of a cluster that is to be created, as in CreateRequest
+	Nodes         []string               `protobuf:"bytes,3,rep,name=nodes,proto3" json:"nodes,omitempty"`      // the nodes of the cluster to create, as in CreateRequest
 	Force         bool                   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"`     // take LUNs that still belong to the old cluster
-	Stopped       bool                   `protobuf:"varint,5,opt,name=stopped,proto3" json:"stopped,omitempty"` // VMs that ran are not started
+	Stopped       bool                   `protobuf:"varint,5,opt,name=stopped,proto3" json:"stopped,omitempty"` // do not start the VMs that were running
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -13296,7 +13295,7 @@ func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
 
 type ConsoleLoginResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"` // at the cluster's address, or else at this node's
+	Url           string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"` // the console's URL at the cluster address, or else at this node's address
 	Code          string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
 	UntilMs       int64                  `protobuf:"varint,3,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	Fingerprint   string                 `protobuf:"bytes,4,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // SHA-256 of the certificate that url presents; empty if you installed your own
@@ -13657,7 +13656,7 @@ type AdministratorInfo struct {
 	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	UntilMs       int64                  `protobuf:"varint,4,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	Role          string                 `protobuf:"bytes,5,opt,name=role,proto3" json:"role,omitempty"`                             // reader, operator, admin
-	RevokedMs     int64                  `protobuf:"varint,6,opt,name=revoked_ms,json=revokedMs,proto3" json:"revoked_ms,omitempty"` // 0: it is valid
+	RevokedMs     int64                  `protobuf:"varint,6,opt,name=revoked_ms,json=revokedMs,proto3" json:"revoked_ms,omitempty"` // 0: the certificate is not revoked
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14071,7 +14070,7 @@ type TrustInfo struct {
 	Authorities   []*AuthorityInfo       `protobuf:"bytes,1,rep,name=authorities,proto3" json:"authorities,omitempty"` // the trusted CAs, newest last
 	Nodes         []*TrustNode           `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
 	Waits         []string               `protobuf:"bytes,3,rep,name=waits,proto3" json:"waits,omitempty"`            // what blocks the next step of a CA rotation
-	Everywhere    bool                   `protobuf:"varint,4,opt,name=everywhere,proto3" json:"everywhere,omitempty"` // every node has the CA's key, and so has each that was removed
+	Everywhere    bool                   `protobuf:"varint,4,opt,name=everywhere,proto3" json:"everywhere,omitempty"` // every current and former node has the CA key
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14206,7 +14205,7 @@ type TrustNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Shows         uint64                 `protobuf:"varint,2,opt,name=shows,proto3" json:"shows,omitempty"` // the CA of the certificate that the node presents
-	Signs         bool                   `protobuf:"varint,3,opt,name=signs,proto3" json:"signs,omitempty"` // it has the CA's key
+	Signs         bool                   `protobuf:"varint,3,opt,name=signs,proto3" json:"signs,omitempty"` // the node holds the CA key
 	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`  // why the node makes no progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -14739,7 +14738,7 @@ type Witness struct {
 	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
 	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // online, offline, none
 	Host          string                 `protobuf:"bytes,3,opt,name=host,proto3" json:"host,omitempty"`
-	Share         string                 `protobuf:"bytes,110,opt,name=share,proto3" json:"share,omitempty"` // directory, of a witness that has no disk
+	Share         string                 `protobuf:"bytes,110,opt,name=share,proto3" json:"share,omitempty"` // the directory of a witness on a share
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14822,14 +14821,14 @@ type NodeInfo struct {
 	CpuModel           string                 `protobuf:"bytes,16,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"`
 	Site               string                 `protobuf:"bytes,30,opt,name=site,proto3" json:"site,omitempty"`                                                           // fault domain
 	Format             uint32                 `protobuf:"varint,110,opt,name=format,proto3" json:"format,omitempty"`                                                     // the newest database format that the node supports
-	Drain              *DrainInfo             `protobuf:"bytes,190,opt,name=drain,proto3" json:"drain,omitempty"`                                                        // unset: it is not drained
+	Drain              *DrainInfo             `protobuf:"bytes,190,opt,name=drain,proto3" json:"drain,omitempty"`                                                        // unset: the node is not drained
 	Returning          []string               `protobuf:"bytes,191,rep,name=returning,proto3" json:"returning,omitempty"`                                                // groups and volumes that have yet to fail back to the node
 	Held               string                 `protobuf:"bytes,192,opt,name=held,proto3" json:"held,omitempty"`                                                          // why the node would be declared dead if the cluster were not disarmed
-	QuarantinedUntilMs int64                  `protobuf:"varint,210,opt,name=quarantined_until_ms,json=quarantinedUntilMs,proto3" json:"quarantined_until_ms,omitempty"` // by the leader's clock; 0: it is not quarantined
+	QuarantinedUntilMs int64                  `protobuf:"varint,210,opt,name=quarantined_until_ms,json=quarantinedUntilMs,proto3" json:"quarantined_until_ms,omitempty"` // by the leader's clock; 0: the node is not quarantined
 	Classes            []string               `protobuf:"bytes,240,rep,name=classes,proto3" json:"classes,omitempty"`                                                    // the node's labels for load-balancing rules
-	Watchdog           *WatchdogInfo          `protobuf:"bytes,320,opt,name=watchdog,proto3" json:"watchdog,omitempty"`                                                  // unset: it has none
-	DownSinceMs        int64                  `protobuf:"varint,442,opt,name=down_since_ms,json=downSinceMs,proto3" json:"down_since_ms,omitempty"`                      // by the leader's clock; 0: it is not down
-	KeeperVersion      string                 `protobuf:"bytes,800,opt,name=keeper_version,json=keeperVersion,proto3" json:"keeper_version,omitempty"`                   // of noded; empty: not known
+	Watchdog           *WatchdogInfo          `protobuf:"bytes,320,opt,name=watchdog,proto3" json:"watchdog,omitempty"`                                                  // unset: the node has no watchdog
+	DownSinceMs        int64                  `protobuf:"varint,442,opt,name=down_since_ms,json=downSinceMs,proto3" json:"down_since_ms,omitempty"`                      // by the leader's clock; 0: the node is not down
+	KeeperVersion      string                 `protobuf:"bytes,800,opt,name=keeper_version,json=keeperVersion,proto3" json:"keeper_version,omitempty"`                   // the version of noded; empty: unknown
 	DiskFault          string                 `protobuf:"bytes,1300,opt,name=disk_fault,json=diskFault,proto3" json:"disk_fault,omitempty"`                              // why the node cannot write to its system disk; empty: it can
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -15058,9 +15057,9 @@ func (x *NodeInfo) GetDiskFault() string {
 type WatchdogInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
-	TimeoutMs     int64                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0: it does not run
+	TimeoutMs     int64                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0: the watchdog is not running
 	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`                           // why the watchdog does not run
-	Late          bool                   `protobuf:"varint,4,opt,name=late,proto3" json:"late,omitempty"`                            // others may take over before it resets the node
+	Late          bool                   `protobuf:"varint,4,opt,name=late,proto3" json:"late,omitempty"`                            // other nodes may take over before the watchdog resets the node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15132,7 +15131,7 @@ type DiskInfo struct {
 	State         string                 `protobuf:"bytes,5,opt,name=state,proto3" json:"state,omitempty"` // online, offline
 	Serial        string                 `protobuf:"bytes,6,opt,name=serial,proto3" json:"serial,omitempty"`
 	Url           string                 `protobuf:"bytes,7,opt,name=url,proto3" json:"url,omitempty"`
-	Group         string                 `protobuf:"bytes,380,opt,name=group,proto3" json:"group,omitempty"` // whose disk it is, where its role is "group"
+	Group         string                 `protobuf:"bytes,380,opt,name=group,proto3" json:"group,omitempty"` // the group that uses the disk, if role is "group"
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15234,12 +15233,12 @@ type VolumeInfo struct {
 	Disk          string                 `protobuf:"bytes,7,opt,name=disk,proto3" json:"disk,omitempty"`
 	On            []*VolumeOnNode        `protobuf:"bytes,8,rep,name=on,proto3" json:"on,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	MovingTo      string                 `protobuf:"bytes,130,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`   // the node that is to coordinate it next
+	MovingTo      string                 `protobuf:"bytes,130,opt,name=moving_to,json=movingTo,proto3" json:"moving_to,omitempty"`   // the volume's next coordinator
 	Maintenance   bool                   `protobuf:"varint,140,opt,name=maintenance,proto3" json:"maintenance,omitempty"`            // maintenance is requested; state shows whether the volume is closed yet
 	Held          []string               `protobuf:"bytes,141,rep,name=held,proto3" json:"held,omitempty"`                           // VMs that were stopped for the maintenance
 	Free          int64                  `protobuf:"varint,142,opt,name=free,proto3" json:"free,omitempty"`                          // free space for files, in bytes
 	WarnAt        []uint32               `protobuf:"varint,143,rep,packed,name=warn_at,json=warnAt,proto3" json:"warn_at,omitempty"` // percent full
-	Directory     string                 `protobuf:"bytes,144,opt,name=directory,proto3" json:"directory,omitempty"`                 // of a volume that has no disk
+	Directory     string                 `protobuf:"bytes,144,opt,name=directory,proto3" json:"directory,omitempty"`                 // the shared directory of a volume that has no disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15384,7 +15383,7 @@ type VolumeOnNode struct {
 	Node   string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
 	State  string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"`
 	Reason string                 `protobuf:"bytes,3,opt,name=reason,proto3" json:"reason,omitempty"`
-	// How often operations there waited for a coordinator, and for how long.
+	// How often operations on the node waited for a coordinator, and for how long.
 	Pauses         int64         `protobuf:"varint,130,opt,name=pauses,proto3" json:"pauses,omitempty"`
 	LastPauseMs    int64         `protobuf:"varint,131,opt,name=last_pause_ms,json=lastPauseMs,proto3" json:"last_pause_ms,omitempty"`
 	LongestPauseMs int64         `protobuf:"varint,132,opt,name=longest_pause_ms,json=longestPauseMs,proto3" json:"longest_pause_ms,omitempty"`
@@ -15539,18 +15538,18 @@ type GroupInfo struct {
 	Volume          string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
 	MemoryMib       uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
 	StorageTo       string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
-	SavedMs         int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when its state was saved; 0: it has none
+	SavedMs         int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
 	SavedBytes      int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
-	SavedFault      string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why its state cannot be used
+	SavedFault      string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
 	Policy          *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
 	Resources       []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
-	Watch           *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: nothing in it is watched
-	Ended           string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // of a VM that is off: guest (it shut down), asked or late (its power was cut); empty: not known
+	Watch           *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
+	Ended           string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
 	Cpus            uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
 	NextMemoryMib   uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
 	NextCpus        uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
 	Checkpoints     uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
-	OldCheckpoint   string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest one that is more than a week old
+	OldCheckpoint   string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
 	CheckpointBytes int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
 	MergeFault      string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
 	LostFiles       []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
@@ -15779,7 +15778,7 @@ type WatchInfo struct {
 	Used          uint32                 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`    // number of actions taken within the period
 	Limit         uint32                 `protobuf:"varint,5,opt,name=limit,proto3" json:"limit,omitempty"`
 	PeriodMs      int64                  `protobuf:"varint,6,opt,name=period_ms,json=periodMs,proto3" json:"period_ms,omitempty"`
-	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"` // what has failed, and why nothing is done about it
+	Detail        string                 `protobuf:"bytes,7,opt,name=detail,proto3" json:"detail,omitempty"` // which check has failed, and why no action is taken
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -15931,7 +15930,7 @@ type ResourceInfo struct {
 	LooksAliveMs    int64                  `protobuf:"varint,11,opt,name=looks_alive_ms,json=looksAliveMs,proto3" json:"looks_alive_ms,omitempty"`
 	IsAliveMs       int64                  `protobuf:"varint,12,opt,name=is_alive_ms,json=isAliveMs,proto3" json:"is_alive_ms,omitempty"`
 	TimeoutMs       int64                  `protobuf:"varint,13,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
-	Stays           bool                   `protobuf:"varint,14,opt,name=stays,proto3" json:"stays,omitempty"` // its failure does not move the group
+	Stays           bool                   `protobuf:"varint,14,opt,name=stays,proto3" json:"stays,omitempty"` // a failure of the resource does not fail the group over
 	// addresses are the addresses that a name resource resolves to.
 	Addresses     []string `protobuf:"bytes,340,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -16076,7 +16075,7 @@ func (x *ResourceInfo) GetAddresses() []string {
 type GroupCreateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // empty: the best one
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"` // empty: the best node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16618,9 +16617,9 @@ type PolicyInfo struct {
 	MaxFailovers     uint32                 `protobuf:"varint,5,opt,name=max_failovers,json=maxFailovers,proto3" json:"max_failovers,omitempty"` // 0: no limit
 	FailoverPeriodMs int64                  `protobuf:"varint,6,opt,name=failover_period_ms,json=failoverPeriodMs,proto3" json:"failover_period_ms,omitempty"`
 	Failback         string                 `protobuf:"bytes,7,opt,name=failback,proto3" json:"failback,omitempty"`                                  // never, at-once, or hours of the day (UTC) as in 22-6
-	Away             string                 `protobuf:"bytes,8,opt,name=away,proto3" json:"away,omitempty"`                                          // the node that it was on before it failed over
+	Away             string                 `protobuf:"bytes,8,opt,name=away,proto3" json:"away,omitempty"`                                          // the group's node before it failed over
 	Rules            []string               `protobuf:"bytes,9,rep,name=rules,proto3" json:"rules,omitempty"`                                        // the affinity rules that include the group
-	After            []string               `protobuf:"bytes,220,rep,name=after,proto3" json:"after,omitempty"`                                      // groups that start before it
+	After            []string               `protobuf:"bytes,220,rep,name=after,proto3" json:"after,omitempty"`                                      // groups that must start before this group
 	AfterDelayMs     int64                  `protobuf:"varint,221,opt,name=after_delay_ms,json=afterDelayMs,proto3" json:"after_delay_ms,omitempty"` // how long those groups must run before this one starts
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -18094,7 +18093,7 @@ func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
 
 type CsvAddRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"` // name or identity; empty: the only suitable one
+	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"` // name or identity; empty: the only suitable disk
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
 	Keep          bool                   `protobuf:"varint,140,opt,name=keep,proto3" json:"keep,omitempty"` // keep the existing volume on the disk
@@ -18759,7 +18758,7 @@ func (x *AnswerDirectoryRequest) GetAnswer() string {
 type AnswerDirectoryResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          string                 `protobuf:"bytes,1,opt,name=kind,proto3" json:"kind,omitempty"`   // the file system type
-	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why it cannot be a volume
+	Error         string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"` // why the directory cannot be a volume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -19012,7 +19011,7 @@ type VolumeTraffic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	ReadBytes     uint64                 `protobuf:"varint,3,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"` // since the node has mounted it
+	ReadBytes     uint64                 `protobuf:"varint,3,opt,name=read_bytes,json=readBytes,proto3" json:"read_bytes,omitempty"` // since the node mounted the volume
 	WrittenBytes  uint64                 `protobuf:"varint,4,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -19413,7 +19412,7 @@ type CloudInit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	UserData      []byte                 `protobuf:"bytes,1,opt,name=user_data,json=userData,proto3" json:"user_data,omitempty"` // a file for cloud-init
 	SshKeys       []byte                 `protobuf:"bytes,2,opt,name=ssh_keys,json=sshKeys,proto3" json:"ssh_keys,omitempty"`    // public keys, one a line
-	Hostname      string                 `protobuf:"bytes,3,opt,name=hostname,proto3" json:"hostname,omitempty"`                 // empty: the VM's name, if that can be one
+	Hostname      string                 `protobuf:"bytes,3,opt,name=hostname,proto3" json:"hostname,omitempty"`                 // empty: the VM's name, if that is a valid host name
 	Address       string                 `protobuf:"bytes,4,opt,name=address,proto3" json:"address,omitempty"`                   // with prefix length; empty: DHCP
 	Gateway       string                 `protobuf:"bytes,5,opt,name=gateway,proto3" json:"gateway,omitempty"`
 	Dns           []string               `protobuf:"bytes,6,rep,name=dns,proto3" json:"dns,omitempty"`
@@ -19697,7 +19696,7 @@ func (x *VmCreateResponse) GetCloudInit() bool {
 
 type VmImportRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
-	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: as in the description, or as the first disk
+	Name     string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"` // empty: the name in the description, or that of the first disk
 	Volume   string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Files    []string               `protobuf:"bytes,3,rep,name=files,proto3" json:"files,omitempty"` // files on the called node, or names of uploaded images
 	Networks []*ImportNetwork       `protobuf:"bytes,4,rep,name=networks,proto3" json:"networks,omitempty"`
@@ -19871,7 +19870,7 @@ type VmImportResponse struct {
 	Tpm           bool                   `protobuf:"varint,10,opt,name=tpm,proto3" json:"tpm,omitempty"`
 	Disks         []*ImportedDisk        `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`
 	Cards         []*ImportedCard        `protobuf:"bytes,12,rep,name=cards,proto3" json:"cards,omitempty"`
-	Left          []string               `protobuf:"bytes,13,rep,name=left,proto3" json:"left,omitempty"`   // what cannot be imported
+	Left          []string               `protobuf:"bytes,13,rep,name=left,proto3" json:"left,omitempty"`   // the parts of the VM that cannot be imported
 	Needs         []string               `protobuf:"bytes,14,rep,name=needs,proto3" json:"needs,omitempty"` // the settings that must be given before the import; only with check
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20067,9 +20066,9 @@ func (x *ImportedDisk) GetBus() string {
 
 type ImportedCard struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`       // its former network
+	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`       // the NIC's former network
 	Network       string                 `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"` // empty: none was found
-	Mac           string                 `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`         // empty: it gets a new one
+	Mac           string                 `protobuf:"bytes,3,opt,name=mac,proto3" json:"mac,omitempty"`         // empty: the NIC gets a new MAC address
 	Model         string                 `protobuf:"bytes,4,opt,name=model,proto3" json:"model,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -20180,7 +20179,7 @@ func (x *VmCreateProgressRequest) GetName() string {
 type VmCreateProgressResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Copied        int64                  `protobuf:"varint,700,opt,name=copied,proto3" json:"copied,omitempty"` // bytes of the disk
-	Total         int64                  `protobuf:"varint,701,opt,name=total,proto3" json:"total,omitempty"`   // 0: nothing is copied
+	Total         int64                  `protobuf:"varint,701,opt,name=total,proto3" json:"total,omitempty"`   // 0: no copy is in progress
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20485,11 +20484,11 @@ type VmDeleteResponse struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Folder          string                 `protobuf:"bytes,1,opt,name=folder,proto3" json:"folder,omitempty"`
 	HighlyAvailable bool                   `protobuf:"varint,2,opt,name=highly_available,json=highlyAvailable,proto3" json:"highly_available,omitempty"`
-	Saved           bool                   `protobuf:"varint,3,opt,name=saved,proto3" json:"saved,omitempty"`                                     // its memory was saved, which is deleted too
+	Saved           bool                   `protobuf:"varint,3,opt,name=saved,proto3" json:"saved,omitempty"`                                     // the VM has a saved state, which is deleted too
 	Foreign         []string               `protobuf:"bytes,4,rep,name=foreign,proto3" json:"foreign,omitempty"`                                  // other files in the VM's directory, which are deleted too
-	Stays           []string               `protobuf:"bytes,5,rep,name=stays,proto3" json:"stays,omitempty"`                                      // its disks elsewhere, which are not deleted
+	Stays           []string               `protobuf:"bytes,5,rep,name=stays,proto3" json:"stays,omitempty"`                                      // the VM's disks outside its directory, which are not deleted
 	Trash           string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the VM now; empty: there is none
-	TrashKeepMs     int64                  `protobuf:"varint,1441,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
+	TrashKeepMs     int64                  `protobuf:"varint,1441,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: the trash is off
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -20994,7 +20993,7 @@ type VmStopRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Hard          bool                   `protobuf:"varint,2,opt,name=hard,proto3" json:"hard,omitempty"`
 	Wait          bool                   `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`
-	TimeoutMs     int64                  `protobuf:"varint,700,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // how long the guest may take to shut down, from the first request; 0 or a shorter time: as in its settings
+	TimeoutMs     int64                  `protobuf:"varint,700,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // the guest's shutdown timeout, counted from the first request; if 0 or shorter, the timeout in the VM's settings applies
 	AskMs         int64                  `protobuf:"varint,701,opt,name=ask_ms,json=askMs,proto3" json:"ask_ms,omitempty"`             // extra time after the timeout before the power is cut, in which the user is prompted. The call returns when the guest's time is over
 	WaitMs        int64                  `protobuf:"varint,702,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`          // the remaining part of the guest's time; 0: all of it
 	unknownFields protoimpl.UnknownFields
@@ -21227,10 +21226,10 @@ type PeerInfo struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Addresses     []string               `protobuf:"bytes,2,rep,name=addresses,proto3" json:"addresses,omitempty"`
 	Volume        string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`        // the volume for replicas from this peer
-	Bandwidth     uint64                 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // from each node to it, in bytes per second; 0: no limit
+	Bandwidth     uint64                 `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"` // limit for transfers from each node to the peer, in bytes per second; 0: no limit
 	Sent          uint32                 `protobuf:"varint,5,opt,name=sent,proto3" json:"sent,omitempty"`           // number of VMs replicated to the peer
 	Received      uint32                 `protobuf:"varint,6,opt,name=received,proto3" json:"received,omitempty"`
-	Silent        string                 `protobuf:"bytes,7,opt,name=silent,proto3" json:"silent,omitempty"`                      // why it cannot be reached; empty: it can
+	Silent        string                 `protobuf:"bytes,7,opt,name=silent,proto3" json:"silent,omitempty"`                      // why the peer is unreachable; empty if it is reachable
 	SilentMs      int64                  `protobuf:"varint,8,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"` // since when the peer has been unreachable
 	Unconfirmed   bool                   `protobuf:"varint,9,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`           // this cluster was down, and VMs wait until the peer responds
 	unknownFields protoimpl.UnknownFields
@@ -21332,8 +21331,8 @@ func (x *PeerInfo) GetUnconfirmed() bool {
 
 type PeerEnrollRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"` // of this cluster, as the other one reaches it; none: those of its nodes
-	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`       // for the replicas that it receives; empty: the only one
+	Addresses     []string               `protobuf:"bytes,1,rep,name=addresses,proto3" json:"addresses,omitempty"` // the addresses at which the peer reaches this cluster; empty: the nodes' addresses
+	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`       // the volume for received replicas; empty: the only volume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21603,7 +21602,7 @@ type ReplicaInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
 	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
-	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`                 // of this cluster: primary or standby
+	Role          string                 `protobuf:"bytes,3,opt,name=role,proto3" json:"role,omitempty"`                 // this cluster's role: primary or standby
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`               // first-copy, current, late, leaving, ended, conflict
 	Detail        string                 `protobuf:"bytes,5,opt,name=detail,proto3" json:"detail,omitempty"`             // why restore points do not arrive
 	LagMs         int64                  `protobuf:"varint,6,opt,name=lag_ms,json=lagMs,proto3" json:"lag_ms,omitempty"` // the age of the newest restore point
@@ -21978,8 +21977,8 @@ func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
 type ReplicaEnableRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
-	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`                          // empty: the only one
-	EveryMs       int64                  `protobuf:"varint,3,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`    // 0: as it is, or 5 minutes
+	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`                          // empty: the only peer
+	EveryMs       int64                  `protobuf:"varint,3,opt,name=every_ms,json=everyMs,proto3" json:"every_ms,omitempty"`    // 0: unchanged, or 5 minutes for a new replica
 	KeepMs        *int64                 `protobuf:"varint,4,opt,name=keep_ms,json=keepMs,proto3,oneof" json:"keep_ms,omitempty"` // unset: unchanged, or 24 hours
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -22046,8 +22045,8 @@ func (x *ReplicaEnableRequest) GetKeepMs() int64 {
 type ReplicaFailoverRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Machine       string                 `protobuf:"bytes,1,opt,name=machine,proto3" json:"machine,omitempty"`
-	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"` // without the peer's last changes
-	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`  // with force; empty: the newest
+	Force         bool                   `protobuf:"varint,2,opt,name=force,proto3" json:"force,omitempty"` // fail over without the peer's latest changes
+	Point         string                 `protobuf:"bytes,3,opt,name=point,proto3" json:"point,omitempty"`  // the restore point to use with force; empty: the newest
 	StayOff       bool                   `protobuf:"varint,4,opt,name=stay_off,json=stayOff,proto3" json:"stay_off,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -22179,7 +22178,7 @@ func (x *ReplicaTestRequest) GetNetwork() string {
 	return ""
 }
 
-// ReplicaUpdate has a step that begins, the progress of a copy, or the result.
+// ReplicaUpdate reports the start of a step, the progress of a copy, or the result.
 type ReplicaUpdate struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Step          string                 `protobuf:"bytes,1,opt,name=step,proto3" json:"step,omitempty"`
@@ -22277,11 +22276,11 @@ type CheckpointInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // never used twice for one VM
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Parent        string                 `protobuf:"bytes,3,opt,name=parent,proto3" json:"parent,omitempty"` // the checkpoint that it is based on; empty: none
+	Parent        string                 `protobuf:"bytes,3,opt,name=parent,proto3" json:"parent,omitempty"` // the parent checkpoint; empty: none
 	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
 	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`            // the requesting user
-	Memory        bool                   `protobuf:"varint,6,opt,name=memory,proto3" json:"memory,omitempty"`   // the VM continues from that moment; otherwise it boots
-	Current       bool                   `protobuf:"varint,7,opt,name=current,proto3" json:"current,omitempty"` // the VM's present state is based on it
+	Memory        bool                   `protobuf:"varint,6,opt,name=memory,proto3" json:"memory,omitempty"`   // the checkpoint includes memory, so the VM resumes after a revert instead of booting
+	Current       bool                   `protobuf:"varint,7,opt,name=current,proto3" json:"current,omitempty"` // the VM's current state is based on this checkpoint
 	State         string                 `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`      // ready; incomplete while it is made; deleted until it is merged
 	Bytes         int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // size of the saved memory and of the data written since the parent checkpoint
 	unknownFields protoimpl.UnknownFields
@@ -22429,7 +22428,7 @@ type CheckpointListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Checkpoints   []*CheckpointInfo      `protobuf:"bytes,2,rep,name=checkpoints,proto3" json:"checkpoints,omitempty"`
-	ChangedBytes  int64                  `protobuf:"varint,3,opt,name=changed_bytes,json=changedBytes,proto3" json:"changed_bytes,omitempty"` // what the VM wrote since its current checkpoint
+	ChangedBytes  int64                  `protobuf:"varint,3,opt,name=changed_bytes,json=changedBytes,proto3" json:"changed_bytes,omitempty"` // bytes that the VM has written since its current checkpoint
 	Merging       bool                   `protobuf:"varint,4,opt,name=merging,proto3" json:"merging,omitempty"`                               // deleted checkpoints are being merged, or wait to be
 	MergedBytes   int64                  `protobuf:"varint,5,opt,name=merged_bytes,json=mergedBytes,proto3" json:"merged_bytes,omitempty"`    // bytes done of the merge in progress
 	MergeBytes    int64                  `protobuf:"varint,6,opt,name=merge_bytes,json=mergeBytes,proto3" json:"merge_bytes,omitempty"`       // total bytes of the merge in progress; 0: none
@@ -22520,7 +22519,7 @@ func (x *CheckpointListResponse) GetFault() string {
 type CheckpointCreateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // empty: it gets a numbered name
+	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // empty: a numbered name is generated
 	Memory        bool                   `protobuf:"varint,3,opt,name=memory,proto3" json:"memory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -22580,7 +22579,7 @@ func (x *CheckpointCreateRequest) GetMemory() bool {
 type CheckpointRevertRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                // empty: the current one
+	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                                // empty: the current checkpoint
 	StayOff       bool                   `protobuf:"varint,3,opt,name=stay_off,json=stayOff,proto3" json:"stay_off,omitempty"`                      // otherwise a VM that ran starts again
 	WithoutMemory bool                   `protobuf:"varint,1440,opt,name=without_memory,json=withoutMemory,proto3" json:"without_memory,omitempty"` // the VM boots, even if the checkpoint has its memory
 	unknownFields protoimpl.UnknownFields
@@ -23462,9 +23461,9 @@ func (x *VmTags) GetAll() []string {
 
 type VmDiskAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`     // an existing file in the VM's directory; empty: a new one
-	Format        string                 `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"` // of an existing file: raw or qcow2; empty: as its name says
-	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`    // of a new file
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`     // an existing file in the VM's directory; empty: create a new file
+	Format        string                 `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"` // the format of an existing file, raw or qcow2; empty: derived from its name
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`    // the size of a new file
 	Bus           string                 `protobuf:"bytes,4,opt,name=bus,proto3" json:"bus,omitempty"`       // virtio, scsi or sata; empty: that of the VM's first disk
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -23687,7 +23686,7 @@ func (x *VmDiskRemove) GetDelete() bool {
 type VmCardAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Network       string                 `protobuf:"bytes,1,opt,name=network,proto3" json:"network,omitempty"` // a virtual network, or a bridge that all nodes have
-	Mac           string                 `protobuf:"bytes,2,opt,name=mac,proto3" json:"mac,omitempty"`         // empty: a new one
+	Mac           string                 `protobuf:"bytes,2,opt,name=mac,proto3" json:"mac,omitempty"`         // empty: generate a new MAC address
 	Model         string                 `protobuf:"bytes,3,opt,name=model,proto3" json:"model,omitempty"`     // virtio or e1000e; empty: that of the VM's first NIC
 	Vlan          uint32                 `protobuf:"varint,4,opt,name=vlan,proto3" json:"vlan,omitempty"`      // 0: none
 	unknownFields protoimpl.UnknownFields
@@ -23754,7 +23753,7 @@ func (x *VmCardAdd) GetVlan() uint32 {
 
 type VmCardSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Card          string                 `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"` // its address, or its network if no other NIC has that
+	Card          string                 `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"` // the NIC's MAC address, or its network if no other NIC is on that network
 	Network       *string                `protobuf:"bytes,2,opt,name=network,proto3,oneof" json:"network,omitempty"`
 	Model         *string                `protobuf:"bytes,3,opt,name=model,proto3,oneof" json:"model,omitempty"`
 	Vlan          *uint32                `protobuf:"varint,4,opt,name=vlan,proto3,oneof" json:"vlan,omitempty"`
@@ -24240,9 +24239,9 @@ func (x *MediumInfo) GetMachines() []string {
 
 type MediaAddRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Start         *MediumStart           `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"` // in the first request alone
+	Start         *MediumStart           `protobuf:"bytes,1,opt,name=start,proto3" json:"start,omitempty"` // set only in the first request
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	End           *MediumEnd             `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"` // in the last request alone
+	End           *MediumEnd             `protobuf:"bytes,3,opt,name=end,proto3" json:"end,omitempty"` // set only in the last request
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24368,7 +24367,7 @@ func (x *MediumStart) GetReplace() bool {
 
 type MediumEnd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Size          int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"` // of all data
+	Size          int64                  `protobuf:"varint,1,opt,name=size,proto3" json:"size,omitempty"` // the total size of the data
 	Sha256        []byte                 `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -24737,7 +24736,7 @@ func (x *VmScreenshotResponse) GetPng() []byte {
 type VmSendKeysRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"` // pressed one after the other; those of each are pressed together, as in ctrl-alt-delete
+	Keys          []string               `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"` // key combinations such as ctrl-alt-delete, pressed in order
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25010,7 +25009,7 @@ type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"` // another program has the serial console; what comes next waits until that closes it
+	Held          bool                   `protobuf:"varint,3,opt,name=held,proto3" json:"held,omitempty"` // another program has the serial console open; further data waits until that program closes it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25121,9 +25120,9 @@ func (x *QuickMigrateRequest) GetTo() string {
 type LiveMigrateRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vm            string                 `protobuf:"bytes,1,opt,name=vm,proto3" json:"vm,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // node; empty: chosen
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"` // the target node; empty: chosen automatically
 	Options       *MigrationOptions      `protobuf:"bytes,3,opt,name=options,proto3" json:"options,omitempty"`
-	Priority      uint32                 `protobuf:"varint,4,opt,name=priority,proto3" json:"priority,omitempty"` // the higher goes first
+	Priority      uint32                 `protobuf:"varint,4,opt,name=priority,proto3" json:"priority,omitempty"` // higher priorities migrate first
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25189,7 +25188,7 @@ func (x *LiveMigrateRequest) GetPriority() uint32 {
 // MigrationOptions are the transfer settings of a migration. Unset fields use the cluster's settings.
 type MigrationOptions struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Streams       *uint32                `protobuf:"varint,1,opt,name=streams,proto3,oneof" json:"streams,omitempty"`                               // 0: chosen
+	Streams       *uint32                `protobuf:"varint,1,opt,name=streams,proto3,oneof" json:"streams,omitempty"`                               // 0: chosen automatically
 	Compression   *string                `protobuf:"bytes,2,opt,name=compression,proto3,oneof" json:"compression,omitempty"`                        // auto, on, off
 	Bandwidth     *uint64                `protobuf:"varint,3,opt,name=bandwidth,proto3,oneof" json:"bandwidth,omitempty"`                           // bytes per second; 0: no limit
 	MaxBandwidth  *uint64                `protobuf:"varint,4,opt,name=max_bandwidth,json=maxBandwidth,proto3,oneof" json:"max_bandwidth,omitempty"` // the limit if the copy does not converge; 0: no limit
@@ -25345,8 +25344,8 @@ type MigrationFactsResponse struct {
 	Networks       []string               `protobuf:"bytes,10,rep,name=networks,proto3" json:"networks,omitempty"`
 	Cpu            *CpuVerdict            `protobuf:"bytes,170,opt,name=cpu,proto3" json:"cpu,omitempty"`                                                                                                                 // the node's support for the CPU model; unset if unknown
 	NetworkNotes   map[string]string      `protobuf:"bytes,171,rep,name=network_notes,json=networkNotes,proto3" json:"network_notes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // problems, by network
-	Files          map[string]int64       `protobuf:"bytes,441,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                                  // the size of each, in bytes; -1: it is not here
-	NoZstd         bool                   `protobuf:"varint,442,opt,name=no_zstd,json=noZstd,proto3" json:"no_zstd,omitempty"`                                                                                            // its QEMU cannot compress migrations
+	Files          map[string]int64       `protobuf:"bytes,441,rep,name=files,proto3" json:"files,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`                                  // the size of each file, in bytes; -1: the file is missing on this node
+	NoZstd         bool                   `protobuf:"varint,442,opt,name=no_zstd,json=noZstd,proto3" json:"no_zstd,omitempty"`                                                                                            // the node's QEMU cannot compress migrations
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -25484,7 +25483,7 @@ type CpuVerdict struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Known         bool                   `protobuf:"varint,1,opt,name=known,proto3" json:"known,omitempty"`
 	Missing       []string               `protobuf:"bytes,2,rep,name=missing,proto3" json:"missing,omitempty"`
-	Features      []string               `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"` // all, where the model is host or max
+	Features      []string               `protobuf:"bytes,3,rep,name=features,proto3" json:"features,omitempty"` // all supported features; set only if the model is host or max
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -25543,7 +25542,7 @@ func (x *CpuVerdict) GetFeatures() []string {
 type MigrationCheckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Vm            string                 `protobuf:"bytes,1,opt,name=vm,proto3" json:"vm,omitempty"`
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                                      // node; empty: chosen
+	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                                      // the target node; empty: chosen automatically
 	FactsAlone    bool                   `protobuf:"varint,190,opt,name=facts_alone,json=factsAlone,proto3" json:"facts_alone,omitempty"` // skip the estimate, which slows the VM down
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -26149,7 +26148,7 @@ type MigrationUpdate struct {
 	Note          string                 `protobuf:"bytes,21,opt,name=note,proto3" json:"note,omitempty"`                                        // the last measure taken to make the copy converge
 	PauseLimitMs  int64                  `protobuf:"varint,22,opt,name=pause_limit_ms,json=pauseLimitMs,proto3" json:"pause_limit_ms,omitempty"` // the pause that is allowed
 	Priority      uint32                 `protobuf:"varint,23,opt,name=priority,proto3" json:"priority,omitempty"`
-	AtMs          int64                  `protobuf:"varint,24,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // when it began or was asked for
+	AtMs          int64                  `protobuf:"varint,24,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"` // when the migration began or was requested
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26504,7 +26503,7 @@ type LogPiece struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	File          string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"`
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`
-	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"` // why the file is missing or not whole
+	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"` // why the file is missing or incomplete
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26566,8 +26565,8 @@ type EventsRequest struct {
 	Follow        bool                   `protobuf:"varint,1,opt,name=follow,proto3" json:"follow,omitempty"`
 	After         uint64                 `protobuf:"varint,2,opt,name=after,proto3" json:"after,omitempty"` // the id of an event
 	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Group         string                 `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"` // events about it, or that name it
-	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`   // the same for a node
+	Group         string                 `protobuf:"bytes,4,opt,name=group,proto3" json:"group,omitempty"` // only events that are about this group or name it
+	Node          string                 `protobuf:"bytes,5,opt,name=node,proto3" json:"node,omitempty"`   // only events that are about this node or name it
 	Volume        string                 `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`
 	Level         string                 `protobuf:"bytes,7,opt,name=level,proto3" json:"level,omitempty"` // minimum severity: info, warning or error
 	unknownFields protoimpl.UnknownFields
@@ -26749,8 +26748,8 @@ type CheckpointRevertCheckResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Checkpoint    string                 `protobuf:"bytes,1,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`
 	LosesMemory   bool                   `protobuf:"varint,2,opt,name=loses_memory,json=losesMemory,proto3" json:"loses_memory,omitempty"`   // the VM runs or is saved, and its current memory is lost
-	TrashKeepMs   int64                  `protobuf:"varint,3,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps the current state of its disks; 0: it is lost
-	NotKept       string                 `protobuf:"bytes,4,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`                // why the trash does not keep it
+	TrashKeepMs   int64                  `protobuf:"varint,3,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps the current state of the VM's disks; 0: the state is lost
+	NotKept       string                 `protobuf:"bytes,4,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`                // why the trash does not keep that state
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26813,19 +26812,19 @@ func (x *CheckpointRevertCheckResponse) GetNotKept() string {
 	return ""
 }
 
-// TrashEntry is something that a command has discarded.
+// TrashEntry is a VM, disk or disk state that a command has discarded.
 type TrashEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`                             // deleted (a VM), replaced (a VM, by a restore), disk, reverted (the state before a revert)
-	Machine       string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                       // its name at that time
+	Machine       string                 `protobuf:"bytes,4,opt,name=machine,proto3" json:"machine,omitempty"`                       // the VM's name at that time
 	Uuid          string                 `protobuf:"bytes,5,opt,name=uuid,proto3" json:"uuid,omitempty"`                             // of the VM; empty if its settings were unreadable
 	Disk          string                 `protobuf:"bytes,6,opt,name=disk,proto3" json:"disk,omitempty"`                             // the path that a disk had in the settings
 	Checkpoint    string                 `protobuf:"bytes,7,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"`                 // the checkpoint on which a reverted state is based
-	AtMs          int64                  `protobuf:"varint,8,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`                // when it was discarded
-	ExpiresMs     int64                  `protobuf:"varint,9,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // when it is deleted at the latest
-	Bytes         int64                  `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`                         // the space that it takes
+	AtMs          int64                  `protobuf:"varint,8,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`                // when the entry was discarded
+	ExpiresMs     int64                  `protobuf:"varint,9,opt,name=expires_ms,json=expiresMs,proto3" json:"expires_ms,omitempty"` // the latest time at which the entry is deleted
+	Bytes         int64                  `protobuf:"varint,10,opt,name=bytes,proto3" json:"bytes,omitempty"`                         // the space that the entry uses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -26977,7 +26976,7 @@ func (x *TrashListRequest) GetVolume() string {
 type TrashListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entries       []*TrashEntry          `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
-	KeepMs        int64                  `protobuf:"varint,2,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"` // how long the trash keeps an entry; 0: it is off
+	KeepMs        int64                  `protobuf:"varint,2,opt,name=keep_ms,json=keepMs,proto3" json:"keep_ms,omitempty"` // how long the trash keeps an entry; 0: the trash is off
 	Unreadable    []string               `protobuf:"bytes,3,rep,name=unreadable,proto3" json:"unreadable,omitempty"`        // volumes whose trash cannot be read now, each with the reason
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -27039,7 +27038,7 @@ type TrashRestoreRequest struct {
 	Entry         string                 `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`                    // its ID, or the name of a VM that has only one entry
 	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`                  // empty: search all
 	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // restore a VM under this name
-	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`               // a VM that is in the way goes to the trash
+	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`               // move a conflicting VM to the trash
 	Check         bool                   `protobuf:"varint,5,opt,name=check,proto3" json:"check,omitempty"`                   // dry run: only validate the request and report what would be replaced
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -27115,10 +27114,10 @@ type TrashRestoreResponse struct {
 	Entry         *TrashEntry            `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`                                   // the name of the restored VM
 	Replaces      bool                   `protobuf:"varint,3,opt,name=replaces,proto3" json:"replaces,omitempty"`                          // the VM, or the current state of its disks, goes to the trash
-	NewIdentity   bool                   `protobuf:"varint,4,opt,name=new_identity,json=newIdentity,proto3" json:"new_identity,omitempty"` // the VM has got a new UUID and new MAC addresses, because another one has the old ones
-	Trash         string                 `protobuf:"bytes,5,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the entry of the trash that has what was replaced; empty: there is none
-	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // what was not restored
-	NotKept       string                 `protobuf:"bytes,7,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`              // with check: why the trash would not keep what is replaced
+	NewIdentity   bool                   `protobuf:"varint,4,opt,name=new_identity,json=newIdentity,proto3" json:"new_identity,omitempty"` // the VM got a new UUID and new MAC addresses, because another VM has the old ones
+	Trash         string                 `protobuf:"bytes,5,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the trash entry that holds the replaced data; empty: none
+	Warnings      []string               `protobuf:"bytes,6,rep,name=warnings,proto3" json:"warnings,omitempty"`                           // the settings that were not restored
+	NotKept       string                 `protobuf:"bytes,7,opt,name=not_kept,json=notKept,proto3" json:"not_kept,omitempty"`              // with check: why the trash would not keep the replaced data
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Record is one record of the log: the latest hard state with each batch of
-// entries, so that both are there or neither.
+// Record is one record of the log. It stores the latest hard state with each batch of entries, so that both
+// are written atomically.
 type Record struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	HardState     []byte                 `protobuf:"bytes,1,opt,name=hard_state,json=hardState,proto3" json:"hard_state,omitempty"` // raftpb.HardState
@@ -83,10 +83,10 @@ type Frame struct {
 	From        uint64                 `protobuf:"varint,1,opt,name=from,proto3" json:"from,omitempty"`             // the sending node, not the raft sender
 	Message     []byte                 `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`        // raftpb.Message; empty in a keepalive
 	Generation  uint64                 `protobuf:"varint,3,opt,name=generation,proto3" json:"generation,omitempty"` // the witness generation: its own in messages from the witness, the highest seen in messages to it
-	Epoch       uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`           // the sender's, as it knows it
+	Epoch       uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`           // the sender's epoch, as the sender knows it
 	Ack         bool                   `protobuf:"varint,50,opt,name=ack,proto3" json:"ack,omitempty"`              // the receiver replies with one byte to show that the path works
 	Hosted      []*Hosted              `protobuf:"bytes,30,rep,name=hosted,proto3" json:"hosted,omitempty"`
-	Incarnation uint64                 `protobuf:"varint,31,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // of the cluster, as the sender has it
+	Incarnation uint64                 `protobuf:"varint,31,opt,name=incarnation,proto3" json:"incarnation,omitempty"` // the cluster incarnation, as the sender knows it
 	// number is the message's sequence number, from 1, within session, which identifies one start of the
 	// sender. The receiver uses both to drop duplicates from other paths.
 	Number        uint64 `protobuf:"varint,32,opt,name=number,proto3" json:"number,omitempty"`

@@ -32,7 +32,7 @@ type ConfigureRequest struct {
 	NodeName      string                 `protobuf:"bytes,3,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
 	NodeEpoch     uint64                 `protobuf:"varint,4,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`
 	LeasePeers    []string               `protobuf:"bytes,5,rep,name=lease_peers,json=leasePeers,proto3" json:"lease_peers,omitempty"` // host:port of every clusterd
-	LeaseMs       int64                  `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // until an answer says otherwise
+	LeaseMs       int64                  `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // the lease duration until a response sets another
 	HeartbeatMs   int64                  `protobuf:"varint,7,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -155,8 +155,8 @@ func (*ConfigureResponse) Descriptor() ([]byte, []int) {
 
 type TrustRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Members       map[uint64][]byte      `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the SHA-256 of each one's public key, or nothing
-	NextNode      uint64                 `protobuf:"varint,2,opt,name=next_node,json=nextNode,proto3" json:"next_node,omitempty"`                                                         // a node below this that is no member was removed
+	Members       map[uint64][]byte      `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the SHA-256 of each member's public key, or empty
+	NextNode      uint64                 `protobuf:"varint,2,opt,name=next_node,json=nextNode,proto3" json:"next_node,omitempty"`                                                         // a non-member with a lower ID than this was removed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -266,7 +266,7 @@ type Lun struct {
 	ChapPassword     string                 `protobuf:"bytes,4,opt,name=chap_password,json=chapPassword,proto3" json:"chap_password,omitempty"`
 	ChapPeerUser     string                 `protobuf:"bytes,5,opt,name=chap_peer_user,json=chapPeerUser,proto3" json:"chap_peer_user,omitempty"`
 	ChapPeerPassword string                 `protobuf:"bytes,6,opt,name=chap_peer_password,json=chapPeerPassword,proto3" json:"chap_peer_password,omitempty"`
-	OnePortal        bool                   `protobuf:"varint,1260,opt,name=one_portal,json=onePortal,proto3" json:"one_portal,omitempty"` // no other portal is used than that of the URL
+	OnePortal        bool                   `protobuf:"varint,1260,opt,name=one_portal,json=onePortal,proto3" json:"one_portal,omitempty"` // use only the portal in the URL
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -473,8 +473,8 @@ type AttachRequest struct {
 	Key         uint64                 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`   // this node's reservation key, for its epoch
 	Type        uint32                 `protobuf:"varint,6,opt,name=type,proto3" json:"type,omitempty"` // reservation type; 0: 5
 	Coordinator *Coordinator           `protobuf:"bytes,7,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
-	Epoch       uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the volume's ownership
-	// Instead of a LUN: a directory of a file system that all nodes share, which bears id.
+	Epoch       uint64                 `protobuf:"varint,8,opt,name=epoch,proto3" json:"epoch,omitempty"` // the volume's ownership epoch
+	// A directory of a shared file system to use instead of a LUN. Its marker file must contain id.
 	Directory     string `protobuf:"bytes,9,opt,name=directory,proto3" json:"directory,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -928,11 +928,11 @@ type CheckRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Volume string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	Repair bool                   `protobuf:"varint,2,opt,name=repair,proto3" json:"repair,omitempty"`
-	// Set for a volume that no node has attached: this one reads the LUN itself.
+	// Set for a volume that no node has attached. This node then reads the LUN itself.
 	Lun           *Lun   `protobuf:"bytes,3,opt,name=lun,proto3" json:"lun,omitempty"`
 	Id            string `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`        // the LUN's identity
 	Key           uint64 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`     // the reservation key for writing
-	Epoch         uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the volume's ownership
+	Epoch         uint64 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"` // the volume's ownership epoch
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,7 +1132,7 @@ func (x *Finding) GetMended() bool {
 type AdoptRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lun           *Lun                   `protobuf:"bytes,1,opt,name=lun,proto3" json:"lun,omitempty"`
-	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"` // its name from now on; empty: the one that it has
+	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"` // the volume's new name; empty: keep its name
 	ClusterId     string                 `protobuf:"bytes,3,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	Force         bool                   `protobuf:"varint,4,opt,name=force,proto3" json:"force,omitempty"` // adopt the volume even if it belongs to another cluster
 	Key           uint64                 `protobuf:"varint,5,opt,name=key,proto3" json:"key,omitempty"`     // the reservation key for writing
@@ -1502,7 +1502,7 @@ type FenceKeyRequest struct {
 	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	VictimKey     uint64                 `protobuf:"varint,2,opt,name=victim_key,json=victimKey,proto3" json:"victim_key,omitempty"`
 	VictimNode    uint64                 `protobuf:"varint,3,opt,name=victim_node,json=victimNode,proto3" json:"victim_node,omitempty"`
-	VictimEpoch   uint64                 `protobuf:"varint,4,opt,name=victim_epoch,json=victimEpoch,proto3" json:"victim_epoch,omitempty"` // of the node, to which the key belongs; 0: it is not told
+	VictimEpoch   uint64                 `protobuf:"varint,4,opt,name=victim_epoch,json=victimEpoch,proto3" json:"victim_epoch,omitempty"` // the node epoch to which the key belongs; 0: not given
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1746,7 +1746,7 @@ func (x *ReleaseRequest) GetPartly() bool {
 type ReleaseResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Killed        int32                  `protobuf:"varint,1,opt,name=killed,proto3" json:"killed,omitempty"`      // VMs that still ran
-	Unsettled     []string               `protobuf:"bytes,2,rep,name=unsettled,proto3" json:"unsettled,omitempty"` // volumes
+	Unsettled     []string               `protobuf:"bytes,2,rep,name=unsettled,proto3" json:"unsettled,omitempty"` // the volumes to which writes may still be in flight
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1844,13 +1844,13 @@ type StatusResponse struct {
 	LeasePeers  []string               `protobuf:"bytes,50,rep,name=lease_peers,json=leasePeers,proto3" json:"lease_peers,omitempty"` // as configured
 	LeaseMs     int64                  `protobuf:"varint,52,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // as configured
 	HeartbeatMs int64                  `protobuf:"varint,53,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
-	Addresses   []string               `protobuf:"bytes,51,rep,name=addresses,proto3" json:"addresses,omitempty"` // of the cluster, held by this node
-	Watchdog    *WatchdogStatus        `protobuf:"bytes,320,opt,name=watchdog,proto3" json:"watchdog,omitempty"`  // unset: it is to have none
-	Disks       []*DiskStatus          `protobuf:"bytes,380,rep,name=disks,proto3" json:"disks,omitempty"`        // of groups
-	Listen      string                 `protobuf:"bytes,760,opt,name=listen,proto3" json:"listen,omitempty"`      // where it serves other nodes, as configured
+	Addresses   []string               `protobuf:"bytes,51,rep,name=addresses,proto3" json:"addresses,omitempty"` // the cluster addresses that this node holds
+	Watchdog    *WatchdogStatus        `protobuf:"bytes,320,opt,name=watchdog,proto3" json:"watchdog,omitempty"`  // unset: no watchdog is configured
+	Disks       []*DiskStatus          `protobuf:"bytes,380,rep,name=disks,proto3" json:"disks,omitempty"`        // the attached disks of groups
+	Listen      string                 `protobuf:"bytes,760,opt,name=listen,proto3" json:"listen,omitempty"`      // the configured address on which noded serves other nodes
 	// Cluster addresses that something other than noded removed recently.
 	TakenAddresses []*TakenAddress `protobuf:"bytes,720,rep,name=taken_addresses,json=takenAddresses,proto3" json:"taken_addresses,omitempty"`
-	Paths          []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"` // to the LUNs that have several
+	Paths          []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"` // the paths to LUNs that have several paths
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2095,7 +2095,7 @@ type TakenAddress struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"` // random
 	Address       string                 `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	Times         uint64                 `protobuf:"varint,3,opt,name=times,proto3" json:"times,omitempty"` // removals since the last report
-	Lost          string                 `protobuf:"bytes,4,opt,name=lost,proto3" json:"lost,omitempty"`    // why it was not put back; empty: it was
+	Lost          string                 `protobuf:"bytes,4,opt,name=lost,proto3" json:"lost,omitempty"`    // why the address was not restored; empty if it was
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2162,7 +2162,7 @@ func (x *TakenAddress) GetLost() string {
 type WatchdogStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Device        string                 `protobuf:"bytes,1,opt,name=device,proto3" json:"device,omitempty"`
-	TimeoutMs     int64                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0: it does not run
+	TimeoutMs     int64                  `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // 0: the watchdog is not running
 	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"`                           // why the watchdog does not run, or is not being reset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2224,8 +2224,8 @@ type LeaseStatus struct {
 	Valid         bool                   `protobuf:"varint,1,opt,name=valid,proto3" json:"valid,omitempty"`
 	RemainingMs   int64                  `protobuf:"varint,2,opt,name=remaining_ms,json=remainingMs,proto3" json:"remaining_ms,omitempty"`
 	Leader        string                 `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	SpanMs        int64                  `protobuf:"varint,50,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"` // for which it was granted
-	Refusal       string                 `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`               // the last reason for which it was not renewed
+	SpanMs        int64                  `protobuf:"varint,50,opt,name=span_ms,json=spanMs,proto3" json:"span_ms,omitempty"` // the duration for which the lease was granted
+	Refusal       string                 `protobuf:"bytes,4,opt,name=refusal,proto3" json:"refusal,omitempty"`               // why the last renewal was refused
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2303,7 +2303,7 @@ type VolumeStatus struct {
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
 	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Coordinator   bool                   `protobuf:"varint,6,opt,name=coordinator,proto3" json:"coordinator,omitempty"` // this node coordinates
-	Size          int64                  `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`               // known where this node coordinates
+	Size          int64                  `protobuf:"varint,7,opt,name=size,proto3" json:"size,omitempty"`               // set only if this node is the coordinator
 	Used          int64                  `protobuf:"varint,8,opt,name=used,proto3" json:"used,omitempty"`
 	Awaited       []uint64               `protobuf:"varint,9,rep,packed,name=awaited,proto3" json:"awaited,omitempty"`                            // nodes that a new coordinator waits for
 	Fault         string                 `protobuf:"bytes,10,opt,name=fault,proto3" json:"fault,omitempty"`                                       // why coordinating failed, if it did
@@ -2311,12 +2311,12 @@ type VolumeStatus struct {
 	Pauses        *Pauses                `protobuf:"bytes,12,opt,name=pauses,proto3" json:"pauses,omitempty"`
 	Owing         []*Owing               `protobuf:"bytes,15,rep,name=owing,proto3" json:"owing,omitempty"`     // nodes that have not responded to the coordinator on this node
 	Free          int64                  `protobuf:"varint,14,opt,name=free,proto3" json:"free,omitempty"`      // free space for files, in bytes
-	Session       []byte                 `protobuf:"bytes,13,opt,name=session,proto3" json:"session,omitempty"` // set where released_epoch was let go without a path
+	Session       []byte                 `protobuf:"bytes,13,opt,name=session,proto3" json:"session,omitempty"` // set if the volume was released at released_epoch without a path to the LUN
 	// The nodes that hold state at the coordinator on this node: those with a session, and those that it waits
 	// for.
 	Holders       []*Holder `protobuf:"bytes,16,rep,name=holders,proto3" json:"holders,omitempty"`
-	Traffic       *Traffic  `protobuf:"bytes,920,opt,name=traffic,proto3" json:"traffic,omitempty"`                                // unset: a directory, which the kernel mounts
-	RedirectedMs  int64     `protobuf:"varint,921,opt,name=redirected_ms,json=redirectedMs,proto3" json:"redirected_ms,omitempty"` // for which this node's I/O has gone through a coordinator
+	Traffic       *Traffic  `protobuf:"bytes,920,opt,name=traffic,proto3" json:"traffic,omitempty"`                                // unset for a directory volume, which the kernel mounts
+	RedirectedMs  int64     `protobuf:"varint,921,opt,name=redirected_ms,json=redirectedMs,proto3" json:"redirected_ms,omitempty"` // how long this node's I/O has been redirected through a coordinator
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2477,7 +2477,7 @@ func (x *VolumeStatus) GetRedirectedMs() int64 {
 	return 0
 }
 
-// Traffic is what this node has done on a volume's files since its noded began.
+// Traffic holds this node's I/O statistics for a volume since noded started.
 type Traffic struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reads         *Operations            `protobuf:"bytes,1,opt,name=reads,proto3" json:"reads,omitempty"`
@@ -2542,7 +2542,7 @@ type Operations struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Counts        []uint64               `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"` // by csv.LatencyBounds
 	Bytes         uint64                 `protobuf:"varint,2,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	TimeUs        int64                  `protobuf:"varint,3,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"` // that all took together
+	TimeUs        int64                  `protobuf:"varint,3,opt,name=time_us,json=timeUs,proto3" json:"time_us,omitempty"` // the total duration of the operations
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2598,11 +2598,11 @@ func (x *Operations) GetTimeUs() int64 {
 	return 0
 }
 
-// Holder is a node that holds something at a coordinator: leases, locks, open files.
+// Holder is a node that holds leases, locks or open files at a coordinator.
 type Holder struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint64                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
-	NodeEpoch     uint64                 `protobuf:"varint,2,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // at which it connected; 0: it did not say
+	NodeEpoch     uint64                 `protobuf:"varint,2,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // the epoch at which the node connected; 0: not reported
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2711,7 +2711,7 @@ type Pauses struct {
 	Counts        []uint32               `protobuf:"varint,1,rep,packed,name=counts,proto3" json:"counts,omitempty"` // by csv.PauseBounds
 	LastMs        int64                  `protobuf:"varint,2,opt,name=last_ms,json=lastMs,proto3" json:"last_ms,omitempty"`
 	LongestMs     int64                  `protobuf:"varint,3,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"`
-	TimeMs        int64                  `protobuf:"varint,920,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // all together
+	TimeMs        int64                  `protobuf:"varint,920,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"` // the total duration of all pauses
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2777,8 +2777,8 @@ func (x *Pauses) GetTimeMs() int64 {
 type HoldAddressRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Address       string                 `protobuf:"bytes,1,opt,name=address,proto3" json:"address,omitempty"`
-	Subnet        string                 `protobuf:"bytes,2,opt,name=subnet,proto3" json:"subnet,omitempty"`                                    // of the network that it is on
-	ToleratedMacs []string               `protobuf:"bytes,3,rep,name=tolerated_macs,json=toleratedMacs,proto3" json:"tolerated_macs,omitempty"` // of nodes that are fenced, and may still answer for it
+	Subnet        string                 `protobuf:"bytes,2,opt,name=subnet,proto3" json:"subnet,omitempty"`                                    // the subnet of the address's network
+	ToleratedMacs []string               `protobuf:"bytes,3,rep,name=tolerated_macs,json=toleratedMacs,proto3" json:"tolerated_macs,omitempty"` // the MAC addresses of fenced nodes that may still answer for the address
 	NodeEpoch     uint64                 `protobuf:"varint,4,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`            // the node epoch in which the address was authorised; 0 from an older clusterd
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2966,7 +2966,7 @@ type AttachDiskRequest struct {
 	Key           uint64                 `protobuf:"varint,4,opt,name=key,proto3" json:"key,omitempty"`                                 // this node's reservation key, for its epoch
 	NodeEpoch     uint64                 `protobuf:"varint,5,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`    // the node epoch in which the disk was authorised
 	Empty         bool                   `protobuf:"varint,6,opt,name=empty,proto3" json:"empty,omitempty"`                             // the LUN must be empty, because it is about to be formatted; otherwise it must have a file system
-	Force         bool                   `protobuf:"varint,8,opt,name=force,proto3" json:"force,omitempty"`                             // it is about to be formatted, whatever is on it
+	Force         bool                   `protobuf:"varint,8,opt,name=force,proto3" json:"force,omitempty"`                             // the LUN is about to be formatted, regardless of its content
 	PatienceMs    int64                  `protobuf:"varint,7,opt,name=patience_ms,json=patienceMs,proto3" json:"patience_ms,omitempty"` // how long I/O waits for a lost path before it fails
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3195,7 +3195,7 @@ type DiskStatus struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"` // why it failed; then it must be detached
+	Fault         string                 `protobuf:"bytes,3,opt,name=fault,proto3" json:"fault,omitempty"` // why the disk failed; a failed disk must be detached
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3323,10 +3323,10 @@ type RenewResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Granted       bool                   `protobuf:"varint,1,opt,name=granted,proto3" json:"granted,omitempty"`
 	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
-	AgeMs         int64                  `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // since the leader last had contact with a majority
+	AgeMs         int64                  `protobuf:"varint,3,opt,name=age_ms,json=ageMs,proto3" json:"age_ms,omitempty"` // the time since the leader last had contact with a majority
 	LeaseMs       int64                  `protobuf:"varint,4,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`
-	LeaderAddr    string                 `protobuf:"bytes,5,opt,name=leader_addr,json=leaderAddr,proto3" json:"leader_addr,omitempty"`     // where to ask, if not here
-	LeaderAddrs   []string               `protobuf:"bytes,50,rep,name=leader_addrs,json=leaderAddrs,proto3" json:"leader_addrs,omitempty"` // all addresses of the leader: it is asked at every one of them
+	LeaderAddr    string                 `protobuf:"bytes,5,opt,name=leader_addr,json=leaderAddr,proto3" json:"leader_addr,omitempty"`     // the leader's address, if this node is not the leader
+	LeaderAddrs   []string               `protobuf:"bytes,50,rep,name=leader_addrs,json=leaderAddrs,proto3" json:"leader_addrs,omitempty"` // all addresses of the leader; the caller sends its request to each
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -33,7 +33,7 @@ const (
 	Kind_CLUSTER          Kind = 1
 	Kind_NODE             Kind = 2
 	Kind_GROUP            Kind = 3 // a VM, or a group of resources
-	Kind_RESOURCE         Kind = 4 // of the group that the same request names
+	Kind_RESOURCE         Kind = 4 // a resource of the group that the same request names
 	Kind_VOLUME           Kind = 5
 	Kind_RULE             Kind = 6
 	Kind_VIRTUAL_NETWORK  Kind = 7

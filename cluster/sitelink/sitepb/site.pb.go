@@ -130,7 +130,7 @@ type Request_Join struct {
 }
 
 type Request_Standings struct {
-	Standings *Standings `protobuf:"bytes,2,opt,name=standings,proto3,oneof"` // answered with those of the other cluster
+	Standings *Standings `protobuf:"bytes,2,opt,name=standings,proto3,oneof"` // the response has the statuses of the other cluster
 }
 
 type Request_Offer struct {
@@ -138,11 +138,11 @@ type Request_Offer struct {
 }
 
 type Request_Sync struct {
-	Sync string `protobuf:"bytes,4,opt,name=sync,proto3,oneof"` // a VM: answered when a new restore point of it is stored
+	Sync string `protobuf:"bytes,4,opt,name=sync,proto3,oneof"` // a VM name; the response comes when a new restore point of the VM is stored
 }
 
 type Request_HandOver struct {
-	HandOver string `protobuf:"bytes,5,opt,name=hand_over,json=handOver,proto3,oneof"` // a VM: answered when it is off, and its last restore point is stored
+	HandOver string `protobuf:"bytes,5,opt,name=hand_over,json=handOver,proto3,oneof"` // a VM name; the response comes when the VM is off and its last restore point is stored
 }
 
 func (*Request_Join) isRequest_Subject() {}
@@ -262,11 +262,11 @@ func (x *Standings) GetMachines() []*clusterpb.ReplicaStanding {
 
 type Answer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Refusal       string                 `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"` // empty: it was done
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`       // of the cluster, for Join
+	Refusal       string                 `protobuf:"bytes,1,opt,name=refusal,proto3" json:"refusal,omitempty"` // empty: the request succeeded
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`       // the cluster's name, in the response to Join
 	Standings     *Standings             `protobuf:"bytes,3,opt,name=standings,proto3" json:"standings,omitempty"`
 	Point         *clusterpb.BackupPoint `protobuf:"bytes,4,opt,name=point,proto3" json:"point,omitempty"`
-	Base          *Base                  `protobuf:"bytes,5,opt,name=base,proto3" json:"base,omitempty"` // the first answer to an Offer, unless it has the restore point already
+	Base          *Base                  `protobuf:"bytes,5,opt,name=base,proto3" json:"base,omitempty"` // the first response to an Offer, unless the receiver already has the restore point
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -343,7 +343,7 @@ type Offer struct {
 	state         protoimpl.MessageState     `protogen:"open.v1"`
 	Point         string                     `protobuf:"bytes,1,opt,name=point,proto3" json:"point,omitempty"`
 	Machine       *clusterpb.ReplicaStanding `protobuf:"bytes,2,opt,name=machine,proto3" json:"machine,omitempty"`
-	Uuid          string                     `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"` // of the VM, so that a namesake is refused before its snapshot; earlier versions send none
+	Uuid          string                     `protobuf:"bytes,1420,opt,name=uuid,proto3" json:"uuid,omitempty"` // the VM's UUID, so that a different VM with the same name is refused before its snapshot; earlier versions send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -594,7 +594,7 @@ func (x *Disk) GetSize() int64 {
 type Extents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Blocks        []uint64               `protobuf:"varint,1,rep,packed,name=blocks,proto3" json:"blocks,omitempty"`
-	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // all else is as in the Base. Otherwise it is zero, and the disk is compared.
+	Changed       bool                   `protobuf:"varint,2,opt,name=changed,proto3" json:"changed,omitempty"` // true: all other blocks are as in the Base; false: they are zero, and the disk is compared
 	More          bool                   `protobuf:"varint,3,opt,name=more,proto3" json:"more,omitempty"`       // another message continues the list
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -651,7 +651,8 @@ func (x *Extents) GetMore() bool {
 	return false
 }
 
-// Sums are the SHA-256 of the blocks that the receiver has in the place of a chunk; empty: it has none.
+// Sums holds the SHA-256 of each block that the receiver has at a chunk's position; empty: the receiver has
+// no such blocks.
 type Sums struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sums          []byte                 `protobuf:"bytes,1,opt,name=sums,proto3" json:"sums,omitempty"`
@@ -699,7 +700,7 @@ func (x *Sums) GetSums() []byte {
 // Chunk is up to 16 blocks.
 type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Same          uint32                 `protobuf:"varint,1,opt,name=same,proto3" json:"same,omitempty"` // a bit for each block that has the receiver's sum, the lowest for the first
+	Same          uint32                 `protobuf:"varint,1,opt,name=same,proto3" json:"same,omitempty"` // a bit mask of the blocks that match the receiver's sums; the lowest bit is the first block
 	Data          []byte                 `protobuf:"bytes,2,opt,name=data,proto3" json:"data,omitempty"`  // the other blocks, as one frame of Zstandard (RFC 8878)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -641,7 +641,7 @@ type NodeServiceClient interface {
 	StorageProgress(context.Context, *connect.Request[apipb.StorageProgressRequest]) (*connect.Response[apipb.StorageProgressResponse], error)
 	// MigrationFacts returns this node's properties as the target of a VM's migration.
 	MigrationFacts(context.Context, *connect.Request[apipb.MigrationFactsRequest]) (*connect.Response[apipb.MigrationFactsResponse], error)
-	// CheckMove returns what prevents the migration of a VM that runs on this node.
+	// CheckMove returns the problems that would prevent the migration of a VM that runs on this node.
 	CheckMove(context.Context, *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error)
 	// CheckVolume checks a volume that this node coordinates.
 	CheckVolume(context.Context, *connect.Request[apipb.CsvCheckRequest]) (*connect.Response[apipb.CsvCheckResponse], error)
@@ -1044,7 +1044,7 @@ type NodeServiceHandler interface {
 	StorageProgress(context.Context, *connect.Request[apipb.StorageProgressRequest]) (*connect.Response[apipb.StorageProgressResponse], error)
 	// MigrationFacts returns this node's properties as the target of a VM's migration.
 	MigrationFacts(context.Context, *connect.Request[apipb.MigrationFactsRequest]) (*connect.Response[apipb.MigrationFactsResponse], error)
-	// CheckMove returns what prevents the migration of a VM that runs on this node.
+	// CheckMove returns the problems that would prevent the migration of a VM that runs on this node.
 	CheckMove(context.Context, *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error)
 	// CheckVolume checks a volume that this node coordinates.
 	CheckVolume(context.Context, *connect.Request[apipb.CsvCheckRequest]) (*connect.Response[apipb.CsvCheckResponse], error)
@@ -1614,7 +1614,7 @@ type ClusterServiceClient interface {
 	LiveMigrate(context.Context, *connect.Request[apipb.LiveMigrateRequest]) (*connect.ServerStreamForClient[apipb.MigrationUpdate], error)
 	// QuickMigrate saves a VM and resumes it on another node, and streams the progress.
 	QuickMigrate(context.Context, *connect.Request[apipb.QuickMigrateRequest]) (*connect.ServerStreamForClient[apipb.MigrationUpdate], error)
-	// MigrationCheck returns what prevents a migration, and estimates how long it would take.
+	// MigrationCheck returns the problems that would prevent a migration, and estimates how long it would take.
 	MigrationCheck(context.Context, *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error)
 	// MigrationList lists the running, queued and recently ended migrations.
 	MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error)
@@ -1666,7 +1666,7 @@ type ClusterServiceClient interface {
 	// BackupShow returns the details of one restore point.
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupFetch copies a restore point from a target's archive to the target, which must have no restore
-	// restore points of that VM.
+	// points of that VM.
 	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	// BackupRemove deletes a restore point from its target.
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)
@@ -3702,7 +3702,7 @@ type ClusterServiceHandler interface {
 	LiveMigrate(context.Context, *connect.Request[apipb.LiveMigrateRequest], *connect.ServerStream[apipb.MigrationUpdate]) error
 	// QuickMigrate saves a VM and resumes it on another node, and streams the progress.
 	QuickMigrate(context.Context, *connect.Request[apipb.QuickMigrateRequest], *connect.ServerStream[apipb.MigrationUpdate]) error
-	// MigrationCheck returns what prevents a migration, and estimates how long it would take.
+	// MigrationCheck returns the problems that would prevent a migration, and estimates how long it would take.
 	MigrationCheck(context.Context, *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error)
 	// MigrationList lists the running, queued and recently ended migrations.
 	MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error)
@@ -3754,7 +3754,7 @@ type ClusterServiceHandler interface {
 	// BackupShow returns the details of one restore point.
 	BackupShow(context.Context, *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error)
 	// BackupFetch copies a restore point from a target's archive to the target, which must have no restore
-	// restore points of that VM.
+	// points of that VM.
 	BackupFetch(context.Context, *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error)
 	// BackupRemove deletes a restore point from its target.
 	BackupRemove(context.Context, *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error)

@@ -106,8 +106,8 @@ type KeeperServiceClient interface {
 	Grow(context.Context, *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error)
 	// Format creates a new volume on a LUN.
 	Format(context.Context, *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error)
-	// FenceKey removes another node's key from the volume's LUN, waits until its
-	// writes are over, and, where this node coordinates, forgets that node.
+	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
+	// If this node coordinates the volume, it also evicts that node.
 	FenceKey(context.Context, *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error)
 	// Evict tells a coordinator that a node was fenced by other means, or elsewhere.
 	Evict(context.Context, *connect.Request[keeperpb.EvictRequest]) (*connect.Response[keeperpb.EvictResponse], error)
@@ -386,8 +386,8 @@ type KeeperServiceHandler interface {
 	Grow(context.Context, *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error)
 	// Format creates a new volume on a LUN.
 	Format(context.Context, *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error)
-	// FenceKey removes another node's key from the volume's LUN, waits until its
-	// writes are over, and, where this node coordinates, forgets that node.
+	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
+	// If this node coordinates the volume, it also evicts that node.
 	FenceKey(context.Context, *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error)
 	// Evict tells a coordinator that a node was fenced by other means, or elsewhere.
 	Evict(context.Context, *connect.Request[keeperpb.EvictRequest]) (*connect.Response[keeperpb.EvictResponse], error)
