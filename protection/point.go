@@ -14,7 +14,7 @@ type Consistency string
 
 // The kinds of consistency. With each of them, all disks are of the same moment.
 const (
-	// Crash is like a power cut: the guest knew nothing.
+	// Crash means crash-consistent: the guest was not quiesced, as in a power cut.
 	Crash Consistency = "crash"
 	// Frozen means that the guest's agent had flushed and frozen its file systems.
 	Frozen Consistency = "frozen"
@@ -120,7 +120,7 @@ func (p Point) Disk(name string) (PointDisk, bool) {
 	return PointDisk{}, false
 }
 
-// pointID has no colon, because QEMU would take the name of a backing file for a protocol.
+// pointID allows no colon, because QEMU would interpret such a backing file name as a protocol.
 var pointID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
 // CheckID returns an error if id is not a valid restore point ID.

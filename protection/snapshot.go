@@ -88,9 +88,9 @@ type Image struct {
 	Changed map[string][]Extent
 }
 
-// Progress is how far a job is, in bytes.
+// Progress is a job's progress, in bytes.
 type Progress struct {
-	// Done of Total were read.
+	// Done is the number of bytes read so far, out of Total.
 	Done, Total int64
 	// Written is the number of bytes written to the store or to restored disks.
 	Written int64

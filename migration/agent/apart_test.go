@@ -130,7 +130,7 @@ func (a *apart) end(killed bool) (said []string) {
 	return said
 }
 
-// sentApart is a move from s1 whose agent hangs at a phase and wakes after a while.
+// sentApart runs a migration from s1 whose agent hangs in a phase and resumes after a while.
 func (l *lab) sentApart(phase string) agent.Result {
 	l.t.Helper()
 	a := l.startApart(phase)

@@ -49,7 +49,8 @@ func bitmapsToCarry(ctx context.Context, mon *qmp.Monitor) ([]bitmapAlias, error
 const (
 	// stallTime is how long the remaining memory must stay small before a stall is assumed.
 	stallTime = 500 * time.Millisecond
-	// littleMemory is in bytes. It is more if the link carries more in littlePause.
+	// littleMemory is the threshold for little remaining memory, in bytes. The threshold is higher if the
+	// link carries more within littlePause.
 	littleMemory = 1 << 20
 	littlePause  = 15 * time.Millisecond
 	// anyPause is QEMU's highest downtime-limit, in milliseconds (MAX_MIGRATE_DOWNTIME).
@@ -81,7 +82,7 @@ func (b *bitmapStall) stalled(now time.Time, info qmp.MigrationInfo) bool {
 	return now.Sub(b.since) >= stallTime
 }
 
-// endStall lets QEMU finish a migration that has stalled. After an error the next report tries again.
+// endStall lets QEMU finish a stalled migration. After an error, the next report retries.
 func (s *Source) endStall(ctx context.Context, r report) {
 	if s.bitmaps.stalled(time.Now(), r.info) {
 		_ = s.qmp(ctx, func(m *qmp.Monitor) error {

@@ -27,13 +27,13 @@ func TestCarriages(t *testing.T) {
 		r := l.move(on, migration.Moved, func(s *agent.SourceConfig) { s.Carriage = c })
 		t.Logf("%v: total %v, pause %v, %d KiB in %d rounds", c, r.Total, r.Pause, r.Bytes>>10, r.Rounds)
 		if r.Carriage != c {
-			t.Errorf("it went over as %v and not as %v", r.Carriage, c)
+			t.Errorf("the transfer used %v, want %v", r.Carriage, c)
 		}
 		if c == (migration.Carriage{}) {
 			plain = r.Bytes
 		}
 		if c.Compress && r.Bytes > plain*2/3 {
-			t.Errorf("compressed it took %d bytes, and %d before", r.Bytes, plain)
+			t.Errorf("the compressed transfer took %d bytes, and the earlier one %d", r.Bytes, plain)
 		}
 		l.gone(on)
 		on = l.other(on)
@@ -74,7 +74,7 @@ func TestBandwidthLimit(t *testing.T) {
 	}
 	t.Logf("total %v, %d KiB", r.Total, r.Bytes>>10)
 	if full := time.Duration(float64(r.Bytes) / limit * float64(time.Second)); r.Total < 2*time.Second || r.Total > full {
-		t.Errorf("it took %v; limited all the way it would have taken %v", r.Total, full)
+		t.Errorf("the migration took %v; with the limit throughout it would have taken %v", r.Total, full)
 	}
 }
 

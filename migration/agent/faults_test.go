@@ -327,7 +327,7 @@ func faultTheSourceSAgentDiesAndTheSwitchWasNeverMade(t *testing.T, l *lab) {
 	}
 	l.runs(l.s1, 5)
 	_ = m.Close()
-	l.ended(l.s2, migration.TargetEnded) // after its patience
+	l.ended(l.s2, migration.TargetEnded) // after its timeout
 	l.gone(l.s2)
 }
 
@@ -342,8 +342,8 @@ func faultTargetKilledAfterTheCommit(t *testing.T, l *lab) {
 	l.start(l.s2) // from its disk
 }
 
-// TestTargetThatCannot checks that a migration to an unsuitable target fails before any data is sent.
-func TestTargetThatCannot(t *testing.T) {
+// TestTargetThatCannotReceive checks that a migration to an unsuitable target fails before any data is sent.
+func TestTargetThatCannotReceive(t *testing.T) {
 	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)

@@ -34,7 +34,7 @@ type sink struct {
 func (s *sink) Write(p []byte) (int, error) { return s.Buffer.Write(p) }
 func (s *sink) Read(p []byte) (int, error)  { return s.Buffer.Read(p) }
 
-func TestFramesTakeNotOneByteMore(t *testing.T) {
+func TestFrameReadsNoExtraBytes(t *testing.T) {
 	s := &sink{}
 	hello := &migrationpb.Hello{Migration: "m1", Role: &migrationpb.Hello_Stream{Stream: &migrationpb.Stream{Index: 3}}}
 	if err := writeFrame(s, hello); err != nil {
@@ -91,7 +91,7 @@ func pair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-func TestRelayCarriesBothWaysAndTheEnd(t *testing.T) {
+func TestRelayForwardsBothWaysAndEOF(t *testing.T) {
 	qemu, qemuEnd := pair(t)
 	peer, peerEnd := pair(t)
 	r := &relay{broken: func(err error) { t.Errorf("broken: %v", err) }}
@@ -149,6 +149,6 @@ func TestRelayBreaksAsAWhole(t *testing.T) {
 		t.Errorf("joined to a broken relay: %v", err)
 	}
 	if len(broken) != 0 {
-		t.Error("told twice")
+		t.Error("the failure was reported twice")
 	}
 }

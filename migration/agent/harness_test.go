@@ -200,7 +200,7 @@ func (l *lab) newServer(n *node) *agent.Server {
 		},
 		Finished: func(_ *migrationpb.Offer, o migration.TargetOutcome, _ string) {
 			if q := n.target.Load(); q != nil {
-				_ = q.Close() // let others at the monitor
+				_ = q.Close() // frees the monitor for other clients
 			}
 			n.outcome <- o
 		},
@@ -272,7 +272,7 @@ func (l *lab) decide(id, what string) bool {
 }
 
 func (l *lab) decision(id string) string {
-	what, _ := os.Readlink(filepath.Join(l.common.Root, id)) // none: there was none
+	what, _ := os.Readlink(filepath.Join(l.common.Root, id)) // a missing file means that no outcome was committed
 	return what
 }
 
@@ -297,7 +297,7 @@ func (l *lab) source(from *node, edit func(*agent.SourceConfig)) (*agent.Source,
 	to := l.other(from)
 	m, err := from.host.Lookup(l.t.Context(), machine)
 	if err != nil || m == nil {
-		l.t.Fatalf("the machine is not on %s: %v", from.name, err)
+		l.t.Fatalf("the VM is not on %s: %v", from.name, err)
 	}
 	l.moves++
 	text, err := l.settings.Encode()
@@ -372,7 +372,7 @@ func (l *lab) runs(on *node, n uint64) {
 	}
 	defer m.Close()
 	if s, err := m.Status(l.t.Context()); err == nil && s.Status == qmp.RunStateRunning {
-		l.t.Fatalf("the machine runs on %s too", l.other(on).name)
+		l.t.Fatalf("the VM runs on %s too", l.other(on).name)
 	}
 }
 
@@ -410,10 +410,10 @@ func (l *lab) ended(n *node, want migration.TargetOutcome) {
 	select {
 	case got := <-n.outcome:
 		if got != want {
-			l.t.Errorf("on %s it ended as %v and not as %v", n.name, got, want)
+			l.t.Errorf("the outcome on %s is %v, want %v", n.name, got, want)
 		}
 	case <-time.After(time.Minute):
-		l.t.Fatalf("on %s it never ends", n.name)
+		l.t.Fatalf("the migration on %s never finished", n.name)
 	}
 }
 
@@ -422,7 +422,7 @@ func (l *lab) nothingLost(on *node) guest.Console {
 	l.t.Helper()
 	m, err := on.host.Lookup(l.t.Context(), machine)
 	if err != nil || m == nil {
-		l.t.Fatalf("the machine is not on %s: %v", on.name, err)
+		l.t.Fatalf("the VM is not on %s: %v", on.name, err)
 	}
 	if err := m.Kill(l.t.Context()); err != nil {
 		l.t.Fatal(err)

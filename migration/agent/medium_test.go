@@ -12,9 +12,9 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestMachineMovesWithWhatIsInItsDrive checks that a VM migrates with its current ISO image, even if an
+// TestVMMigratesWithItsISOImage checks that a VM migrates with its current ISO image, even if an
 // ejected image is gone, and that the target still has the drive.
-func TestMachineMovesWithWhatIsInItsDrive(t *testing.T) {
+func TestVMMigratesWithItsISOImage(t *testing.T) {
 	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	first, second := filepath.Join(t.TempDir(), "first.iso"), filepath.Join(t.TempDir(), "second.iso")

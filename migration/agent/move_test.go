@@ -58,7 +58,7 @@ func TestManyMoves(t *testing.T) {
 		on = l.other(on)
 		l.ended(on, migration.TargetRuns)
 		l.runs(on, 2)
-		if i == 2*len(ways) { // everything was there once
+		if i == 2*len(ways) { // warm-up is complete
 			before = l.held()
 		}
 	}

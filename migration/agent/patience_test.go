@@ -33,8 +33,8 @@ func hasty(t *testing.T) (conn, end net.Conn) {
 	return conn, end
 }
 
-// TestTargetThatReadsNothingForAMomentIsNotLost has two targets read nothing for as long
-// as the kernel waits for one of them.
+// TestTargetThatReadsNothingForAMomentIsNotLost makes two targets stop reading for longer than the kernel's
+// timeout on one of the connections.
 func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 	lost, _ := hasty(t)
 	kept, keptEnd := hasty(t)
@@ -59,9 +59,9 @@ func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 	}
 }
 
-// TestLittleWaitsInTheKernel checks that little data is buffered in the kernel, because it would lengthen the
+// TestKernelBuffersLittleUnsentData checks that little data is buffered in the kernel, because it would lengthen the
 // VM's pause.
-func TestLittleWaitsInTheKernel(t *testing.T) {
+func TestKernelBuffersLittleUnsentData(t *testing.T) {
 	waits := func(c net.Conn) int {
 		if err := c.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {
 			t.Fatal(err)

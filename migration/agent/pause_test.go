@@ -10,9 +10,9 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestPauseIsWhatTheGuestShows timestamps a guest's millisecond ticks from outside, and checks that the
+// TestReportedPauseMatchesTheGuest timestamps a guest's millisecond ticks from outside, and checks that the
 // observed pause is no longer than the reported one.
-func TestPauseIsWhatTheGuestShows(t *testing.T) {
+func TestReportedPauseMatchesTheGuest(t *testing.T) {
 	skip.IfShort(t)
 	// The scheduling delay of a tick's thread and its reader on a busy host.
 	const tolerance = 250 * time.Millisecond
@@ -24,10 +24,10 @@ func TestPauseIsWhatTheGuestShows(t *testing.T) {
 		l.runs(on, 5)
 		m, err := on.host.Lookup(t.Context(), machine)
 		if err != nil || m == nil {
-			t.Fatalf("the machine is not on %s: %v", on.name, err)
+			t.Fatalf("the VM is not on %s: %v", on.name, err)
 		}
 		before, after := l.follow(m.ConsolePath()), (*guest.Pulse)(nil)
-		_ = m.Close() // only the path was wanted
+		_ = m.Close() // only the path is needed
 		r := l.move(on, migration.Moved, answering(func(ctx context.Context) (migration.Answer, error) {
 			// The target is complete and does not run yet.
 			after = l.follow(to.target.Load().ConsolePath())
@@ -46,7 +46,7 @@ func TestPauseIsWhatTheGuestShows(t *testing.T) {
 			t.Fatalf("the last tick came at %v, the next at %v", last, first)
 		}
 		if r.Pause+tolerance < shown {
-			t.Errorf("a pause of %v is told, the guest shows %v", r.Pause, shown)
+			t.Errorf("the reported pause is %v, but the guest shows %v", r.Pause, shown)
 		}
 		on = to
 	}

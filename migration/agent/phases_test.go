@@ -101,7 +101,7 @@ func (l *lab) trying(p phase, edit func(*agent.SourceConfig), do func(), run fun
 		}
 		l.t.Logf("it was not seen to %s: %v, %s", p.name, r.Outcome, r.Reason)
 	}
-	l.t.Fatal("nothing was done to it")
+	l.t.Fatal("the fault was never injected")
 	return agent.Result{}
 }
 
@@ -109,7 +109,7 @@ func (l *lab) trying(p phase, edit func(*agent.SourceConfig), do func(), run fun
 // loaded target waits for a silent source.
 const hang = 10 * time.Second
 
-// hung lets that time pass.
+// hung sleeps for the duration of a hang.
 func (l *lab) hung() {
 	select {
 	case <-l.t.Context().Done():
@@ -165,7 +165,7 @@ func (m *moving) fill() {
 
 func (m *moving) filler() string { return filepath.Join(m.disk, "someones") }
 
-// hangQEMU has the source's QEMU hang, and wake.
+// hangQEMU freezes the source's QEMU and resumes it later.
 func (m *moving) hangQEMU() {
 	_ = syscall.Kill(m.pid, syscall.SIGSTOP)
 	time.AfterFunc(hang, func() { _ = syscall.Kill(m.pid, syscall.SIGCONT) }) // the process may have been killed
@@ -251,7 +251,7 @@ func (l *lab) broken(b breakage, p phase) (restarted bool) {
 	l.tidy(l.other(on))
 	if restarted = !l.left(on); restarted {
 		if !b.ends {
-			l.t.Errorf("the machine has lost its memory: no process of it is left on %s, which owns it", on.name)
+			l.t.Errorf("the VM has lost its memory: it has no process on its owner %s", on.name)
 		}
 		l.start(on)
 	}

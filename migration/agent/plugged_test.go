@@ -12,9 +12,9 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// TestMachineMovesWithTheDisksThatItHas checks that a VM migrates with its current disks, including
+// TestVMMigratesWithHotPluggedDisks checks that a VM migrates with its current disks, including
 // hot-plugged ones.
-func TestMachineMovesWithTheDisksThatItHas(t *testing.T) {
+func TestVMMigratesWithHotPluggedDisks(t *testing.T) {
 	skip.IfShort(t)
 	l := newLab(t, guest.Options{})
 	l.start(l.s1)
@@ -66,7 +66,7 @@ func (l *lab) hasDisks(m *vm.Machine, want []string) vm.Settings {
 		got = append(got, d.Path)
 	}
 	if err != nil || !slices.Equal(got, want) {
-		l.t.Fatalf("it has the disks %q, want %q: %v", got, want, err)
+		l.t.Fatalf("the VM has the disks %q, want %q: %v", got, want, err)
 	}
 	if err := m.Close(); err != nil {
 		l.t.Fatal(err)

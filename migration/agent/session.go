@@ -35,7 +35,7 @@ type session struct {
 	relay   *relay
 	wg      sync.WaitGroup
 	watch   *watcher // set with qemu
-	// carriage is the agreed way of transfer, set before Prepared is reported.
+	// carriage holds the negotiated transfer options, set before Prepared is reported.
 	carriage migration.Carriage
 
 	mu struct {
@@ -210,7 +210,7 @@ func (t *session) prepare(ctx context.Context) {
 	t.tell(migration.Prepared{})
 }
 
-// setUp configures QEMU for the offered way of transfer, or for a simpler one.
+// setUp configures QEMU for the offered transfer options, or for simpler ones.
 func (t *session) setUp(ctx context.Context, mon *qmp.Monitor) error {
 	want, err := carriageIn(t.offer.GetCarriage())
 	if err != nil {

@@ -29,9 +29,9 @@ type SourceConfig struct {
 	Machine QEMU
 	// Dial opens a connection to the target's Server.
 	Dial func(ctx context.Context) (net.Conn, error)
-	// Switch proposes that ownership passes to the target and returns the result; an error belongs
-	// to AnswerUnknown. It is called again after that, and must then propose nothing new if the
-	// first proposal is committed. AnswerRefused must be final, as package migration says.
+	// Switch proposes the transfer of ownership to the target and returns the result; an error accompanies
+	// AnswerUnknown. Switch is then called again, and must propose nothing new if the first proposal was
+	// committed. AnswerRefused must be final, as package migration requires.
 	Switch func(ctx context.Context) (migration.Answer, error)
 	// Turn blocks, without a timeout, until the copy may begin. It is called once the target is ready. An
 	// error aborts the migration. If Turn is nil, the copy begins immediately.
@@ -43,7 +43,7 @@ type SourceConfig struct {
 	// Carriage holds the options for transferring the VM's memory. If the target does not support them,
 	// simpler options are used.
 	Carriage migration.Carriage
-	// Note is called with messages about remedies and the way of transfer; may be nil.
+	// Note is called with messages about corrective measures and transfer options; may be nil.
 	Note func(text string)
 	// TrustQEMU copies the memory of a running VM even if QEMU is known to lose some changes. It is for
 	// measurements.

@@ -40,7 +40,7 @@ func TestTurn(t *testing.T) {
 		}},
 		{"the target's process is killed", func(t *testing.T, l *lab) {
 			l.turn(migration.Stayed, func(ctx context.Context) error {
-				// The turn may be over before that has cleared up.
+				// The turn may finish before the cleanup does.
 				if err := l.s2.target.Load().Machine.Kill(t.Context()); err != nil {
 					t.Error(err)
 				}
@@ -59,7 +59,7 @@ func TestTurn(t *testing.T) {
 				return nil
 			})
 			if took := time.Since(began) - waited; r.Total > took {
-				t.Errorf("it took %v and waited for %v; %v is told", took, waited, r.Total)
+				t.Errorf("the migration took %v and waited for %v; the reported duration is %v", took, waited, r.Total)
 			}
 			l.ended(l.s2, migration.TargetRuns)
 			l.gone(l.s1)
@@ -72,7 +72,7 @@ func TestTurn(t *testing.T) {
 	}
 }
 
-// turn is a move from s1 whose target is ready and whose turn comes with f.
+// turn runs a migration from s1 whose target is ready, with f as its Turn function.
 func (l *lab) turn(want migration.Outcome, f func(context.Context) error) agent.Result {
 	l.t.Helper()
 	return l.move(l.s1, want, func(c *agent.SourceConfig) { c.Turn = f })

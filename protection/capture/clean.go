@@ -110,7 +110,7 @@ func removeNodes(ctx context.Context, q *qmp.Monitor) error {
 		return err
 	}
 	nodes, err := q.QueryTrackedNodes(ctx)
-	for _, prefix := range []string{snapshotPrefix, filterPrefix, scratchPrefix, viaPrefix} { // each uses the next
+	for _, prefix := range []string{snapshotPrefix, filterPrefix, scratchPrefix, viaPrefix} { // each node depends on the next
 		for _, n := range nodes {
 			rest, ours := strings.CutPrefix(n.Name, prefix)
 			if err == nil && ours && n.Device != "" {

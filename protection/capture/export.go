@@ -22,7 +22,8 @@ import (
 const (
 	// releaseEvery is the number of bytes read after which QEMU is allowed to stop preserving them.
 	releaseEvery = 64 << 20
-	// maxExtents limits the memory for the extents of a disk to 64 MiB. After so many, all the rest is read.
+	// maxExtents limits the memory for a disk's extents to 64 MiB. Beyond that many extents, the rest of the
+	// disk is read in full.
 	maxExtents = 4 << 20
 	// statusSize is the number of bytes that QEMU scans for holes in one request. It serves no disk I/O
 	// meanwhile.
@@ -56,7 +57,7 @@ type disk struct {
 	conn, scratchConn, topConn net.Conn
 	// preserved reads the export of the scratch file, and live reads the export of the top node.
 	client, preserved, live *nbd.Client
-	released                int64 // all before this offset
+	released                int64 // all data before this offset is released
 	last                    int64 // the end of the last extent
 }
 
@@ -68,7 +69,7 @@ func (d *disk) filtered() bool { return d.scratch != "" && d.verifyJobs == nil }
 // considers only the top layer (cbw_co_snapshot_block_status in block/copy-before-write.c).
 func (d *disk) needsScratchMap() bool { return d.filtered() && d.changesOn == "" }
 
-// privateSocket is a listening socket that only root can reach, until remove takes its name away.
+// privateSocket returns a listening socket that only root can reach, until remove unlinks it.
 func privateSocket() (f *os.File, path string, remove func(), err error) {
 	dir, err := os.MkdirTemp(tempdir.Usable(), "quorate-backup-")
 	if err != nil {
@@ -234,7 +235,7 @@ func (d *disk) scan(ctx context.Context, changed bool) (list []protection.Extent
 		if d.scratch != "" {
 			continue
 		}
-		// No guest waits for this QEMU, so an empty part is crossed in long steps.
+		// No guest waits for this QEMU, so empty ranges are scanned in large steps.
 		if most = statusSize; len(list) == 0 || list[len(list)-1].End() <= at-statusSize {
 			most, at = nbd.MaxRequest, d.nextData(at)
 		}
@@ -269,7 +270,7 @@ func (d *disk) Read(ctx context.Context, b []byte, offset int64) error {
 	return d.check(err)
 }
 
-// release lets the guest write before an offset at full speed.
+// release stops preserving the blocks before an offset, so that the guest can write there at full speed.
 func (d *disk) release(ctx context.Context, until int64) error {
 	until = until / protection.BlockSize * protection.BlockSize // QEMU 7.2 aborts on a part of a cluster
 	for d.filtered() && d.released < until {

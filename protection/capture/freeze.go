@@ -14,7 +14,8 @@ import (
 const (
 	// answerTimeout is the timeout for the first response, before anything is frozen.
 	answerTimeout = 5 * time.Second
-	// freezeTimeout is long because the guest flushes its caches first, and Windows asks its applications.
+	// freezeTimeout is long because the guest flushes its caches first, and Windows also quiesces its
+	// applications.
 	freezeTimeout = time.Minute
 	thawTimeout   = time.Minute
 	// thawAgain is the pause between two attempts to thaw.
@@ -43,7 +44,7 @@ func (f *freezer) hangUp() {
 	f.agent = nil
 }
 
-// ask connects if it must. After an error the next request has a new connection.
+// ask sends a request, connecting first if necessary. After an error the next request uses a new connection.
 func (f *freezer) ask(ctx context.Context, within time.Duration, do func(context.Context) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

@@ -155,7 +155,7 @@ func TestRealGuest(t *testing.T) {
 	must(t, err)
 	must(t, c.Ping(t.Context()))
 	if p := l.backUp(l.source(), protection.Bitmap); p.Consistency != protection.Crash || p.Warning == "" {
-		t.Errorf("without an answer of the agent, the point is %s (%s)", p.Consistency, p.Warning)
+		t.Errorf("without a response from the agent, the restore point is %s (%s)", p.Consistency, p.Warning)
 	}
 	c.Close()
 	began := time.Now()

@@ -186,7 +186,7 @@ func (l *lab) equal(p protection.Point, want string) {
 	}
 }
 
-// io makes the device of a disk carry out a command of qemu-io, as if its guest had asked.
+// io runs a qemu-io command on a disk's device, simulating guest I/O.
 func (l *lab) io(disk int, format string, args ...any) {
 	l.t.Helper()
 	device := fmt.Sprintf("disk%d-dev", l.settings.DiskNumber(disk))

@@ -30,7 +30,7 @@ func (l *lab) off() protection.Source {
 	return capture.OffBy("qemu-system-x86_64", disks, map[string][]byte{"settings.yaml": []byte("name: mail")})
 }
 
-func TestMachineThatIsOff(t *testing.T) {
+func TestStoppedVM(t *testing.T) {
 	l := newLab(t, t.TempDir(), vm.Hardware{})
 	l.addDisk("top.qcow2", "qcow2", vm.SCSI, 16<<20)
 	in := func(file string) string { return filepath.Join(l.folder, file) }
@@ -41,7 +41,7 @@ func TestMachineThatIsOff(t *testing.T) {
 	l.scribble()
 	l.equal(l.backUp(l.source(), protection.Full), l.now())
 	if _, err := l.write(l.off()); !errors.Is(err, capture.ErrInUse) {
-		t.Errorf("while it runs: %v", err)
+		t.Errorf("while the VM runs: %v", err)
 	}
 	l.scribble()
 	moment := l.now()
@@ -55,13 +55,13 @@ func TestMachineThatIsOff(t *testing.T) {
 		"ran":  func() { l.start(); l.scribble(); must(t, l.m.Quit(t.Context())) },
 	} {
 		if _, err := l.write(then(l.off(), meanwhile)); !errors.Is(err, capture.ErrInUse) {
-			t.Errorf("the machine %s: %v", what, err)
+			t.Errorf("the VM %s: %v", what, err)
 		}
 		must(t, l.m.Kill(t.Context()))
 	}
 }
 
-// TestImageOpensNoOtherFile: an image that names other files gets none of them.
+// TestImageOpensNoOtherFile checks that files which an image refers to are never opened.
 func TestImageOpensNoOtherFile(t *testing.T) {
 	l := newLab(t, t.TempDir(), vm.Hardware{})
 	secret, image := filepath.Join(l.folder, "secret"), filepath.Join(l.folder, "image")
@@ -83,7 +83,7 @@ func TestImageOpensNoOtherFile(t *testing.T) {
 	}
 }
 
-// TestThinDiskThatIsOff has data at the edges of the steps in which holes are crossed.
+// TestThinDiskThatIsOff puts data at the boundaries of the steps in which holes are scanned.
 func TestThinDiskThatIsOff(t *testing.T) {
 	const size, block = 1 << 40, protection.BlockSize
 	l := newLab(t, t.TempDir(), vm.Hardware{})

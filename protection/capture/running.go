@@ -101,7 +101,7 @@ func (s *running) Moment() protection.Moment { return s.moment }
 func (s *running) Disks() []protection.Disk { return asDisks(s.disks) }
 
 func (s *running) take(ctx context.Context, base protection.Base) error {
-	// An agent that has died must not prevent backups for ever.
+	// A dead guest agent must not prevent backups forever.
 	if err := removeSnapshot(ctx, s.machine); err != nil {
 		return err
 	}
@@ -166,7 +166,8 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 		if err := addScratch(ctx, q, s.machine.Folder(), i, d.size, backing); err != nil {
 			return err
 		}
-		// It begins a little before the snapshot, which only makes the next one read a little more.
+		// The bitmap starts slightly before the snapshot, which only makes the next backup read a little
+		// more.
 		record = append(record, qmp.AddBitmap(top.Name, newBitmap(bitmapName(s.o.Series, s.moment.Mark), d.size)))
 	}
 	return q.Transaction(ctx, record...)

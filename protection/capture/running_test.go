@@ -23,9 +23,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestPointHasItsMoment checks that a restore point has the data as of its snapshot, while disks of all kinds
+// TestRestorePointMatchesSnapshotTime checks that a restore point has the data as of its snapshot, while disks of all kinds
 // are being written.
-func TestPointHasItsMoment(t *testing.T) { withEachQEMU(t, pointHasItsMoment) }
+func TestRestorePointMatchesSnapshotTime(t *testing.T) { withEachQEMU(t, pointHasItsMoment) }
 
 func pointHasItsMoment(t *testing.T, restricted bool) {
 	l := newLab(t, t.TempDir(), vm.Hardware{Firmware: vm.UEFI})
@@ -43,7 +43,7 @@ func pointHasItsMoment(t *testing.T, restricted bool) {
 		return p
 	}
 	if p := check(l.source(), protection.Full); p.Disks[0].Read > 5<<20 || p.Disks[2].Read > 5<<20 {
-		t.Errorf("it reads the holes: %+v", p.Disks)
+		t.Errorf("the backup read the holes: %+v", p.Disks)
 	}
 	check(l.source(), protection.Bitmap)
 
@@ -68,7 +68,7 @@ func pointHasItsMoment(t *testing.T, restricted bool) {
 	must(t, capture.Forget(t.Context(), l.m, other.Series))
 	check(l.source(), protection.Bitmap)
 	if status, err := l.m.Status(t.Context()); err != nil || status.Running || l.bitmaps() != len(l.settings.Disks) {
-		t.Errorf("the paused machine is %+v with %d bitmaps: %v", status, l.bitmaps(), err)
+		t.Errorf("the paused VM is %+v with %d bitmaps: %v", status, l.bitmaps(), err)
 	}
 
 	must(t, l.m.Quit(t.Context()))
@@ -77,7 +77,7 @@ func pointHasItsMoment(t *testing.T, restricted bool) {
 	check(l.source(), protection.Compare)
 }
 
-// TestChangesAtTheBeginningOfARequest has the cases that QEMU 7.2 gets wrong by itself.
+// TestChangesAtTheBeginningOfARequest covers the cases that QEMU 7.2 gets wrong without our workaround.
 func TestChangesAtTheBeginningOfARequest(t *testing.T) {
 	for _, meanwhile := range []string{"write -q -P 2 0 128k", "discard -q 0 128k"} {
 		l := newLab(t, t.TempDir(), vm.Hardware{})
@@ -88,7 +88,7 @@ func TestChangesAtTheBeginningOfARequest(t *testing.T) {
 	}
 }
 
-func TestWhatWasReadIsNotPreserved(t *testing.T) {
+func TestReadBlocksAreNotPreserved(t *testing.T) {
 	l := newLab(t, t.TempDir(), vm.Hardware{})
 	l.start()
 	l.io(0, "write -q -P 1 0 8M")
@@ -181,7 +181,7 @@ func (d dying) Folder() string {
 	}
 }
 
-// dyingAfter forwards commands, with their descriptors, until last says that one was the last.
+// dyingAfter forwards commands, with their descriptors, until last returns true.
 func (l *lab) dyingAfter(last func(command string) bool) dying {
 	if l.proxy != nil { // the spare monitor serves one client
 		l.proxy.q.Close()
@@ -262,14 +262,14 @@ func cleanRemovesWhatAnyCrashLeaves(t *testing.T, restricted bool) {
 		}
 	}
 	if paused < 5 {
-		t.Errorf("only %d crashes left the machine paused", paused)
+		t.Errorf("only %d crashes left the VM paused", paused)
 	}
 	l.equal(l.backUp(l.source(), protection.Bitmap), l.now())
 
 	must(t, l.m.Pause(t.Context()))
 	must(t, capture.Clean(t.Context(), l.m))
 	if status, _ := l.m.Status(t.Context()); status.Running {
-		t.Error("it resumes a machine that somebody else has paused")
+		t.Error("a VM that was paused for another reason was resumed")
 	}
 }
 
@@ -289,7 +289,8 @@ func TestFullVolumeBreaksOnlyTheBackup(t *testing.T) {
 	l.start()
 	before := l.inside()
 	l.io(0, "write -q -P 1 0 40M")
-	// All at once, faster than the space is looked at; io fails the test if the guest's write fails.
+	// Write everything at once, faster than the free space is polled. io fails the test if the guest's write
+	// fails.
 	if _, err := l.write(then(l.source(), func() { l.io(0, "write -q -P 2 0 40M") })); err == nil || !strings.Contains(err.Error(), "space") {
 		t.Errorf("with a full volume: %v", err)
 	}
@@ -303,7 +304,7 @@ func TestFullVolumeBreaksOnlyTheBackup(t *testing.T) {
 	l.equal(l.backUp(l.source(), protection.Full), l.now())
 }
 
-func TestEndOfTheMachineFailsTheBackup(t *testing.T) { withEachQEMU(t, endOfTheMachineFailsTheBackup) }
+func TestVMExitFailsTheBackup(t *testing.T) { withEachQEMU(t, endOfTheMachineFailsTheBackup) }
 
 func endOfTheMachineFailsTheBackup(t *testing.T, restricted bool) {
 	l := newLab(t, t.TempDir(), vm.Hardware{})
@@ -313,6 +314,6 @@ func endOfTheMachineFailsTheBackup(t *testing.T, restricted bool) {
 	_, err := l.write(then(l.source(), func() { must(t, l.m.Kill(t.Context())) }))
 	points, _ := l.store.List(t.Context(), name)
 	if left, _ := filepath.Glob(filepath.Join(l.folder, ".backup*")); err == nil || len(points)+len(left) > 0 {
-		t.Errorf("%v; it leaves %v and %v", err, points, left)
+		t.Errorf("%v; leftovers: %v and %v", err, points, left)
 	}
 }

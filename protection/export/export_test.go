@@ -143,7 +143,7 @@ func TestFolder(t *testing.T) {
 	folder := mount(t, all)
 	disk, overlay := filepath.Join(folder, "disk0.raw"), filepath.Join(t.TempDir(), "overlay")
 	if got, err := os.ReadFile(disk); err != nil || !bytes.Equal(got, content) {
-		t.Errorf("it reads differently: %v", err)
+		t.Errorf("the data read differs from the image: %v", err)
 	}
 	if _, err := os.ReadFile(filepath.Join(folder, "disk1.raw")); !errors.Is(err, syscall.EIO) {
 		t.Errorf("a damaged disk: %v", err)

@@ -41,7 +41,7 @@ const (
 	maxClients = 32
 	// maxOption is the size of the largest option, in bytes.
 	maxOption = 64 << 10
-	// handshakeTimeout keeps a client that says nothing from taking a place for ever.
+	// handshakeTimeout keeps a silent client from occupying a connection slot forever.
 	handshakeTimeout = 30 * time.Second
 )
 
@@ -92,7 +92,7 @@ type client struct {
 	images []protection.Image
 
 	noZeroes, structured bool
-	// contexts were chosen for contextsOf; their numbers are their indexes.
+	// contexts are the metadata contexts selected for the export contextsOf; their IDs are their indexes.
 	contexts   []string
 	contextsOf *protection.Image
 	image      *protection.Image

@@ -32,11 +32,11 @@ type Remote struct {
 	// Endpoint is the address of the server, as in https://s3.example.com; empty for Amazon's.
 	Endpoint, Region     string
 	AccessKey, SecretKey string
-	// Rate is the most that is transferred in a second, in bytes; 0: no limit.
+	// Rate is the transfer limit in bytes per second; 0 means no limit.
 	Rate int64
 }
 
-// address has the rules for the names of buckets (Amazon S3 User Guide, "Bucket naming rules").
+// address matches a URL with a valid bucket name (Amazon S3 User Guide, "Bucket naming rules").
 var address = regexp.MustCompile(`^(?i:s3)://([a-z0-9][a-z0-9.-]{1,61}[a-z0-9])(/[^\x00-\x1f]*)?$`)
 
 // Validate checks the settings without contacting the server.

@@ -73,7 +73,8 @@ func TestPrivateCA(t *testing.T) {
 	roundTrip(t, server.URL, "data")
 }
 
-// TestProxy names an endpoint at which nothing listens. Go uses no proxy for loopback addresses, so it is the unspecified one.
+// TestProxy uses an endpoint on which nothing listens. Go bypasses the proxy for loopback addresses, so the
+// endpoint has the unspecified address.
 func TestProxy(t *testing.T) {
 	proxy := httptest.NewServer(lockedBucket(t))
 	defer proxy.Close()

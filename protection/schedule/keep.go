@@ -20,7 +20,7 @@ const maxKept = 9999
 // rule is one part of a Keep.
 type rule struct {
 	count *int
-	// words are its units; the first is written.
+	// words are the accepted names of the rule's unit; the first is used for output.
 	words string
 	// period identifies the period that contains a time. If it is nil, each restore point is its own period.
 	period func(time.Time) [3]int
@@ -35,7 +35,7 @@ func (k *Keep) rules() []rule {
 		}},
 		{&k.Days, "d day days daily д дн день дня дней", func(t time.Time) [3]int { return [3]int{t.Year(), t.YearDay()} }},
 		{&k.Weeks, "w wk week weeks weekly н нед неделя недели недель", func(t time.Time) [3]int {
-			y, w := t.ISOWeek() // from Monday on
+			y, w := t.ISOWeek() // weeks start on Monday
 			return [3]int{y, w}
 		}},
 		{&k.Months, "m mo mon month months monthly м мес месяц месяца месяцев", func(t time.Time) [3]int { return [3]int{t.Year(), int(t.Month())} }},

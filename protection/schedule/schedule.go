@@ -146,11 +146,11 @@ type Verdict int
 
 // The verdicts.
 const (
-	// Wait: the latest slot was dealt with, or there is none yet.
+	// Wait means that the latest slot was handled, or that there is no slot yet.
 	Wait Verdict = iota
 	// Due means that a backup should start now.
 	Due
-	// Missed: a slot has passed, and was not dealt with.
+	// Missed means that a slot has passed without being handled.
 	Missed
 )
 

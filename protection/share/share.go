@@ -47,7 +47,7 @@ func (s Share) source() string {
 	return s.Host + ":" + s.Path
 }
 
-// String is the form that Parse reads.
+// String returns the format that Parse reads.
 func (s Share) String() string {
 	return (&url.URL{Scheme: "nfs", Host: strings.TrimSuffix(net.JoinHostPort(s.Host, s.Port), ":"+usualPort), Path: s.Path}).String()
 }

@@ -17,7 +17,7 @@ import (
 type Archive interface {
 	// Indexes returns the subdirectories of folder that contain an index.json.
 	Indexes(ctx context.Context, folder string) ([]string, error)
-	// Put stores a file, whole or not at all, and Get writes one to a new file.
+	// Put stores a file atomically, and Get downloads a stored file to a new local file.
 	Put(ctx context.Context, name string, from *os.File) error
 	Get(ctx context.Context, name string, to *os.File) error
 }
@@ -77,7 +77,8 @@ func (s *Store) Archive(ctx context.Context, machine string, to Archive) ([]stri
 	})
 }
 
-// namesFolder has, as NAME/DIRECTORY/index.json, the owner file of each directory that is not named like its VM.
+// namesFolder holds, as NAME/DIRECTORY/index.json, the owner file of each directory that is not named after
+// its VM.
 const namesFolder = ".names"
 
 // archiveName lets ArchivedDirectories find the directory by the present name of its VM.

@@ -39,7 +39,7 @@ func bucket(t *testing.T) rclone.Remote {
 	return rclone.Remote{URL: "s3://backups/площадка 1", Endpoint: server.URL, AccessKey: "access", SecretKey: "secret"}
 }
 
-// breaking is an archive whose line breaks after some files.
+// breaking is an archive whose connection fails after a number of files.
 type breaking struct {
 	store.Archive
 	left atomic.Int32
@@ -58,7 +58,7 @@ func TestArchive(t *testing.T) {
 	archives := func(want ...string) {
 		t.Helper()
 		if copied, err := g.Archive(t.Context(), name, s3); err != nil || !slices.Equal(copied, want) {
-			t.Fatalf("it copies %v, want %v: %v", copied, want, err)
+			t.Fatalf("Archive copied %v, want %v: %v", copied, want, err)
 		}
 	}
 	fetches := func(id string) {
@@ -67,7 +67,7 @@ func TestArchive(t *testing.T) {
 		far.machine, far.recipients, far.identities = g.machine, g.recipients, g.identities
 		must(t, far.Fetch(t.Context(), name, id, s3))
 		if far.allRestore(); fmt.Sprint(far.ids()) != "["+id+"]" {
-			t.Errorf("it has fetched %v", far.ids())
+			t.Errorf("Fetch copied %v", far.ids())
 		}
 	}
 	g.backUp("a")

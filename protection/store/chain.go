@@ -16,7 +16,7 @@ import (
 
 // Limits on the length of a chain, after which a full backup is written.
 const (
-	// maxChain is the most that are open at once; qemu-img opens them recursively.
+	// maxChain is the maximum number of images that are open at once; qemu-img opens them recursively.
 	maxChain = 400
 	// maxEncryptedChain is short because encrypted restore points cannot be merged: their space is freed only
 	// when the whole chain is removed.
@@ -29,7 +29,7 @@ var errLongChain = fmt.Errorf("its chain has more than %d restore points, or a l
 type chains struct {
 	job *job
 	dir dir
-	// identities decrypt the images; without them, images are taken to be plain.
+	// identities decrypt the images; without them, images are assumed to be unencrypted.
 	identities []age.Identity
 	openFiles
 }
@@ -62,7 +62,7 @@ type link struct {
 
 func (l link) name(suffix string) string { return path.Join(l.point.ID, l.disk.File+suffix) }
 
-// links follows the parents of a disk in the indexes, from its own point.
+// links follows a disk's parents through the indexes, starting at its own restore point.
 func (c *chains) links(p protection.Point, disk protection.PointDisk) ([]link, error) {
 	all := []link{{p, disk}}
 	for at := disk; at.Parent != ""; {

@@ -16,7 +16,7 @@ func timeInID(id string) (time.Time, bool) {
 	return t, err == nil
 }
 
-// looksLikePoint distinguishes a point without a valid index from a directory of another program.
+// looksLikePoint distinguishes a restore point without a valid index from another program's directory.
 func (d dir) looksLikePoint(id string) bool {
 	files, err := fs.ReadDir(d.FS(), id)
 	if err != nil {

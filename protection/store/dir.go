@@ -98,7 +98,7 @@ func (d dir) replace(j *job, name string, fill func(*output) error) error {
 		err = d.move(j, temporary, name)
 	}
 	if err != nil {
-		_ = d.Remove(temporary) // otherwise the next Remove does
+		_ = d.Remove(temporary) // on failure, the next Remove cleans up
 	}
 	return err
 }

@@ -18,7 +18,7 @@ import (
 	"filippo.io/age"
 )
 
-// Files of an encrypted point. An image is in two parts, because its header is known last.
+// Files of an encrypted restore point. An image is stored in two parts, because its header is known last.
 const (
 	ageSuffix  = ".age"
 	headSuffix = ".1" + ageSuffix
@@ -30,7 +30,7 @@ const (
 // encryption holds the recipients of new restore points. The zero value means no encryption.
 type encryption struct {
 	recipients []age.Recipient
-	// sumsKey follows from the public keys, which the nodes know and the target does not.
+	// sumsKey is derived from the public keys, which the nodes know and the target does not.
 	sumsKey []byte
 }
 
@@ -91,7 +91,7 @@ func identitiesFor(p protection.Point, text string) ([]age.Identity, error) {
 		lines[i] = strings.TrimSpace(lines[i])
 	}
 	identities, err := age.ParseIdentities(strings.NewReader(strings.Join(lines, "\n")))
-	if err != nil { // its text could show a part of the key
+	if err != nil { // the error's text could reveal part of the key
 		return nil, fmt.Errorf("%w: the key must be a file of age-keygen, with a line that begins with AGE-SECRET-KEY-", ErrNeedsKey)
 	}
 	return identities, nil

@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fullTarget has the points a, b and c, each of which replaces 20 blocks of the one before and adds 20, and no free space.
+// fullTarget returns a target without free space that has the restore points a, b and c. Each replaces 20
+// blocks of its predecessor and adds 20.
 func fullTarget(t *testing.T) *target {
 	t.Helper()
 	dir := t.TempDir()

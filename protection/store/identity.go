@@ -19,8 +19,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ownerFile is in the directory of a VM, and says which VM that is. A directory is never renamed, because an archive
-// has copies under its name.
+// ownerFile is the file in a VM's directory that identifies the VM. A directory is never renamed, because an
+// archive has copies under its name.
 const ownerFile = ".machine.json"
 
 // settingsFile is the small file with the settings of the VM.

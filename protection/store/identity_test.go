@@ -16,7 +16,7 @@ import (
 	"quorate/protection/store"
 )
 
-// sourceOf is source for a VM with a UUID.
+// sourceOf is like source, for a VM with a UUID.
 func (g *target) sourceOf(uuid, id string) protection.Source {
 	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
 		s, err := g.source(id)(ctx, base)

@@ -32,7 +32,7 @@ const maxIndex = 1 << 20
 // diskFile matches valid values of PointDisk.File.
 var diskFile = regexp.MustCompile(`^disk\d{1,4}$`)
 
-// damaged marks an error of a file that should be there.
+// damaged wraps an error about a required file in ErrDamaged.
 func damaged(name string, err error) error { return fmt.Errorf("%w: %s: %w", ErrDamaged, name, err) }
 
 // index reads the index of a restore point, even a removed one. The directory names override the names in the

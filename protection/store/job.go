@@ -33,7 +33,8 @@ type job struct {
 	active atomic.Int64
 	// atSource is set while the job waits for a VM's disk.
 	atSource atomic.Bool
-	// paid is the time at which the data read so far is within the rate limit. One goroutine reads at a time.
+	// paid is the time at which the data read so far complies with the rate limit. Only one goroutine reads
+	// at a time.
 	paid time.Time
 
 	mu struct {
@@ -95,7 +96,7 @@ func runJob[T any](ctx context.Context, s *Store, pace Pace, do func(*job) (T, e
 	}
 }
 
-// runInTarget is watch for work that needs the open target, and keeps nothing open.
+// runInTarget runs a job on the open target, for work that leaves no file open.
 func runInTarget[T any](ctx context.Context, s *Store, pace Pace, do func(*job, dir) (T, error)) (T, error) {
 	return runJob(ctx, s, pace, func(j *job) (zero T, err error) {
 		d, err := s.open()
@@ -133,7 +134,7 @@ func (j *job) allow(more time.Duration, do func() error) error {
 	return do()
 }
 
-// maxBurst is for how long a job that was held up may exceed its rate to catch up.
+// maxBurst is how long a delayed job may exceed its rate to catch up.
 const maxBurst = 100 * time.Millisecond
 
 // throttle waits until so many more bytes are within the rate.

@@ -24,8 +24,8 @@ func (s *Store) Init(ctx context.Context) error {
 	return err
 }
 
-// Identify is Init, and returns the target's ID for Options.ID. created reports that the directory was not a target before.
-// The ID is empty for a target from before IDs existed that is read-only or full.
+// Identify is like Init, and returns the target's ID for Options.ID. created reports that the directory was
+// not a target before. The ID is empty for a read-only or full target that predates IDs.
 func (s *Store) Identify(ctx context.Context) (id string, created bool, err error) {
 	type result struct {
 		id      string

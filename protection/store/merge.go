@@ -174,13 +174,13 @@ type inPlace struct {
 	job *job
 }
 
-// ReadAt counts as progress, because a large image has many tables.
+// ReadAt records progress, because a large image has many tables to read.
 func (f inPlace) ReadAt(b []byte, at int64) (int, error) {
 	f.job.activeNow()
 	return f.File.ReadAt(b, at)
 }
 
-// Sync is a step of the job.
+// Sync records progress for the job.
 func (f inPlace) Sync() error {
 	if err := f.File.Sync(); err != nil {
 		return err

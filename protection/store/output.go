@@ -11,9 +11,8 @@ import (
 const (
 	// writeBuffer is how much is written at once, in bytes.
 	writeBuffer = 1 << 20
-	// syncEvery is how much of a file may wait in the node's memory, in bytes. If a slow target let
-	// it grow, the kernel would throttle other writers too. A target must take this much within
-	// Options.Stall.
+	// syncEvery limits a file's dirty data in the page cache, in bytes. If a slow target let it grow, the
+	// kernel would throttle other writers too. A target must accept this much within Options.Stall.
 	syncEvery = 16 << 20
 )
 
@@ -21,7 +20,7 @@ const (
 type output struct {
 	job      *job
 	file     *os.File
-	at       int64 // where buffer belongs
+	at       int64 // the file offset of buffer
 	buffer   []byte
 	unsynced int64
 }
@@ -82,5 +81,5 @@ func (o *output) finish(err error) error {
 	return errors.Join(err, o.file.Close())
 }
 
-// uncache frees the node's memory of a file, so that the next read comes from the target.
-func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) } // only advice
+// uncache evicts a file from the page cache, so that the next read comes from the target.
+func uncache(f *os.File) { _ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) } // only a hint to the kernel

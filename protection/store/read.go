@@ -18,7 +18,7 @@ import (
 // Reading identifies a restore point to read.
 type Reading struct {
 	Machine, ID string
-	// Identities is the text of a file with private keys of age, for an encrypted point.
+	// Identities is the content of a file with age private keys, for an encrypted restore point.
 	Identities string
 	Pace
 }
@@ -96,7 +96,7 @@ func (c *chains) sumsOf(p protection.Point, disk protection.PointDisk) (sums, er
 	return c.sums(links)
 }
 
-// countData makes the data of the disks the total of the progress.
+// countData sets the progress total to the amount of data on the disks.
 func (p *reader) countData() error {
 	for _, d := range p.disks {
 		data, err := d.sums.differences(p.job, nil, d.Size)
@@ -202,7 +202,7 @@ func (p *reader) restore(paths map[string]string) (err error) {
 func removeOwn(f *os.File) {
 	own, err := f.Stat()
 	if named, namedErr := os.Lstat(f.Name()); err == nil && namedErr == nil && os.SameFile(own, named) {
-		_ = os.Remove(f.Name()) // the first error counts
+		_ = os.Remove(f.Name()) // keep the first error
 	}
 }
 

@@ -35,7 +35,8 @@ func (c *chains) lockForReading(id string) error {
 		return err
 	}
 	c.openFiles = append(c.openFiles, f)
-	// Other errors are ignored: on a share without locks, points must still be restored, and none can be removed.
+	// Other errors are ignored: on a share without locks, restores must still work, and nothing can be
+	// removed there.
 	for errors.Is(unix.Flock(int(f.Fd()), unix.LOCK_SH|unix.LOCK_NB), unix.EWOULDBLOCK) {
 		time.Sleep(lockRetry)
 		if err := c.job.step(); err != nil {
@@ -45,9 +46,10 @@ func (c *chains) lockForReading(id string) error {
 	return nil
 }
 
-// excludeReaders fails with ErrInUse if a point is being read, and otherwise makes readers wait until Close.
+// excludeReaders fails with ErrInUse if a restore point is being read, and otherwise makes readers wait until
+// Close.
 func (c *chains) excludeReaders(id string) error {
-	f, err := c.dir.openSmallFiles(id, os.O_RDWR) // over NFS, an exclusive lock needs that (flock(2), "NFS details")
+	f, err := c.dir.openSmallFiles(id, os.O_RDWR) // over NFS, an exclusive lock needs write access (flock(2), "NFS details")
 	if f == nil {
 		return err
 	}

@@ -28,8 +28,8 @@ func (g *target) chain() {
 	g.backUp("d")
 }
 
-// TestRemoveIsSafeAtAnyCrash also removes yet another point after the crash, before the first merge
-// is finished.
+// TestRemoveIsSafeAtAnyCrash also removes another restore point after the crash, before the first merge has
+// finished.
 func TestRemoveIsSafeAtAnyCrash(t *testing.T) {
 	base := newTarget(t)
 	base.chain()
@@ -83,12 +83,12 @@ func TestRandomHistoriesRestore(t *testing.T) {
 			}
 		}
 		if g.allRestore(); len(g.folders()) != len(g.ids()) {
-			t.Errorf("seed %d: the points %v have the folders %v", seed, g.ids(), g.folders())
+			t.Errorf("seed %d: the restore points %v have the directories %v", seed, g.ids(), g.folders())
 		}
 	}
 }
 
-// TestOldestPointDoesNotGrow: a merge uses the space of trimmed blocks again.
+// TestOldestPointDoesNotGrow checks that a merge reuses the space of trimmed blocks.
 func TestOldestPointDoesNotGrow(t *testing.T) {
 	g := newTarget(t)
 	first := g.backUp("p0").Disks[0].Stored
@@ -99,7 +99,7 @@ func TestOldestPointDoesNotGrow(t *testing.T) {
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i)))
 	}
 	if p, err := g.Point(t.Context(), name, "p10"); err != nil || p.Incremental() || p.Disks[0].Stored > first+block {
-		t.Errorf("it had %d bytes, and is now %+v: %v", first, p.Disks, err)
+		t.Errorf("the restore point had %d bytes, and is now %+v: %v", first, p.Disks, err)
 	}
 	g.allRestore()
 }

@@ -53,7 +53,8 @@ const format = 1
 type Options struct {
 	// Dir is the target's directory.
 	Dir string
-	// ID is the one that Identify returned. A directory with another marker is then not the target. Empty: any is accepted.
+	// ID is the target ID that Identify returned. A directory with another ID is rejected. If ID is empty,
+	// any target is accepted.
 	ID string
 	// AppendOnly makes the store refuse to remove restore points.
 	AppendOnly bool
@@ -66,7 +67,7 @@ type Store struct {
 	o Options
 	// abandoned counts the goroutines whose calls have returned without them.
 	abandoned atomic.Int64
-	// onStep is called between any two changes of the directory, by tests.
+	// onStep is a test hook that is called between any two changes of the directory.
 	onStep func()
 	// noHoles is set by tests: the target behaves like a file system without holes.
 	noHoles bool
@@ -82,7 +83,7 @@ func New(o Options) *Store {
 
 // Pace limits and reports the speed of a call.
 type Pace struct {
-	// Rate is the most that is read in a second, in bytes; 0: no limit.
+	// Rate is the read limit in bytes per second; 0 means no limit.
 	Rate int64
 	// Progress is called often, and never after the call has returned. It may be nil.
 	Progress func(protection.Progress)

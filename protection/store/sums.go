@@ -20,7 +20,7 @@ const (
 	// windowBlocks is how many blocks are looked up at once, so that the memory for a disk does not
 	// depend on its size.
 	windowBlocks = qcow2.TableBlocks
-	// recordSize is that of a block's number and checksum in a file of checksums, in bytes.
+	// recordSize is the size of one record (block number and checksum) in a checksum file, in bytes.
 	recordSize = 8 + sha256.Size
 )
 
@@ -72,7 +72,7 @@ func (w *sumsWriter) finish() error {
 // sumsFile holds the checksums of the blocks that one restore point has stored.
 type sumsFile struct {
 	file io.ReaderAt
-	// windows has where the records of each window are in the file.
+	// windows holds the file positions of each window's records.
 	windows map[int64]protection.Extent
 }
 
@@ -115,7 +115,7 @@ func scanSums(file io.ReaderAt, length int64, step func() error) (sumsFile, erro
 	return s, nil
 }
 
-// sums is the checksums of a disk: those of a point and of its parents, the newest first.
+// sums holds the checksums of a disk from a restore point and its parents, newest first.
 type sums []sumsFile
 
 // window is the checksums of windowBlocks blocks. Without any record it is nil.

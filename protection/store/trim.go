@@ -25,7 +25,7 @@ func (d dir) trim(j *job, all []entry, p entry, noHoles bool) error {
 	}
 	for _, disk := range p.Disks {
 		err := d.trimDisk(j, all, link{p.Point, disk}, noHoles)
-		// The image is missing if it was merged already. In the other cases a later removal tries again.
+		// The image is missing if it was already merged. In the other cases a later removal retries.
 		if err != nil && !slices.ContainsFunc([]error{fs.ErrNotExist, fs.ErrPermission, ErrInUse, ErrDamaged}, func(is error) bool { return errors.Is(err, is) }) {
 			return err
 		}
@@ -50,11 +50,11 @@ func (d dir) trimDisk(j *job, all []entry, l link, noHoles bool) error {
 		return err
 	}
 	image := layer{name: l.name(imageSuffix)}
-	// NFS has holes only from version 4.2 on. A hole beyond the end changes nothing.
+	// NFS supports holes only since version 4.2. A hole beyond the end of the file changes nothing.
 	if !noHoles && unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, info.Size(), qcow2.Cluster) == nil {
 		return image.explain(qcow2.Punch(inPlace{f, j}, info.Size(), above.blocks))
 	}
-	for _, id := range descendants(all, l.point.ID) { // their readers have cached where the blocks are
+	for _, id := range descendants(all, l.point.ID) { // their readers have cached the block locations
 		if err := c.excludeReaders(id); err != nil {
 			return err
 		}
@@ -66,11 +66,12 @@ func (d dir) trimDisk(j *job, all []entry, l link, noHoles bool) error {
 	return errors.Join(f.Truncate(size), f.Sync())
 }
 
-// cover is the tree of the images that are based on an image of a hidden point, up to the first visible point of each branch.
+// cover is the tree of the images that are based on a hidden restore point's image, up to the first visible
+// restore point of each branch.
 type cover []branch
 
 type branch struct {
-	// image is nil for a hidden point whose blocks a merge has already moved to its child.
+	// image is nil for a hidden restore point whose blocks a merge has already moved to its child.
 	image  *qcow2.Image
 	hidden bool
 	above  cover

@@ -199,7 +199,7 @@ type copier struct {
 	key    []byte
 	image  *qcow2.Writer
 	sums   *sumsWriter
-	loaded int64 // the number of window
+	loaded int64 // the index of the current window
 	window *window
 	next   int64 // the first block that was not looked at
 }

@@ -66,12 +66,12 @@ func TestIncrementsStayIncrements(t *testing.T) {
 		t.Errorf("the points are %v", g.ids())
 	}
 	if all, err := g.Machines(t.Context()); err != nil || !slices.Equal(all, []string{name}) {
-		t.Errorf("the machines are %q: %v", all, err)
+		t.Errorf("the VMs are %q: %v", all, err)
 	}
 	g.allRestore()
 }
 
-func TestWriteIsWholeOrNotAtAll(t *testing.T) {
+func TestWriteIsAtomic(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("one")
 	g.write(0, 1, 9000)
@@ -127,7 +127,7 @@ func TestLoserPublishesNothing(t *testing.T) {
 	}
 }
 
-func TestHungTargetReleasesTheMachine(t *testing.T) {
+func TestHungTargetReleasesTheVM(t *testing.T) {
 	for _, by := range []string{"context", "stall"} {
 		g := newTarget(t)
 		want := context.Canceled
@@ -230,7 +230,7 @@ func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	unmounted := t.TempDir()
 	_, err := store.New(store.Options{Dir: unmounted}).Write(t.Context(), g.request("a"), g.source("a"))
 	if left, _ := os.ReadDir(unmounted); !errors.Is(err, store.ErrNoStore) || len(left) > 0 || g.marks > 0 {
-		t.Errorf("%v; it wrote %v and took %d snapshots", err, left, g.marks)
+		t.Errorf("%v; Write stored %v and took %d snapshots", err, left, g.marks)
 	}
 	if _, err := g.Point(t.Context(), name, "never"); !errors.Is(err, store.ErrNotFound) {
 		t.Errorf("Point with an unknown ID = %v, want ErrNotFound", err)
@@ -275,13 +275,13 @@ func TestDamageIsFound(t *testing.T) {
 			t.Errorf("%s: restore: %v, and its file: %v", what, err, left)
 		}
 		if p, _ := g.Point(t.Context(), name, "two"); p.Verified.IsZero() || p.Damage == "" {
-			t.Errorf("%s: the point does not show it: %+v", what, p)
+			t.Errorf("%s: the restore point does not show the damage: %+v", what, p)
 		}
 		if c.full {
 			g = unverified
 		}
 		if p := g.backUp("three"); p.Disks[0].Method != protection.Full {
-			t.Errorf("%s: the next point is based on it", what)
+			t.Errorf("%s: the next restore point is based on the damaged one", what)
 		}
 		g.restores("three")
 		if p, _ := g.Point(t.Context(), name, "three"); p.Verified.IsZero() || p.Damage != "" {
@@ -301,7 +301,7 @@ func TestRestoreReplacesNoFile(t *testing.T) {
 	}
 }
 
-func TestOpenTellsWhatChanged(t *testing.T) {
+func TestOpenReportsChangedBlocks(t *testing.T) {
 	g := newTarget(t)
 	g.backUp("one")
 	g.write(0, 2, 3, 500)
@@ -319,7 +319,7 @@ func TestOpenTellsWhatChanged(t *testing.T) {
 	got, want := make([]byte, 101*block), make([]byte, 101*block)
 	g.points["three"][0].Read(t.Context(), want, 0)
 	if _, err := image.Content.ReadAt(got[1000:], 1000); err != nil || !slices.Equal(got[1000:], want[1000:]) {
-		t.Errorf("after its parents were removed, it reads differently: %v", err)
+		t.Errorf("after its parents were removed, the restore point reads differently: %v", err)
 	}
 }
 

@@ -38,7 +38,7 @@ func (c calls) do(ctx context.Context, f func() error) error {
 	}
 }
 
-// read is do for calls that fill b. The caller can use b again when it returns.
+// read is like do, for calls that fill b. The caller can reuse b when read returns.
 func (c calls) read(ctx context.Context, b []byte, f func([]byte) error) error {
 	own := make([]byte, len(b))
 	err := c.do(ctx, func() error { return f(own) })
@@ -67,7 +67,7 @@ func (calls) close(f io.Closer) error {
 	}
 }
 
-// device is dev with calls that can be abandoned.
+// device wraps dev so that its calls can be abandoned.
 func (c calls) device(dev LogFile) LogFile { return patientDevice{dev, c} }
 
 type patientDevice struct {

@@ -8,8 +8,8 @@ import (
 	"quorate/internal/mounttable"
 )
 
-// TestOnlyAFileSystemThatGuardsAWitnessIsTaken checks that each unsuitable mount is refused with its reason.
-func TestOnlyAFileSystemThatGuardsAWitnessIsTaken(t *testing.T) {
+// TestGuardedAcceptsOnlySafeFileSystems checks that each unsuitable mount is refused with its reason.
+func TestGuardedAcceptsOnlySafeFileSystems(t *testing.T) {
 	const good = "rw,relatime,vers=4.2,rsize=1048576,hard,proto=tcp,timeo=600,local_lock=none,addr=10.0.0.1"
 	for _, c := range []struct{ kind, options, why string }{
 		{"nfs4", good, ""},
@@ -55,9 +55,9 @@ func TestLocalDirectoryIsRefused(t *testing.T) {
 	}
 }
 
-// TestOnlyAFileSystemThatNodesCanShareIsTaken checks that each file system that nodes cannot share is refused
+// TestSharedAcceptsOnlyClusterFileSystems checks that each file system that nodes cannot share is refused
 // by name.
-func TestOnlyAFileSystemThatNodesCanShareIsTaken(t *testing.T) {
+func TestSharedAcceptsOnlyClusterFileSystems(t *testing.T) {
 	const nfs = "rw,relatime,vers=4.2,hard,proto=tcp,local_lock=none,addr=10.0.0.1"
 	for _, c := range []struct{ kind, options, why string }{
 		{"nfs4", nfs, ""},

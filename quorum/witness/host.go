@@ -120,7 +120,7 @@ func (h *Host) Stop() {
 	<-h.done
 }
 
-// pace has the times of a host.
+// pace holds a host's heartbeat interval and takeover timing.
 type pace struct {
 	every  time.Duration
 	timing quorum.Timing

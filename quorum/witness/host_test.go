@@ -37,9 +37,9 @@ type rig struct {
 	mem *disk.Memory
 	// leader is the leader that all nodes see.
 	leader atomic.Uint64
-	// incarnation is the cluster's, for nodes started from now on.
+	// incarnation is the cluster incarnation for nodes started from now on.
 	incarnation uint64
-	// voter is which witness a node hosts that is started from now on.
+	// voter is the witness ID for nodes started from now on.
 	voter  uint64
 	voters chan *voter
 	broken [3]atomic.Bool // a node whose writes and reads fail
@@ -102,7 +102,7 @@ func TestLeaderHostsAndIsFollowed(t *testing.T) {
 	})
 }
 
-func TestSilentHostIsFencedAndCannotSpeak(t *testing.T) {
+func TestSilentHostIsFencedAndCannotSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t)
 		r.leader.Store(1)
@@ -151,9 +151,9 @@ func TestForcedSideTakesTheWitnessFromALivingHost(t *testing.T) {
 			t.Fatal("the previous voter still sends messages")
 		}
 		if second.Challenged {
-			t.Fatal("it counts as silent, and was not")
+			t.Fatal("the witness is considered silent, but was not")
 		}
-		h2.Stop() // the LUN is free, and still not theirs
+		h2.Stop() // the LUN is free, but the earlier incarnation still may not take it
 		time.Sleep(time.Minute)
 		if st := h1.Status(); st.State != "unreachable" || !strings.Contains(st.Reason, "quorum was forced") || len(r.voters) != 0 {
 			t.Fatalf("node 1 is %+v", st)
@@ -169,7 +169,7 @@ func TestEarlierWitnessNeverTakesThePlace(t *testing.T) {
 		stale := r.node(1)
 		first := <-r.voters
 		r.voter++
-		r.broken[1].Store(true) // cut off, and later not
+		r.broken[1].Store(true) // disconnected at first, and reconnected later
 		now := r.node(2)
 		second := <-r.voters
 		if second.Journal.Owner == first.Journal.Owner {
@@ -248,7 +248,7 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 		if of < 5 {
 			t.Fatalf("a takeover has %d writes", of-2)
 		}
-		// And so does a place that was made the witness again, whatever was there.
+		// The same applies to a place that was formatted as the witness again, whatever it held before.
 		if err := Format(ctx, r.mem.Nexus("setup"), cluster, of, false); err != nil {
 			t.Fatal(err)
 		}
@@ -312,7 +312,7 @@ func TestHostThatWroteSinceWasNotSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if second.challenged {
-		t.Fatal("it counts as silent, but it spoke after the last look")
+		t.Fatal("the witness is considered silent, but its host wrote after the last poll")
 	}
 }
 

@@ -27,7 +27,7 @@ import (
 // until another client requests it, and then each write through the old descriptor fails.
 type export struct {
 	dir    string
-	unsafe bool // its locks do not hold between clients
+	unsafe bool // locks are not enforced between clients
 
 	mu     sync.Mutex
 	holder *handle // the holder of the lock; only one file is ever locked
@@ -91,7 +91,7 @@ func (c *client) expire() {
 	c.expired = true
 }
 
-// heal has a client reach the server again.
+// heal reconnects a client to the server.
 func (c *client) heal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -194,7 +194,7 @@ func (e *export) drop(h *handle) {
 	}
 }
 
-// share is the witness's, seen from a client. The test vouches for the file system.
+// share returns the witness's share as a client sees it. The file system check is disabled.
 func (c *client) share() *Share {
 	return NewShare(ShareOptions{Folder: NewFolder(c.dir, cluster, "1"), ClusterID: cluster, Guarded: func(string) error { return nil }})
 }
@@ -390,7 +390,7 @@ func TestShareIsFoundAgainAfterATakeoverThatDidNotEnd(t *testing.T) {
 			}
 			_, err = journal.Create(ctxb, now.log.Device, now.log.Journal, []byte("whole"))
 		} else if string(kept.Snapshot) != "whole" {
-			t.Fatalf("it has %q", kept.Snapshot)
+			t.Fatalf("the log has %q", kept.Snapshot)
 		}
 		if err := errors.Join(err, now.release(time.Minute), place.Close()); err != nil {
 			t.Fatal(err)
@@ -456,7 +456,7 @@ func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 	select {
 	case <-ended:
 	case <-time.After(30 * time.Second):
-		t.Error("it waits for the file server")
+		t.Error("the host waits for the file server")
 		a.heal()
 		<-ended
 	}

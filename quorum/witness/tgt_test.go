@@ -45,7 +45,7 @@ func TestWokenHostOnTgt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !now.challenged {
-		t.Error("it was silent, and does not count as silent")
+		t.Error("the witness was silent, but is not considered silent")
 	}
 	size := int(logOffset + 64*blockSize)
 	before, after := make([]byte, size), make([]byte, size)

@@ -30,7 +30,7 @@ func TestRole(t *testing.T) {
 	two, three := []string{"s1", "s2"}, []string{"s1", "s2", "s3"}
 
 	if n := p.changed(two, "--check"); n == 0 {
-		t.Error("--check says that nothing is to be done")
+		t.Error("--check reports no changes")
 	}
 	p.on("s1", "test", "!", "-e", "/usr/bin/clusterctl")
 	if out, err := p.run(two, "--limit", "s1"); err == nil || !strings.Contains(out, "Missing: s2.") {
@@ -43,7 +43,7 @@ func TestRole(t *testing.T) {
 	}
 	for _, args := range [][]string{{"--check"}, nil} {
 		if n := p.changed(two, args...); n != 0 {
-			t.Errorf("%q: %d changes, and nothing is to be changed", args, n)
+			t.Errorf("%q: %d changes, want none", args, n)
 		}
 	}
 
@@ -54,7 +54,7 @@ func TestRole(t *testing.T) {
 	p.stands(3)
 	p.oneAfterTheOther()
 	if n := p.changed(three); n != 0 {
-		t.Errorf("%d changes, and nothing is to be changed", n)
+		t.Errorf("%d changes, want none", n)
 	}
 
 	p.vars["quorate_clusterd"] = map[string]any{"accel": "tcg", "log-level": "loud"}
@@ -135,7 +135,7 @@ func (p *play) oneAfterTheOther() {
 			case unit == "clusterd" && what == "started" && from != 0:
 				pauses[node] = append(pauses[node], pause{from, at})
 			case unit == "noded" && what == "stop":
-				p.t.Errorf("noded on %s was stopped, which ends the machines there", node)
+				p.t.Errorf("noded on %s was stopped, which kills the VMs there", node)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func raise(t *testing.T) *play {
 	t.Helper()
 	dir, err := os.MkdirTemp("/var/tmp", "qa")
 	must(t, err)
-	must(t, os.Mkdir(filepath.Join(dir, "none"), 0o755)) // the servers have the programs of the package alone
+	must(t, os.Mkdir(filepath.Join(dir, "none"), 0o755)) // the servers have only the package's programs
 	l, err := lab.Up(t.Context(), lab.Options{Name: filepath.Base(dir), Dir: filepath.Join(dir, "lab"), Nodes: 3, NoDaemons: true, Bin: filepath.Join(dir, "none")})
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Down()); must(t, os.RemoveAll(dir)) })

@@ -17,7 +17,7 @@ const (
 	interruptShare = 0.1
 	// meetShare is the probability that an administrator picks a VM with a slow operation in progress.
 	meetShare = 0.6
-	// misfitShare is how often an operation is tried that does not suit the VM's state.
+	// misfitShare is the probability of trying an operation that does not suit the VM's state.
 	misfitShare = 0.1
 	// commandTimeout is the --timeout of each command.
 	commandTimeout = "40s"
@@ -121,7 +121,7 @@ func (a *admin) query(into any, args ...string) bool {
 
 func (a *admin) chance(share float64) bool { return a.random.Float64() < share }
 
-// maybe appends more to args in that share of the calls.
+// maybe appends more to args with the given probability.
 func (a *admin) maybe(share float64, args []string, more ...string) []string {
 	if a.chance(share) {
 		return append(args, more...)

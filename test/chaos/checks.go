@@ -24,7 +24,7 @@ const (
 	cleanupLimit = 30 * time.Second
 )
 
-// awaitNodes puts drained and quarantined nodes back into use, and waits until all have all volumes.
+// awaitNodes returns drained and quarantined nodes to service, and waits until every node has every volume.
 func (r *run) awaitNodes(ctx context.Context) error {
 	var nodes []struct{ Name, State, Reason string }
 	errs := []error{r.restartDaemons(ctx), r.ask(ctx, &nodes, "node", "list")}
@@ -195,7 +195,7 @@ func countTaps(pid int) (taps int) {
 // they are too old to be in use, which takes longer than a round.
 var crashRemains = regexp.MustCompile(`^[^/]+/(` + strings.Join([]string{
 	`[^/.][^/]*/(checkpoints/)?\.[^/]+\.new-\d+`,        // the temporary file of a write (internal/durable)
-	`\.trash/[0-9a-f]{8}(/\.?entry\.json(\.new-\d+)?)?`, // an entry that never got its content
+	`\.trash/[0-9a-f]{8}(/\.?entry\.json(\.new-\d+)?)?`, // a trash entry that never got its content
 	`\.[^/]+\.new-\d+(/\.making\d+)?`,                   // the directory of a new VM before it was locked
 }, "|") + `)$`)
 

@@ -36,7 +36,8 @@ type disks struct {
 	sightings map[string][]sighting // by VM
 	parents   map[rig.Record]rig.Record
 	judged    map[string]int // by VM: the number of sightings
-	// jumps are the commands with a moment, and unconfirmed those that were not judged yet.
+	// jumps are the commands that reset a disk to an earlier moment, and unconfirmed are those that were not
+	// checked yet.
 	jumps, unconfirmed []*command
 	complaints         map[string]violation // by VM: the first violation since the last check
 	writes             int
@@ -60,7 +61,8 @@ func (d *disks) addSighting(vm string, s sighting) {
 		}
 		return
 	}
-	// A node that hung reports a write late, and a guest that returns to its memory may report one again.
+	// A node that hung reports a write late, and a guest that reverts to saved memory may report a write
+	// again.
 	if _, known := d.parents[s.Record]; known && s.Kind == rig.Written {
 		return
 	}
@@ -131,7 +133,7 @@ func (d *disks) judge() []violation {
 			}
 			found = append(found, violation{"write-lost", fmt.Sprintf("%s had record %v on %s at %v, and found %v on %s at %v",
 				vm, previous.Record, previous.node, previous.at, s.found(), s.node, s.at)})
-			break // the rest would be consequences
+			break // further violations would only be consequences
 		}
 		d.judged[vm] = len(all)
 	}
@@ -148,8 +150,8 @@ func (d *disks) judge() []violation {
 	return found
 }
 
-// judgeJump requires that the guest finds the moment of a successful command, or of a command that may have
-// replaced it, at the latest in its first report after the command.
+// judgeJump checks that, at the latest in its first report after a successful command, the guest finds the
+// disk state of that command, or of a command that may have replaced it.
 func (d *disks) judgeJump(c *command) []violation {
 	for _, s := range d.sightings[c.vm] {
 		switch {

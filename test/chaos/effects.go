@@ -121,7 +121,7 @@ func judgeEffects(before, after map[string]facts, commands []*command) []violati
 }
 
 func judgeFact(vm, key, before, after string, commands []*command) []violation {
-	var last *command // of the successful ones, by its beginning
+	var last *command // the successful command that started last
 	for _, c := range commands {
 		if value, ok := c.sets(vm, key); ok && value != anyValue && c.outcome == done && (last == nil || c.begin > last.begin) {
 			last = c

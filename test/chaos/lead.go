@@ -13,7 +13,8 @@ import (
 // the interaction of two others. So one administrator reserves a VM, prepares it for a slow operation, and
 // lets only a few other commands overlap with that.
 
-// reservation is the leader's VM, and how many commands of others may still be issued for it.
+// reservation is the leading administrator's VM, and the number of commands that others may still issue for
+// it.
 type reservation struct {
 	vm       string
 	meetings int

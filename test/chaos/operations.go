@@ -16,7 +16,7 @@ type operation struct {
 	weight int
 	// states lists the VM states in which the operation applies, separated by spaces; empty means all.
 	states string
-	// slow operations draw the other administrators to their VM.
+	// slow operations attract the other administrators to their VM.
 	slow bool
 	// needs is a command of clusterctl that earlier versions lack.
 	needs string
@@ -244,7 +244,7 @@ func (a *admin) rename() {
 	a.change("name", name, "vm", "set", a.vm.Name, "--name", name)
 }
 
-// delete leaves all facts open, because a restore may bring the VM back.
+// delete leaves all facts undetermined, because a restore may bring the VM back.
 func (a *admin) delete() {
 	if len(a.vms) > fewestVMs {
 		a.issue(&command{effects: []effect{{"name", ""}, {"*", anyValue}}}, "vm", "delete", a.vm.Name, "--yes")

@@ -40,9 +40,9 @@ type run struct {
 	options
 	rig        *rig.Rig
 	history    *history
-	operations []*operation    // that the programs have
+	operations []*operation    // the operations that the programs support
 	has        map[string]bool // by an operation's needs
-	faults     []fault         // each as often as its weight
+	faults     []fault         // each operation appears as often as its weight
 	logsRead   map[string]int  // by the path of a daemon's log: the bytes that were checked
 
 	mu         sync.Mutex
@@ -110,7 +110,7 @@ func chooseFaults(names []string) (lots []fault, err error) {
 	return lots, nil
 }
 
-// chooseOperations leaves out those that the programs do not have.
+// chooseOperations omits the operations that the programs do not support.
 func (r *run) chooseOperations(ctx context.Context) {
 	r.has = map[string]bool{"": true}
 	for _, op := range operations {
@@ -184,10 +184,11 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	r.check(ctx, "crash", r.checkLogs)
 }
 
-// keptPoints is how many restore points of a VM a round begins with at most.
+// keptPoints is the maximum number of restore points per VM at the start of a round.
 const keptPoints = 2
 
-// prepare begins a round with the fewest VMs. Each has a restore point that is older than its disk, and one is off.
+// prepare starts a round with the minimum number of VMs. Each has a restore point that is older than its
+// disk, and one VM is off.
 func (r *run) prepare(ctx context.Context) error {
 	vms, err := r.listVMs(ctx)
 	if err != nil {

@@ -52,7 +52,7 @@ func TestSameMachine(t *testing.T) {
 		"silent": {}, "restarted": console("b", 1, 4), "behind": console("a", 0, 3), "far ahead": console("a", 0, 9),
 	} {
 		if sameMachine(here, there) == nil {
-			t.Errorf("a machine that is %s was taken for the same", name)
+			t.Errorf("a VM that is %s was accepted as the same running VM", name)
 		}
 	}
 }

@@ -29,7 +29,7 @@ import (
 )
 
 const (
-	// demoLimit bounds the whole demo, downloads apart.
+	// demoLimit is the timeout for the whole demo, excluding downloads.
 	demoLimit = 8 * time.Minute
 	// logLines is how much of each daemon's log a failure shows.
 	logLines = 15

@@ -50,19 +50,19 @@ func holders(s *stage.Stage, ip string) (out []string) {
 	return out
 }
 
-// equip installs the cluster's client configuration on the administrator's workstation.
-func equip(s *stage.Stage) {
+// installClientConfig installs the cluster's client configuration on the administrator's workstation.
+func installClientConfig(s *stage.Stage) {
 	text := s.Must("s1", "config", "export", "--user", "anna")
 	s.Check(os.WriteFile(filepath.Join(s.Lab.AdminConfig(), stage.Cluster+".yaml"), []byte(text), 0o600))
 }
 
-// TestClusterAnswersAtItsAddress checks that the cluster's address stays reachable from a workstation,
+// TestClusterRespondsAtItsAddress checks that the cluster's address stays reachable from a workstation,
 // whichever node dies.
-func TestClusterAnswersAtItsAddress(t *testing.T) {
+func TestClusterRespondsAtItsAddress(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
-	equip(s)
+	installClientConfig(s)
 	owner := ""
 	atHome := func(what, not string) {
 		t.Helper()
@@ -71,7 +71,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 				return err
 			}
 			if owner == not {
-				return fmt.Errorf("%s still answers", not)
+				return fmt.Errorf("%s still responds", not)
 			}
 			return nil
 		})
@@ -96,7 +96,7 @@ func TestClusterAnswersAtItsAddress(t *testing.T) {
 	s.Wake(second)
 	s.Eventually("one node has the address", func() error {
 		if got := holders(s, stage.Address); len(got) != 1 || got[0] != owner {
-			return fmt.Errorf("%v have it", got)
+			return fmt.Errorf("the address is on %v", got)
 		}
 		return nil
 	})
@@ -139,7 +139,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	refused("cluster", "set", "--ip", other)
 	take("del", other)
 	s.Must("s1", "cluster", "set", "--ip", other)
-	equip(s)
+	installClientConfig(s)
 	if got := holders(s, stage.Address); len(got) != 0 {
 		t.Fatalf("%v still have the old address", got)
 	}
@@ -163,7 +163,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	s.Eventually("the address is taken when it is free", func() error {
 		now, err := clusterAt(s)
 		if err == nil && now != left {
-			err = fmt.Errorf("%s answers", now)
+			err = fmt.Errorf("%s responds", now)
 		}
 		return err
 	})
@@ -175,7 +175,7 @@ func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()
-	equip(s)
+	installClientConfig(s)
 	var first string
 	s.Eventually("the cluster responds", func() (err error) {
 		first, err = clusterAt(s)
@@ -190,10 +190,10 @@ func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
 		return err
 	})
 	if got := holders(s, stage.Address); len(got) != 1 || got[0] == first {
-		t.Fatalf("%v have it", got)
+		t.Fatalf("the address is on %v", got)
 	}
 	s.Heal(first, lab.Clients)
 	if list := events(s, first, "node-down"); len(list) > 0 {
-		t.Fatalf("it cost: %v", list)
+		t.Fatalf("unexpected events: %v", list)
 	}
 }

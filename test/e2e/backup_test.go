@@ -42,7 +42,7 @@ func sameDisk(s *stage.Stage, machine, file string) {
 // TestBackupAndRestore follows the procedures in docs/backup.md.
 func TestBackupAndRestore(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir() // which all nodes have
+	dir := t.TempDir() // a directory that all nodes share
 	nas := filepath.Join(dir, "nas")
 	s := stage.Raise(t, 2)
 	s.Check(os.Mkdir(nas, 0o700))
@@ -53,7 +53,7 @@ func TestBackupAndRestore(t *testing.T) {
 	fails(s, 4, "other storage", "backup", "target", "add", "/ClusterStorage/Volume1")
 	s.Tell("%s", s.Must("s1", "backup", "target", "add", nas))
 
-	// The guest's agent, which cannot freeze, is reached although the node watches it.
+	// The backup reaches the guest agent, which cannot freeze, even though the node is monitoring that agent.
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-action", "event")
 	if out := s.Must("s2", "backup", "run", "SQL"); !strings.Contains(out, "has not been found") {
 		t.Errorf("the agent has not answered: %s", out)
@@ -93,10 +93,10 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Tell("%s", s.Must("s2", "backup", "restore", stage.Machine, "--as", "copy"))
 	const copied = "/ClusterStorage/Volume1/copy/disk0.raw"
 	sameDisk(s, stage.Machine, copied)
-	exported(s, dir, p[0].ID, copied)
+	checkExportedPoint(s, dir, p[0].ID, copied)
 	s.Must("s1", "backup", "restore", stage.Machine+"@"+p[0].ID, "--replace", "--yes")
 	if _, code := s.Sh("s1", "cmp /ClusterStorage/Volume1/sql/disk0.raw "+copied); code != 1 {
-		t.Fatal("the machine has not gone back to its first point")
+		t.Fatal("the VM has not returned to its first restore point")
 	}
 	s.Must("s1", "backup", "restore", stage.Machine, "--replace", "--yes")
 	encryptedAndHeld(s, dir, copied)
@@ -112,15 +112,15 @@ func damageIsFound(s *stage.Stage, point string) {
 	s.Check(os.Truncate(damaged[0], 1<<20))
 	fails(s, 1, "damaged", "backup", "verify", stage.Machine, "--target", "nas")
 	if out := s.Must("s1", "status"); !strings.Contains(out, "its latest restore point is damaged") {
-		s.Fatalf("the status does not tell of the damage:\n%s", out)
+		s.Fatalf("the status does not report the damage:\n%s", out)
 	}
 	if out := s.Must("s1", "backup", "run", stage.Machine, "--target", "nas"); !strings.Contains(out, ": full, ") {
 		s.Fatalf("after damage: %s", out)
 	}
 }
 
-// exported compares the latest restore point with a file, over NBD and as an exported file.
-func exported(s *stage.Stage, dir, since, want string) {
+// checkExportedPoint compares the latest restore point with a file, over NBD and as an exported file.
+func checkExportedPoint(s *stage.Stage, dir, since, want string) {
 	for command, check := range map[string]string{
 		"export sql --listen /run/point.sock --changed-since " + since: `qemu-img compare -q -f raw -F raw "$at" ` + want + " && grep -q qemu:dirty-bitmap:" + since + " $told",
 		"restore sql --files": `cmp "$at" ` + want,

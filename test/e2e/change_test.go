@@ -8,9 +8,9 @@ import (
 	"quorate/test/stage"
 )
 
-// TestMachineIsChangedWhileItRuns checks that a running VM can be changed from any node, and that the changes
+// TestVMIsChangedWhileItRuns checks that a running VM can be changed from any node, and that the changes
 // survive a migration, a clusterd crash and a restart.
-func TestMachineIsChangedWhileItRuns(t *testing.T) {
+func TestVMIsChangedWhileItRuns(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()
@@ -19,7 +19,7 @@ func TestMachineIsChangedWhileItRuns(t *testing.T) {
 	says := func(want string, args ...string) {
 		t.Helper()
 		if out := s.Must("s2", args...); !strings.Contains(out, want) {
-			t.Fatalf("%v: it says\n%s\nand not %q", args, out, want)
+			t.Fatalf("%v: the output is\n%s\nwant %q", args, out, want)
 		}
 	}
 	says("The change applies immediately", "vm", "disk", "add", stage.Machine, "--size", "64MiB")

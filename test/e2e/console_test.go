@@ -195,11 +195,11 @@ func (c webConsole) movedToS2(machine string) {
 	}
 	c.s.Eventually(machine+" has memory to copy", func() error {
 		if out, code := c.s.Sh("s1", "grep -q '^tick' /run/quorate/machines/"+machine+"/console.log"); code != 0 {
-			return fmt.Errorf("it has not booted: %s", out)
+			return fmt.Errorf("the VM has not booted: %s", out)
 		}
 		return nil
 	})
-	c.s.Must("s1", "migration", "set", "--bandwidth", "8MiB", "--compress", "off") // so that there is something to follow
+	c.s.Must("s1", "migration", "set", "--bandwidth", "8MiB", "--compress", "off") // so that the page has progress to show
 	c.b.Press("Live migrate to s2")
 	c.b.Until("see the curve and the forecast", `document.querySelector("polyline.line-to-come") && document.querySelector("polyline.line").points.length > 2 && /in about \d+ s/.test(document.body.innerText)`)
 	c.b.Shots("move")

@@ -17,8 +17,8 @@ var (
 	typed    = regexp.MustCompile(`^(s\d)# (.*)$`)
 )
 
-// TestFirstHourGoesAsTheManualSays runs the commands of docs/first-hour.md verbatim.
-func TestFirstHourGoesAsTheManualSays(t *testing.T) {
+// TestFirstHourFollowsTheManual runs the commands of docs/first-hour.md verbatim.
+func TestFirstHourFollowsTheManual(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/first-hour.md")
 	if err != nil {
@@ -48,7 +48,7 @@ func TestFirstHourGoesAsTheManualSays(t *testing.T) {
 				}
 				out, code := s.Sh(m[1], fmt.Sprintf("cd /run && LINE='%s' && %s", line, m[2]))
 				if code != 0 {
-					t.Fatalf("%s ends with %d: %s", command, code, out)
+					t.Fatalf("%s exited with %d: %s", command, code, out)
 				}
 				if strings.Contains(m[2], "node enroll") {
 					line = strings.TrimSpace(out)

@@ -35,12 +35,12 @@ func TestGuestIsRejectedAtEveryPort(t *testing.T) {
 			knock += " " + node + at
 		}
 	}
-	within(s, knock)
+	awaitInGuest(s, knock)
 	s.Tell("the guest was refused at all ports of both nodes")
 }
 
-// within waits until a command succeeds in the guest.
-func within(s *stage.Stage, command string) {
+// awaitInGuest waits until a command succeeds in the guest.
+func awaitInGuest(s *stage.Stage, command string) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-service", command, "--watch-action", "event")
 	s.Eventually(command, func() error {
 		var m struct {

@@ -22,10 +22,10 @@ func TestFailedJoinLeavesNoNode(t *testing.T) {
 	refused := func(why string) {
 		t.Helper()
 		if _, errs, code := s.Ctl("s1", add...); code == 0 || !strings.Contains(errs, why) {
-			t.Fatalf("it should be refused since %s: %d, %s", why, code, errs)
+			t.Fatalf("want a refusal because %s, got: %d, %s", why, code, errs)
 		}
 		if out := s.Must("s1", "node", "list"); strings.Contains(out, "s3") {
-			t.Fatalf("it is a node: %s", out)
+			t.Fatalf("the server is still a node: %s", out)
 		}
 	}
 	path := filepath.Join(s.Lab.NodeDir("s3"), "etc", "clusterd.yaml")

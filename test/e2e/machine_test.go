@@ -11,8 +11,8 @@ import (
 
 const volumeDir = "/ClusterStorage/Volume1/"
 
-// says checks that a command's output contains a text.
-func says(s *stage.Stage, want string, args ...string) {
+// checkOutputContains checks that a command's output contains a text.
+func checkOutputContains(s *stage.Stage, want string, args ...string) {
 	if out := s.Must("s2", args...); !strings.Contains(out, want) {
 		s.Fatalf("%v says %q, want %q", args, out, want)
 	}
@@ -32,9 +32,9 @@ func TestVMFollowsItsSettings(t *testing.T) {
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Furnish()
-	says(s, "its operating system has shut down", "vm", "stop", stage.Machine)
+	checkOutputContains(s, "its operating system has shut down", "vm", "stop", stage.Machine)
 	countsWithItsMemory(s)
-	saysHowItStopped(s)
+	checkStopReport(s)
 }
 
 // countsWithItsMemory imports a VM, and changes its memory while it is off and while it runs.
@@ -52,13 +52,13 @@ func countsWithItsMemory(s *stage.Stage) {
 	hasMemory(s, 160, 0)
 	s.Eventually("the copy has booted", func() error {
 		if out, code := s.Sh("s1", "grep '^tick' /run/quorate/machines/copy/console.log | head -1"); code != 0 || out == "" {
-			return fmt.Errorf("it has written nothing yet")
+			return fmt.Errorf("the guest has written nothing yet")
 		}
 		return nil
 	})
 	change(160, 176)
 	hasMemory(s, 160, 176)
-	says(s, "its operating system has shut down", "vm", "stop", "copy")
+	checkOutputContains(s, "its operating system has shut down", "vm", "stop", "copy")
 	hasMemory(s, 176, 0)
 }
 
@@ -84,16 +84,16 @@ func hasMemory(s *stage.Stage, memory, next uint64) {
 	})
 }
 
-// saysHowItStopped stops a VM without an operating system, which ignores the power button.
-func saysHowItStopped(s *stage.Stage) {
+// checkStopReport stops a VM without an operating system, which ignores the power button.
+func checkStopReport(s *stage.Stage) {
 	s.Must("s1", "vm", "create", "blank", "--disk-size", "1GB", "--memory", "64MiB")
 	sh(s, "echo 'stop_timeout: 3s' >> "+volumeDir+"blank/blank.yaml")
 	s.Must("s1", "vm", "add", "blank")
 	s.Must("s1", "vm", "start", "blank")
-	says(s, "it was powered off, because its guest had not shut down after 3s", "vm", "stop", "blank")
-	says(s, "its guest had not shut down after 3s", "events")
+	checkOutputContains(s, "it was powered off, because its guest had not shut down after 3s", "vm", "stop", "blank")
+	checkOutputContains(s, "its guest had not shut down after 3s", "events")
 	s.Must("s1", "vm", "start", "blank")
-	says(s, "it was powered off; its owner", "vm", "stop", "blank", "--hard")
+	checkOutputContains(s, "it was powered off; its owner", "vm", "stop", "blank", "--hard")
 	s.Must("s1", "vm", "start", "blank")
 	// A user at a terminal (script(1)) extends the wait once, and then chooses to power it off.
 	out, code := s.Sh("s2", `printf 'wait\ncut\n' | script -qec 'clusterctl vm stop blank' /dev/null`)

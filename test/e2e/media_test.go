@@ -17,7 +17,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 	s := stage.Raise(t, 2)
 	s.Create()
 	s.Furnish()
-	equip(s)
+	installClientConfig(s)
 	ctl := func(args ...string) (string, int) {
 		t.Helper()
 		out, errs, code := exec(s, lab.Admin, append([]string{"clusterctl", "--cluster", stage.Cluster}, args...)...)
@@ -62,7 +62,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 	s.Kill("s1")
 	s.MovedTo("s2", before)
 	if out, _ := s.Sh("s2", "ls -l /proc/$(cat /run/quorate/machines/"+stage.Machine+"/qemu.pid)/fd"); !strings.Contains(out, ".iso") {
-		t.Errorf("after the failover the medium is not in its drive:\n%s", out)
+		t.Errorf("after the failover the ISO image is not in its drive:\n%s", out)
 	}
 	s.Start("s1")
 	s.Healthy()

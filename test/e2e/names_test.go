@@ -33,7 +33,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	const machine = "Сервер бухгалтерии и склада (филиал на улице Ленина дом 5)"
 	s.Must("s1", "vm", "create", machine, "--volume", "том 1", "--image", img.Path, "--memory", "256MiB", "--network", "br0")
 	if _, errs, code := s.Ctl("s1", "vm", "create", strings.ToUpper(machine), "--image", img.Path); code == 0 || !strings.Contains(errs, machine) {
-		t.Errorf("a second machine of that name: %d, %s", code, errs)
+		t.Errorf("a second VM of that name: %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "add", strings.ToUpper(machine))
 	s.Must("s2", "vm", "start", strings.ToLower(machine))
@@ -51,7 +51,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	s.Must("s1", "live-migrate", strings.ToUpper(machine), "--to", "S2.lab.local")
 	counts()
 	if out := s.Must("s1", "vm", "show", machine); !strings.Contains(out, "s2") {
-		t.Errorf("it did not move: %s", out)
+		t.Errorf("the move did not happen: %s", out)
 	}
 	s.Must("s1", "vm", "save", machine)
 	s.Must("s1", "vm", "start", machine)

@@ -91,7 +91,7 @@ func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 	}
 	for _, kind := range []string{"node-down", "group-moved"} {
 		if list := events(s, "s1", kind); len(list) > 0 {
-			t.Fatalf("it cost: %v", list)
+			t.Fatalf("unexpected events: %v", list)
 		}
 	}
 }

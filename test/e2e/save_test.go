@@ -26,15 +26,15 @@ func show(s *stage.Stage) (m shown) {
 	return m
 }
 
-// asleep checks that the VM is saved and has no process on either node.
-func asleep(s *stage.Stage, owner string) {
+// checkSaved checks that the VM is saved and has no process on either node.
+func checkSaved(s *stage.Stage, owner string) {
 	m := show(s)
 	if m.Group.State != "saved" || m.Group.Owner != owner || m.Group.SavedBytes == 0 {
 		s.Fatalf("after the save: %+v", m)
 	}
 	for _, n := range s.Lab.Nodes() {
 		if p := s.Processes(n); p != 0 {
-			s.Fatalf("%d processes of it are on %s", p, n)
+			s.Fatalf("%d processes of the VM are on %s", p, n)
 		}
 	}
 }
@@ -73,7 +73,7 @@ func refusesHarmedStates(s *stage.Stage) {
 			return nil
 		})
 		if out, code := s.Sh("s1", "cp /tmp/state $(cat /tmp/state.name) && sync"); code != 0 {
-			s.Fatalf("mend it: %s", out)
+			s.Fatalf("repair the saved state: %s", out)
 		}
 	}
 }
@@ -89,25 +89,25 @@ func TestSavedVMResumes(t *testing.T) {
 	s.Counts()
 	boots := len(s.Console().Boots)
 	s.Tell("%s", strings.TrimSpace(s.Must("s1", "vm", "save", stage.Machine)))
-	asleep(s, "s1")
+	checkSaved(s, "s1")
 	refusesHarmedStates(s)
 	s.Must("s1", "vm", "start", stage.Machine)
 	goesOn(s, boots)
 
 	s.Must("s2", "vm", "save", stage.Machine)
-	asleep(s, "s1")
+	checkSaved(s, "s1")
 	s.Must("s2", "vm", "move", stage.Machine, "--to", "s2")
-	asleep(s, "s2")
+	checkSaved(s, "s2")
 	s.Must("s1", "vm", "start", stage.Machine)
 	goesOn(s, boots)
 	if p := s.Processes("s2"); p != 1 {
-		t.Fatalf("%d processes of it are on s2", p)
+		t.Fatalf("%d processes of the VM are on s2", p)
 	}
 
 	s.Tell("%s", strings.TrimSpace(s.Must("s2", "quick-migrate", stage.Machine, "--to", "s1")))
 	goesOn(s, boots)
 	if a, b := s.Processes("s1"), s.Processes("s2"); a != 1 || b != 0 {
-		t.Fatalf("%d processes of it are on s1, %d on s2", a, b)
+		t.Fatalf("%d processes of the VM are on s1, %d on s2", a, b)
 	}
 	if list := s.Must("s1", "migration", "list"); !strings.Contains(list, "completed in") {
 		t.Fatalf("the move is not listed:\n%s", list)
@@ -119,7 +119,7 @@ func TestSavedVMResumes(t *testing.T) {
 
 	s.Must("s1", "vm", "save", stage.Machine)
 	if _, errs, code := s.Ctl("s1", "vm", "remove", stage.Machine); code == 0 || !strings.Contains(errs, "--discard-state") {
-		t.Fatalf("a saved machine is removed: %d %s", code, errs)
+		t.Fatalf("removing a saved VM: %d %s", code, errs)
 	}
 	s.Must("s1", "vm", "discard-state", stage.Machine, "--yes")
 	if out, _ := s.Sh("s1", "ls "+stateFiles+" 2>/dev/null"); out != "" {

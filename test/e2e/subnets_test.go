@@ -35,8 +35,8 @@ func renumber(t *testing.T, s *stage.Stage, from, to string) {
 	}
 }
 
-// meet waits until all nodes are up, with their new addresses.
-func meet(s *stage.Stage, subnet string) {
+// awaitNodesReconnected waits until all nodes are up, with their new addresses.
+func awaitNodesReconnected(s *stage.Stage, subnet string) {
 	s.Eventually("the nodes are up at their new addresses", func() error {
 		st, err := s.StatusOf("s1")
 		if err != nil {
@@ -54,9 +54,9 @@ func meet(s *stage.Stage, subnet string) {
 	})
 }
 
-// TestNodesWithNewSubnetsMeetAgain checks that renumbered nodes reconnect once an administrator gives one the
+// TestNodesReconnectOnNewSubnets checks that renumbered nodes reconnect once an administrator gives one the
 // other's address, or automatically if their names resolve to the new addresses.
-func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
+func TestNodesReconnectOnNewSubnets(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "c", "--node", "s1", "--node", "s2", "--node", "s3")
@@ -73,7 +73,7 @@ func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
 			return nil
 		})
 	}
-	meet(s, "10.20.100.0/24")
+	awaitNodesReconnected(s, "10.20.100.0/24")
 
 	for _, node := range s.Lab.Nodes() {
 		hosts := filepath.Join(s.Lab.NodeDir(node), "hosts")
@@ -82,5 +82,5 @@ func TestNodesWithNewSubnetsMeetAgain(t *testing.T) {
 		s.Check(os.WriteFile(hosts, []byte(strings.ReplaceAll(string(text), "192.168.100.", "10.30.100.")), 0o644))
 	}
 	renumber(t, s, "10.20", "10.30")
-	meet(s, "10.30.100.0/24")
+	awaitNodesReconnected(s, "10.30.100.0/24")
 }

@@ -29,7 +29,7 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 	s := stage.Raise(t, 2)
 	s.Create()
 	if out := s.Must("s1", "cluster", "cpu", "show"); !strings.Contains(out, "auto, which is x86-64-v2 now") {
-		t.Errorf("a new cluster gives machines this processor: %s", out)
+		t.Errorf("a new cluster gives VMs this CPU model: %s", out)
 	}
 	s.Must("s1", "group", "create", "shop", "--node", "s1")
 	s.Must("s1", "resource", "add", "shop", "ip", "--type", "address", "ip="+ip)
@@ -39,7 +39,7 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 		s.Eventually("one node has "+addr, func() error {
 			got := holders(s, addr)
 			if len(got) != 1 {
-				return fmt.Errorf("%v have it", got)
+				return fmt.Errorf("the address is on %v", got)
 			}
 			owner = got[0]
 			return nil
@@ -56,7 +56,7 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 					return nil
 				}
 			}
-			return errors.New("no event tells of it")
+			return errors.New("the expected event is missing")
 		})
 	}
 	if out := s.Must("s1", "resource", "add", "shop", "web", "--type", "service", "start=sleep 1234 &"); !strings.Contains(out, "online") {

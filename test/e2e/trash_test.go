@@ -83,7 +83,7 @@ func (v smallVolume) clear() {
 rm -rf ./* .media/*; clusterctl trash empty --yes || true`)
 }
 
-// TestNothingIsDestroyedUnchecked has the cases that need a real QEMU or a volume that becomes full.
+// TestNothingIsDestroyedUnchecked covers the cases that need a real QEMU or a full volume.
 func TestNothingIsDestroyedUnchecked(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 1)
@@ -124,7 +124,7 @@ func revertWithoutISO(v smallVolume) {
 	v.sh("mv away.iso tools.iso; echo damage | dd of=$(ls m/checkpoints/*.state) bs=1 seek=9000 conv=notrunc")
 	v.refused("checkpoint revert m before --yes", "damaged")
 	if now := v.pid("m"); now != pid {
-		v.t.Fatalf("after the refusals the machine has the process %s, want %s", now, pid)
+		v.t.Fatalf("after the refusals the VM has the process %s, want %s", now, pid)
 	}
 	if out := v.ctl("checkpoint revert m before --without-memory --yes"); !strings.Contains(out, "is online") {
 		v.t.Fatalf("a revert without the memory: %s", out)
@@ -146,7 +146,7 @@ func revertOnFullVolume(v smallVolume) {
 	v.sh("fallocate -l 300M filler || true")
 	v.refused("checkpoint revert m --yes", "is full", "Nothing was changed")
 	if now := v.pid("m"); now != pid {
-		v.t.Fatalf("after the refusal the machine has the process %s, want %s", now, pid)
+		v.t.Fatalf("after the refusal the VM has the process %s, want %s", now, pid)
 	}
 }
 
@@ -177,13 +177,13 @@ func logOfNamesake(v smallVolume) {
 	v.ctl("vm set m --name renamed")
 	v.machine("m")
 	if out := v.ctl("vm show m --log"); strings.Contains(out, "tick") {
-		v.t.Errorf("a machine that never ran shows the console of its namesake")
+		v.t.Errorf("a VM that never ran shows the console of an earlier VM of the same name")
 	}
 	if out := v.ctl("vm show renamed --log"); !strings.Contains(out, "tick") {
-		v.t.Errorf("a renamed machine has lost its console: %s", out)
+		v.t.Errorf("a renamed VM has lost its console: %s", out)
 	}
 	if out := v.ctl("events --group renamed"); strings.Count(out, "m is highly available") != 1 {
-		v.t.Errorf("the events of a renamed machine must have its own addition, and none of a namesake:\n%s", out)
+		v.t.Errorf("the events of a renamed VM must include its own addition, and none of another VM of the same name:\n%s", out)
 	}
 }
 
@@ -231,13 +231,13 @@ func trashGivesWay(v smallVolume) {
 	}
 	v.sh("for m in old mid new; do clusterctl vm delete $m --yes; done")
 	if got := v.trashed(); !slices.Equal(got, []string{"old", "mid", "new"}) {
-		v.t.Fatalf("the trash has %v, want the three machines", got)
+		v.t.Fatalf("the trash has %v, want the three VMs", got)
 	}
 	since := v.sh("clusterctl events -o json | jq .id | tail -1")
 	v.sh("fallocate -l 80M more")
 	v.awaitOutput("events --level warning", "the deleted VM old is deleted permanently from its trash")
 	if got := v.trashed(); !slices.Contains(got, "new") {
-		v.t.Errorf("the trash has %v, want the newest machine to stay", got)
+		v.t.Errorf("the trash has %v, want the newest VM to stay", got)
 	}
 	if out := v.ctl("events --after " + since); strings.Contains(out, "full") {
 		v.t.Errorf("the trash has caused a warning about space:\n%s", out)

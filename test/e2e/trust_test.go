@@ -102,7 +102,7 @@ func TestAccessControl(t *testing.T) {
 	s.Eventually("two nodes have the CA's key", func() error {
 		for node, want := range map[string]bool{"s1": true, "s2": true, "s3": false} {
 			if hasKey(s, node) != want {
-				return fmt.Errorf("%s has it: %v", node, !want)
+				return fmt.Errorf("%s has the CA's key: %v", node, !want)
 			}
 		}
 		return nil
@@ -135,7 +135,7 @@ func removedNodeGetsIn(s *stage.Stage) {
 		for _, node := range []string{s1Address, "192.168.100.12"} {
 			for port, proto := range map[string]string{clusterdPort: raft, nodedPort: volumes} {
 				if letIn(s, "s3", node+port, proto, copied) == nil {
-					return fmt.Errorf("it is let in at %s%s", node, port)
+					return fmt.Errorf("the connection is accepted at %s%s", node, port)
 				}
 			}
 		}
@@ -180,7 +180,7 @@ func newNodeGetsIn(s *stage.Stage) {
 	s.Must("s1", "node", "add", "--node", line)
 	s.Check(letIn(s, "s3", s1Address+clusterdPort, raft, identityOf(s, "s3")))
 	if hasKey(s, "s3") {
-		s.Fatalf("a node that joined has the authority's key")
+		s.Fatalf("a node that joined has the CA's key")
 	}
 }
 
@@ -233,9 +233,9 @@ func forge(dir, from, name string, node uint64) error {
 	return err
 }
 
-// rotates replaces the CA of an upgraded cluster. An existing administrator has access until then, and old
+// checkCARotation replaces the CA of an upgraded cluster. An existing administrator has access until then, and old
 // certificates are rejected afterwards.
-func rotates(s *stage.Stage, before string) {
+func checkCARotation(s *stage.Stage, before string) {
 	s.Check(asAdministrator(s, before, "node", "list"))
 	old := filepath.Join(s.Lab.Dir(), "old")
 	s.Check(os.CopyFS(old, os.DirFS(identityOf(s, "s1"))))
@@ -254,7 +254,7 @@ func rotates(s *stage.Stage, before string) {
 	var shown struct{ Everywhere bool }
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "trust", "show", "-o", "json")), &shown))
 	if shown.Everywhere {
-		s.Fatalf("the old authority still counts")
+		s.Fatalf("the old CA is still trusted")
 	}
 	s.Tell("the CA was replaced")
 }

@@ -83,11 +83,11 @@ func roll(t *testing.T, from string) {
 	}
 	s.Tell("the database is of format %d", cluster.Format)
 	s.Home("s1")
-	rotates(s, administrator)
+	checkCARotation(s, administrator)
 	s.Home("s2")
 	s.Healthy()
 	if n := len(s.Console().Boots); n != boots {
-		t.Fatalf("the machine started %d times meanwhile", n-boots)
+		t.Fatalf("the VM started %d times meanwhile", n-boots)
 	}
 	serves(s, programs)
 }
@@ -106,7 +106,7 @@ func serves(s *stage.Stage, programs string) {
 		var had, has any
 		s.Check(json.Unmarshal([]byte(old), &had))
 		s.Check(json.Unmarshal([]byte(s.Must("s1", append(strings.Fields(line), "-o", "json")...)), &has))
-		if gone := missing(had, has, ""); len(gone) > 0 {
+		if gone := missingKeys(had, has, ""); len(gone) > 0 {
 			s.Fatalf("clusterctl %s -o json has lost %v", line, gone)
 		}
 	}
@@ -118,8 +118,8 @@ func serves(s *stage.Stage, programs string) {
 	s.Tell("the old clusterctl works with the current daemons")
 }
 
-// missing returns the keys of one JSON value that another lacks.
-func missing(had, has any, at string) (out []string) {
+// missingKeys returns the keys of one JSON value that another lacks.
+func missingKeys(had, has any, at string) (out []string) {
 	switch had := had.(type) {
 	case map[string]any:
 		now, _ := has.(map[string]any)
@@ -128,11 +128,11 @@ func missing(had, has any, at string) (out []string) {
 				out = append(out, at+"."+key)
 				continue
 			}
-			out = append(out, missing(v, now[key], at+"."+key)...)
+			out = append(out, missingKeys(v, now[key], at+"."+key)...)
 		}
 	case []any:
 		if now, _ := has.([]any); len(had) > 0 && len(now) > 0 {
-			out = missing(had[0], now[0], at+"[]")
+			out = missingKeys(had[0], now[0], at+"[]")
 		}
 	}
 	return out

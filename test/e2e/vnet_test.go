@@ -20,13 +20,13 @@ import (
 const (
 	external  = "External Virtual Network"
 	guestHost = "192.168.100.50"
-	ownBridge = "ext2" // s2's
+	ownBridge = "ext2" // the bridge on s2
 )
 
-// TestMachineMovesBetweenBridges uses a virtual network with different bridges on s1 and s2. Until that is
+// TestVMMigratesBetweenBridges uses a virtual network with different bridges on s1 and s2. Until that is
 // configured, the cluster reports the missing bridge and migrates nothing. Afterwards a VM migrates and keeps
 // responding to ping.
-func TestMachineMovesBetweenBridges(t *testing.T) {
+func TestVMMigratesBetweenBridges(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	if out, code := s.Sh("s2", "ip link set br0 down && ip link set br0 name "+ownBridge+" && ip link set "+ownBridge+" up"); code != 0 {
@@ -55,7 +55,7 @@ func TestMachineMovesBetweenBridges(t *testing.T) {
 	s.Must("s1", "vnet", "set", external, "--bridge", "s2="+ownBridge)
 	s.Must("s1", "live-migrate", stage.Machine, "--to", "s2", "--check")
 
-	isHeardOnEachMove(t, s)
+	pingDuringMigrations(t, s)
 	if _, errs, code := s.Ctl("s1", "vnet", "remove", external); code != 4 || !strings.Contains(errs, "is used by "+stage.Machine) {
 		t.Fatalf("a network in use is removed: %d, %s", code, errs)
 	}
@@ -90,8 +90,8 @@ func lacksBridge(s *stage.Stage) {
 	}
 }
 
-// isHeardOnEachMove migrates the VM back and forth while a client pings it.
-func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
+// pingDuringMigrations migrates the VM back and forth while a client pings it.
+func pingDuringMigrations(t *testing.T, s *stage.Stage) {
 	t.Helper()
 	heard := ping(t, s)
 	for _, to := range []string{"s2", "s1", "s2"} {
@@ -99,13 +99,13 @@ func isHeardOnEachMove(t *testing.T, s *stage.Stage) {
 		from := heard.count()
 		s.Eventually("the client gets replies from the VM on "+to, func() error {
 			if n := heard.count(); n < from+10 {
-				return fmt.Errorf("%d answers, %d when it came", n, from)
+				return fmt.Errorf("%d replies, %d when the VM arrived", n, from)
 			}
 			return nil
 		})
 	}
 	if out, _ := s.Sh("s2", "ip -o link show master "+ownBridge); !strings.Contains(out, ": q") {
-		t.Fatalf("the machine's tap is not on its bridge: %s", out)
+		t.Fatalf("the VM's tap is not on its bridge: %s", out)
 	}
 	gap := heard.longest()
 	s.Tell("the client got %d replies from the VM, with gaps of at most %v", heard.count(), gap)
@@ -166,7 +166,7 @@ func ping(t *testing.T, s *stage.Stage) *pings {
 	t.Cleanup(func() { stop(); <-done })
 	s.Eventually("the client gets replies from the VM", func() error {
 		if p.count() < 3 {
-			return fmt.Errorf("%d answers", p.count())
+			return fmt.Errorf("%d replies", p.count())
 		}
 		return nil
 	})

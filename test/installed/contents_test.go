@@ -38,7 +38,7 @@ func built(t *testing.T) (deb, rpm string) {
 	return one("quorate_*_amd64.deb"), one("quorate-*.x86_64.rpm")
 }
 
-// files are those that both packages have, at least.
+// files lists the files that both packages must contain.
 var files = []string{
 	"/usr/sbin/clusterd", "/usr/sbin/noded", "/usr/bin/clusterctl", "/etc/quorate/clusterd.yaml", "/etc/quorate/noded.yaml",
 	"/usr/lib/systemd/system/clusterd.service", "/usr/lib/systemd/system/noded.service", "/usr/lib/systemd/system/quorate-drain.service",
@@ -89,8 +89,8 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// runsEverywhere: the programs need no shared library that a supported distribution does not have, and
-// no function of the C library that Red Hat Enterprise Linux 9 (glibc 2.34) does not have.
+// runsEverywhere checks that the programs need only shared libraries that all supported distributions have,
+// and only C library functions that Red Hat Enterprise Linux 9 (glibc 2.34) has.
 func runsEverywhere(t *testing.T, root string) {
 	t.Helper()
 	have := []string{"libc.so.6", "libibverbs.so.1", "librdmacm.so.1"}

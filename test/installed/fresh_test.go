@@ -25,7 +25,7 @@ export DEBIAN_FRONTEND=noninteractive
 chroot "$1" apt-get update -qq || true
 exec chroot "$1" apt-get install -y -qq --no-install-recommends /quorate.deb man-db tgt`
 
-// job does the main job in the tree $1, which is alone in its network.
+// job runs the product's main use case in the tree $1, in an isolated network.
 const job = `set -e
 ip link set lo up
 ip link add san type veth peer name other
@@ -39,7 +39,7 @@ mount -t tmpfs tmpfs "$1/run"
 exec chroot "$1" /main-job.sh`
 
 // TestInFreshDebian builds the package from a clone of this repository, installs it in a new Debian 12, and
-// does the main job there, outside of any checkout.
+// runs the main use case there, outside of any checkout.
 func TestInFreshDebian(t *testing.T) {
 	if os.Getenv(freshEnv) == "" {
 		skip.OnRequest(t, "set %s=1 (make test-package) to install the package in a new Debian, which is downloaded", freshEnv)

@@ -45,7 +45,7 @@ func (l *Lab) startAdmin(ctx context.Context) error {
 		return configure(h, "eth0", AdminAddress+"/24")
 	})
 	if err != nil {
-		return fmt.Errorf("boot the administrator's machine: %w", err)
+		return fmt.Errorf("boot the administrator's workstation: %w", err)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func reaches(t *testing.T, l *Lab, node, addr string) bool {
 // repeated only after a while.
 func comesToReach(t *testing.T, l *Lab, node, addr string) bool {
 	t.Helper()
-	for range 10 { // of a second each
+	for range 10 { // each attempt takes a second
 		if reaches(t, l, node, addr) {
 			return true
 		}
@@ -126,7 +126,7 @@ func TestCutAndHeal(t *testing.T) {
 	if out, _ := sh(t, l, "s2", "cat /sys/class/net/eth1/carrier"); out != "1" {
 		t.Errorf("the carrier is %q", out)
 	}
-	// Another program sees the same, and the cut outlives a power cut.
+	// Another program sees the same status, and the link stays cut across a power cut.
 	again, err := Open(l.Dir())
 	must(t, err)
 	must(t, again.Kill(ctx, "s2"))
@@ -171,7 +171,7 @@ func TestKillHangStart(t *testing.T) {
 	must(t, l.Hang(ctx, "s1"))
 	must(t, l.Kill(ctx, "s1")) // Kill also works on a frozen node
 	if reaches(t, l, "s2", "s1") {
-		t.Error("a node without power answers")
+		t.Error("a node without power responds")
 	}
 	st, err = l.Status(ctx)
 	must(t, err)

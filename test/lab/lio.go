@@ -88,10 +88,10 @@ func (l *Lab) awaitLIO(ctx context.Context, from int64) error {
 		}
 		ds, err := b.Daemons(ctx)
 		if err == nil && len(ds) > 0 && ds[0].PID == 0 {
-			err = fmt.Errorf("it ended with status %d", ds[0].Exit)
+			err = fmt.Errorf("the process exited with status %d", ds[0].Exit)
 		}
 		if err != nil {
-			return fmt.Errorf("the SAN's machine does not serve: %w: %s", err, log)
+			return fmt.Errorf("the SAN's VM is not ready: %w: %s", err, log)
 		}
 		select {
 		case <-ctx.Done():

@@ -75,7 +75,7 @@ func ride(ctx context.Context) error {
 	}
 }
 
-// rideOut pulls the storage cable of a node that writes, and puts it back.
+// rideOut disconnects and reconnects the storage link of a node while it writes.
 func rideOut(t *testing.T, l *Lab) {
 	t.Helper()
 	ctx := testContext(t)
@@ -158,8 +158,7 @@ func lioAfterRestart(ctx context.Context) error {
 		return err
 	}
 	defer ga.Close()
-	// With ACLs made on demand, LIO gives a key back when its initiator logs
-	// in, and does not list it before.
+	// With dynamic ACLs, LIO restores and lists a key only once its initiator logs in.
 	_, gb, err := openQ(ctx, "b")
 	if err != nil {
 		return err

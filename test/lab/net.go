@@ -146,7 +146,7 @@ func (l *Lab) removePorts(boxName string) error {
 	return errors.Join(faults...)
 }
 
-// configure brings an interface up inside, with an address where one is given.
+// configure brings up an interface in a box, and assigns the address if one is given.
 func configure(h *netlink.Handle, name, cidr string) error {
 	link, err := h.LinkByName(name)
 	if err != nil {

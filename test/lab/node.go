@@ -139,8 +139,7 @@ func (l *Lab) Kill(_ context.Context, node string) error {
 	})
 }
 
-// Start boots a node that is off, with the disks that it had. Cables that were
-// pulled stay so.
+// Start boots a node that is off, with its existing disks. Links that were cut stay cut.
 func (l *Lab) Start(ctx context.Context, node string) error {
 	if _, err := l.index(node); err != nil {
 		return err

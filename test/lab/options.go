@@ -69,7 +69,7 @@ type Options struct {
 	Bin string `json:"bin"`
 	// NoDaemons starts nodes without clusterd and noded.
 	NoDaemons bool `json:"no_daemons"`
-	// Cache is where downloads are kept (for SANLIO).
+	// Cache is the directory for downloads (for SANLIO).
 	Cache string `json:"cache"`
 }
 
@@ -162,7 +162,7 @@ func Missing(o Options) error {
 			break
 		}
 		if _, err := os.Stat(filepath.Join(o.Bin, d)); err != nil {
-			faults = append(faults, fmt.Errorf("%s is not in %s: build it (make build), name its folder with --bin, or raise the lab with --no-daemons", d, o.Bin))
+			faults = append(faults, fmt.Errorf("%s is not in %s: build it (make build), name its directory with --bin, or raise the lab with --no-daemons", d, o.Bin))
 		}
 	}
 	return errors.Join(faults...)

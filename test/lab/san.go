@@ -31,7 +31,7 @@ var luns = []tgt.LUN{
 // LUNs lists the SAN's LUNs: Q for quorum, V for VMs, R and S.
 func LUNs() []tgt.LUN { return append([]tgt.LUN(nil), luns...) }
 
-// LUNURL names a LUN as a node does.
+// LUNURL returns the URL by which nodes address a LUN.
 func LUNURL(name string) string {
 	for _, lun := range luns {
 		if lun.Name == name {
@@ -107,7 +107,7 @@ func (l *Lab) startTarget(ctx context.Context) error {
 			break
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("tgtd does not answer: %w", err)
+			return fmt.Errorf("tgtd does not respond: %w", err)
 		}
 	}
 	for _, argv := range t.Setup() {

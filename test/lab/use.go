@@ -71,8 +71,7 @@ func (l *Lab) SignalDaemon(ctx context.Context, node, daemon string, sig syscall
 // LogPath returns the path of a daemon's log on the host.
 func (l *Lab) LogPath(node, daemon string) string { return l.box(node).LogPath(daemon) }
 
-// Logs copies the logs of a node's daemons to w, those of one daemon where one
-// is named.
+// Logs copies the logs of a node's daemons to w, or only the log of the named daemon.
 func (l *Lab) Logs(node string, w io.Writer, only ...string) error {
 	if _, err := l.find(node); err != nil {
 		return err

@@ -51,7 +51,7 @@ func newClient(t *testing.T, number int, hostname string) *client {
 	must(t, netlink.LinkAdd(v))
 	must(t, addressed(c.cable, ""))
 	must(t, c.inside(func() error {
-		return errors.Join(addressed("lo", ""), addressed("eth0", c.own), serveRPC(rpcbindPort, registered))
+		return errors.Join(addressed("lo", ""), addressed("eth0", c.own), serveRPC(rpcbindPort, rpcbindReply))
 	}))
 	return c
 }

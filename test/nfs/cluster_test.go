@@ -115,7 +115,7 @@ func clusterOnAShare(t *testing.T, a, b *client) {
 	}
 }
 
-// backupTargetIsMounted: each node mounts a target that is given as nfs://, until it is removed.
+// backupTargetIsMounted checks that each node mounts an nfs:// backup target until the target is removed.
 func backupTargetIsMounted(t *testing.T, a, b *client) {
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "points"), 0o700))
 	if out, err := a.ctl("backup", "target", "add", "nfs://"+a.server+"/points"); err != nil {
@@ -138,6 +138,6 @@ func backupTargetIsMounted(t *testing.T, a, b *client) {
 	}
 	before := mounted()
 	if out, err := a.ctl("backup", "target", "remove", "points"); err != nil || !before || mounted() {
-		t.Errorf("it was mounted: %v, and is after its removal: %v; %s, %v", before, mounted(), out, err)
+		t.Errorf("mounted before the removal: %v, and after it: %v; %s, %v", before, mounted(), out, err)
 	}
 }

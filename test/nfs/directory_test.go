@@ -20,7 +20,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	onA, onB, other := adopted(a, "adopted"), adopted(b, "adopted"), adopted(b, "another")
 	// Cached lookups must not be trusted later.
 	if err := onB.Marked(ctx, "id"); err == nil {
-		t.Error("it is not marked yet")
+		t.Error("the directory is not marked yet")
 	}
 	for _, name := range []string{"first", "second"} {
 		test, err := onA.Begin(ctx, name, "nonce "+name)
@@ -34,7 +34,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	}
 	must(t, onA.Mark(ctx, "id"))
 	if err := onB.Mark(ctx, "id2"); err == nil {
-		t.Error("it was marked twice")
+		t.Error("the directory was marked twice")
 	}
 	must(t, onB.Marked(ctx, "id"))
 	for range 10 {
@@ -49,7 +49,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	for _, again := range []string{"id3", "id4"} {
 		must(t, onA.Unmark(ctx))
 		if err := onB.Marked(ctx, "id"); err == nil {
-			t.Error("it is not marked any more")
+			t.Error("the directory is no longer marked")
 		}
 		must(t, onA.Mark(ctx, again))
 		must(t, onB.Marked(ctx, again))

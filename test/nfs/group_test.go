@@ -61,7 +61,7 @@ func startGroup(ctx context.Context) error {
 		return err
 	}
 	if runs, err := groupShare.Check(ctx, false); !runs || err != nil {
-		return fmt.Errorf("it is exported: %v, %w", runs, err)
+		return fmt.Errorf("exported = %v: %w", runs, err)
 	}
 	at, err := address.Find(netip.MustParsePrefix(subnet))
 	if err != nil {
@@ -75,7 +75,7 @@ func stopGroup(ctx context.Context) error {
 	return errors.Join(address.Remove(netip.MustParseAddr(groupIP)), groupShare.Stop(ctx), groupDisk.Stop(ctx))
 }
 
-// serves makes a client a node with an NFS server, and mounts, of its own.
+// serves turns a client into a node with its own NFS server and mounts.
 func (c *client) serves(t *testing.T) {
 	t.Helper()
 	must(t, c.inside(func() error {
@@ -144,7 +144,7 @@ func groupMoves(t *testing.T, a, one, other *client) {
 	must(t, errors.Join(err, f.Sync()))
 	t.Log("written to after ", time.Since(began))
 	if b, err := os.ReadFile(f.Name()); err != nil || string(b) != "012" {
-		t.Errorf("it holds %q, %v", b, err)
+		t.Errorf("the file contains %q, %v", b, err)
 	}
 	must(t, f.Close())
 	t.Logf("stopped after %v, without one", one.takesStep(t, "stop"))

@@ -41,8 +41,8 @@ func put(f *os.File, letter string) error {
 	return err
 }
 
-// holds fails where the file's first block is not of that letter.
-func holds(t *testing.T, f *os.File, letter string) {
+// checkFirstBlock fails unless the file's first block consists of the given letter.
+func checkFirstBlock(t *testing.T, f *os.File, letter string) {
 	t.Helper()
 	b := make([]byte, 4096)
 	if _, err := io.ReadFull(io.NewSectionReader(f, 0, 4096), b); err != nil || !bytes.Equal(b, block(letter)) {
@@ -60,15 +60,15 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 	return time.Since(began)
 }
 
-// taken is a lock that another has.
-func taken(err error) bool { return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) }
+// checkLockHeld checks that another client holds a lock.
+func checkLockHeld(err error) bool { return errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) }
 
-// takes retries until it acquires a lock.
-func takes(t *testing.T, f *os.File) time.Duration {
+// awaitLock retries until it acquires a lock.
+func awaitLock(t *testing.T, f *os.File) time.Duration {
 	t.Helper()
 	return until(t, "the lock on "+f.Name()+" is to be had", func() bool {
 		err := lock(f, unix.F_WRLCK)
-		if err != nil && !taken(err) {
+		if err != nil && !checkLockHeld(err) {
 			t.Fatalf("take the lock: %v", err)
 		}
 		return err == nil
@@ -79,15 +79,15 @@ func takes(t *testing.T, f *os.File) time.Duration {
 // or its process exits.
 func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 	fa, fb := a.head(t, "ends"), b.head(t, "ends")
-	t.Log("the first lock, past the grace period of a server that is new: ", takes(t, fa))
-	if err := lock(fb, unix.F_WRLCK); !taken(err) {
+	t.Log("the first lock, past the grace period of a server that is new: ", awaitLock(t, fa))
+	if err := lock(fb, unix.F_WRLCK); !checkLockHeld(err) {
 		t.Fatal("both have the lock: ", err)
 	}
 	must(t, put(fa, "a"))
-	holds(t, fb, "a")
+	checkFirstBlock(t, fb, "a")
 	must(t, lock(fa, unix.F_UNLCK))
 	must(t, lock(fb, unix.F_WRLCK))
-	if err := lock(fa, unix.F_WRLCK); !taken(err) {
+	if err := lock(fa, unix.F_WRLCK); !checkLockHeld(err) {
 		t.Fatal("both have the lock: ", err)
 	}
 	must(t, fb.Close()) // as the kernel does when a process exits
@@ -98,12 +98,12 @@ func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 // client requests it. Its pending and later writes must fail.
 func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	fa, fb := a.head(t, "broken"), b.head(t, "broken")
-	takes(t, fa)
+	awaitLock(t, fa)
 	must(t, put(fa, "a"))
 	a.pull(t)
 	late := make(chan error, 1)
 	go func() { late <- put(fa, "l") }()
-	took := takes(t, fb)
+	took := awaitLock(t, fb)
 	t.Log("the server broke the lock of a silent client after ", took)
 	if took < leaseSeconds*time.Second/2 {
 		t.Errorf("its lease is longer than %v", took)
@@ -116,9 +116,9 @@ func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	lost(t, "a later write", put(fa, "l"))
 	t.Log("the descriptor that lost its lock, asked to lock again: ", lock(fa, unix.F_WRLCK))
 	lost(t, "a write after that", put(fa, "l"))
-	holds(t, fb, "b")
+	checkFirstBlock(t, fb, "b")
 	must(t, put(fb, "c"))
-	if err := lock(a.head(t, "broken"), unix.F_WRLCK); !taken(err) {
+	if err := lock(a.head(t, "broken"), unix.F_WRLCK); !checkLockHeld(err) {
 		t.Error("both have the lock: ", err)
 	}
 }
@@ -134,7 +134,7 @@ func lost(t *testing.T, what string, err error) {
 // pending write completes.
 func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 	fa, fb := a.head(t, "reclaimed"), b.head(t, "reclaimed")
-	takes(t, fa)
+	awaitLock(t, fa)
 	must(t, put(fa, "a"))
 	s.stop(t)
 	waiting, other := make(chan error, 1), make(chan error, 1)
@@ -144,13 +144,13 @@ func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 	began := time.Now()
 	must(t, <-waiting)
 	t.Log("the holder's write came through after ", time.Since(began))
-	if err := <-other; !taken(err) {
+	if err := <-other; !checkLockHeld(err) {
 		t.Error("another got the lock while its holder reclaimed it: ", err)
 	}
 	t.Log("the other was refused after ", time.Since(began))
-	holds(t, fb, "w")
+	checkFirstBlock(t, fb, "w")
 	must(t, put(fa, "a"))
-	if err := lock(fb, unix.F_WRLCK); !taken(err) {
+	if err := lock(fb, unix.F_WRLCK); !checkLockHeld(err) {
 		t.Error("both have the lock: ", err)
 	}
 }
@@ -159,10 +159,10 @@ func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 // returning during the grace period after a server restart (RFC 8881, 8.4.3).
 func lostLockIsNotReclaimed(t *testing.T, s *server, a, b *client) {
 	fa, fb := a.head(t, "edge"), b.head(t, "edge")
-	takes(t, fa)
+	awaitLock(t, fa)
 	must(t, put(fa, "a"))
 	a.pull(t)
-	takes(t, fb)
+	awaitLock(t, fb)
 	must(t, put(fb, "b"))
 	s.stop(t)
 	late := make(chan error, 1)
@@ -172,5 +172,5 @@ func lostLockIsNotReclaimed(t *testing.T, s *server, a, b *client) {
 	must(t, put(fb, "c"))
 	lost(t, "a write that was in flight", <-late)
 	lost(t, "a later write", put(fa, "l"))
-	holds(t, fb, "c")
+	checkFirstBlock(t, fb, "c")
 }

@@ -12,7 +12,7 @@ import (
 	"quorate/quorum/witness"
 )
 
-// version3 mounts NFS 3 without asking rpcbind, which knows nothing here.
+// version3 mounts NFS 3 without querying rpcbind, which has no registrations here.
 const version3 = "vers=3,hard,port=2049,mountport=20048,mountproto=tcp"
 
 // mounts tries each kind of mount of the export. A mount that is rejected for a witness must be rejected for

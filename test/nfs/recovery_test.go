@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// recovery keeps, as nfsdcld does, which clients may reclaim their locks when the server
-// restarts: those that had some, and did not lose them. The kernel asks through a pipe:
-// include/uapi/linux/nfsd/cld.h, of which this is version 1.
+// recovery is a fake nfsdcld. It tracks the clients that may reclaim their locks after a server restart:
+// those that held locks and did not lose them. The kernel queries it through a pipe, using version 1 of
+// include/uapi/linux/nfsd/cld.h.
 type recovery struct {
 	mu sync.Mutex
-	// known has for each client the server's start in which it was heard last.
+	// known maps each client to the server boot in which it was last seen.
 	known map[string]int
 	start int
 }
@@ -24,7 +24,7 @@ const (
 	cldVersion = 1
 )
 
-// Commands of the kernel, and where a message has its fields, in bytes.
+// The kernel's commands, and the byte offsets of a message's fields.
 const (
 	cldCreate = iota
 	cldRemove
@@ -97,7 +97,7 @@ func (r *recovery) answers(m []byte) (out [][]byte) {
 	case cldGraceStart:
 		r.start++
 		for name := range r.known {
-			one := answered(m, unix.EINPROGRESS)
+			one := withStatus(m, unix.EINPROGRESS)
 			clear(one[cldNameAt:])
 			binary.LittleEndian.PutUint16(one[cldNameAt:], uint16(len(name)))
 			copy(one[cldNameAt+2:], name)
@@ -106,11 +106,11 @@ func (r *recovery) answers(m []byte) (out [][]byte) {
 	default:
 		status = unix.EOPNOTSUPP
 	}
-	return append(out, answered(m, status))
+	return append(out, withStatus(m, status))
 }
 
-// answered returns a message with its response status set.
-func answered(m []byte, status unix.Errno) []byte {
+// withStatus returns a message with its response status set.
+func withStatus(m []byte, status unix.Errno) []byte {
 	out := append([]byte(nil), m...)
 	binary.LittleEndian.PutUint16(out[cldStatusAt:], uint16(-int16(status)))
 	return out

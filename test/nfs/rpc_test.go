@@ -72,11 +72,11 @@ func answerCall(c net.Conn, reply func(uint32) ([]byte, error)) error {
 	return err
 }
 
-// registered is rpcbind's response to every call: success.
-func registered(uint32) ([]byte, error) { return []byte{0, 0, 0, 1}, nil }
+// rpcbindReply is rpcbind's response to every call: success.
+func rpcbindReply(uint32) ([]byte, error) { return []byte{0, 0, 0, 1}, nil }
 
-// exported is mountd's: the handle of the export, which nfsd makes.
-func exported(procedure uint32) ([]byte, error) {
+// mountdReply is mountd's response: the export's file handle, which nfsd creates.
+func mountdReply(procedure uint32) ([]byte, error) {
 	if procedure != 1 {
 		return nil, nil
 	}

@@ -35,7 +35,7 @@ const (
 // server is the kernel's nfsd.
 type server struct {
 	once sync.Once
-	// channels are those on which the kernel asks about clients and exports.
+	// channels carry the kernel's upcalls about clients and exports.
 	channels map[string]*os.File
 }
 
@@ -53,10 +53,10 @@ func (s *server) prepare() (err error) {
 		write(filepath.Join(nfsdDir, "versions"), "+3 +4 +4.1 +4.2"),
 		write(filepath.Join(nfsdDir, "nfsv4leasetime"), fmt.Sprint(leaseSeconds)),
 		write(filepath.Join(nfsdDir, "nfsv4gracetime"), fmt.Sprint(leaseSeconds)),
-		// Where it serves version 3 too, the grace period is the longer of two:
-		// that of lockd is 50 seconds by default.
+		// If the server also serves version 3, the longer of two grace periods applies, and lockd's is 50
+		// seconds by default.
 		write("/proc/sys/fs/nfs/nlm_grace_period", fmt.Sprint(leaseSeconds)))
-	if err = errors.Join(err, serveRPC(rpcbindPort, registered), serveRPC(mountdPort, exported)); err != nil {
+	if err = errors.Join(err, serveRPC(rpcbindPort, rpcbindReply), serveRPC(mountdPort, mountdReply)); err != nil {
 		return err
 	}
 	s.channels = map[string]*os.File{}
@@ -81,14 +81,14 @@ func answerAll(cache string, f *os.File) {
 			return
 		}
 		n, _ := f.Read(line)
-		if a := answer(cache, strings.Fields(string(line[:max(n, 0)]))); a != "" {
+		if a := upcallResponse(cache, strings.Fields(string(line[:max(n, 0)]))); a != "" {
 			_, _ = f.WriteString(a + "\n") // the kernel retries
 		}
 	}
 }
 
-// answer returns the response to an upcall: every client may use the single export.
-func answer(cache string, q []string) string {
+// upcallResponse returns the response to an upcall: every client may use the single export.
+func upcallResponse(cache string, q []string) string {
 	const flags = insecurePort | noSubtreeCheck | fsid0
 	switch {
 	case cache == "auth.unix.ip" && len(q) == 2:
@@ -110,7 +110,7 @@ func (s *server) start(t *testing.T) {
 	t.Helper()
 	s.once.Do(func() { must(t, s.prepare()) })
 	for _, told := range []struct{ cache, key string }{{"auth.unix.ip", "nfsd 127.0.0.1"}, {"nfsd.export", clientsAre + " " + exportDir}} {
-		_, err := s.channels[told.cache].WriteString(answer(told.cache, strings.Fields(told.key)) + "\n")
+		_, err := s.channels[told.cache].WriteString(upcallResponse(told.cache, strings.Fields(told.key)) + "\n")
 		must(t, err) // for mountd, for which the kernel makes no upcall
 	}
 	must(t, write(filepath.Join(nfsdDir, "threads"), "8"))

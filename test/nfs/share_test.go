@@ -22,7 +22,7 @@ const (
 	voterID   = 1 << 32
 )
 
-// share is a witness's, seen from a client and checked as the product checks it.
+// share returns a witness's share as a client sees it, with the product's checks.
 func (c *client) share(unique string) *witness.Share {
 	return witness.NewShare(witness.ShareOptions{Folder: witness.NewFolder(filepath.Join(c.dir, "share"), clusterID, unique), ClusterID: clusterID})
 }
@@ -48,7 +48,7 @@ func (v *voter) says(ctx context.Context, record string) error {
 	return v.Confirm(ctx)
 }
 
-// host is a node that watches the witness, with the timing of a cluster as it is at first.
+// host is a node that watches the witness, with a cluster's default timing.
 type host struct {
 	*witness.Host
 	begun chan *voter
@@ -99,7 +99,7 @@ func (h host) hosts(t *testing.T, records string) *voter {
 		}
 		return v
 	case <-time.After(patience):
-		t.Fatalf("it does not host the witness: %+v", h.Status())
+		t.Fatalf("the node does not host the witness: %+v", h.Status())
 		return nil
 	}
 }
@@ -162,11 +162,11 @@ func shareOutlivesItsServer(t *testing.T, s *server, a, b *client) {
 	case next = <-onA.begun:
 	case next = <-onB.begun:
 	case <-time.After(patience):
-		t.Fatalf("nobody hosts the witness: %+v, %+v", onA.Status(), onB.Status())
+		t.Fatalf("no node hosts the witness: %+v, %+v", onA.Status(), onB.Status())
 	}
 	t.Logf("hosted again, generation %d, %v after the server was back", next.Generation, time.Since(began))
 	if next.kept != "one" {
-		t.Errorf("it has %q", next.kept)
+		t.Errorf("the log has %q", next.kept)
 	}
 	must(t, next.says(t.Context(), "two"))
 }

@@ -103,7 +103,7 @@ func cluster(t *testing.T) {
 	name := func(n int) string { return "/dev/disk/by-id/nvme-" + s.id(n) }
 	says(t, a.ctl(t, "san", "list"), name(1), name(2), name(3), "swap space")
 	t.Run("validation", func(t *testing.T) {
-		validates(t, a, []string{"--node", a.address, "--node", b.address}, "Reservations", "Arbitration", "Failover", "Witness", "Volume")
+		checkValidation(t, a, []string{"--node", a.address, "--node", b.address}, "Reservations", "Arbitration", "Failover", "Witness", "Volume")
 	})
 	t.Run("creation", func(t *testing.T) {
 		says(t, a.ctl(t, "create", "--name", "c", "--node", a.address, "--node", b.address), "2 disks", "node-and-disk-majority", name(1)+" was not added")
@@ -117,9 +117,9 @@ func cluster(t *testing.T) {
 	says(t, disk.Signature(head), "swap space")
 }
 
-// validates expects the given storage checks to pass, and no storage check to fail. Other checks fail in this
+// checkValidation expects the given storage checks to pass, and no storage check to fail. Other checks fail in this
 // VM.
-func validates(t *testing.T, n *node, args []string, passed ...string) {
+func checkValidation(t *testing.T, n *node, args []string, passed ...string) {
 	t.Helper()
 	out, _ := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock", "validate", "-o", "json"}, args...)...).Output()
 	var report struct {

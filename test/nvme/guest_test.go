@@ -41,7 +41,7 @@ func TestPaths(t *testing.T) {
 	}
 }
 
-// TestCluster has two nodes with the product's programs.
+// TestCluster runs the product's programs on two nodes.
 func TestCluster(t *testing.T) {
 	if inside(t, "nvme_core.multipath=N", "clusterd", "noded", "clusterctl") {
 		cluster(t)

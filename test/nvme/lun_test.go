@@ -46,8 +46,8 @@ func fence(t *testing.T, g *disk.Guard, victim disk.Key) {
 	must(t, err)
 }
 
-// past repeats a command after unit attentions.
-func past(do func() error) error {
+// retryOnAttention repeats a command after unit attentions.
+func retryOnAttention(do func() error) error {
 	for {
 		var attention *disk.AttentionError
 		if err := do(); !errors.As(err, &attention) {
@@ -77,13 +77,13 @@ func basics(t *testing.T) {
 	if there, _ := os.ReadFile(file); !bytes.Equal(got, want) || !bytes.Equal(there[4096:][:len(want)], want) {
 		t.Fatal("something else was written or read")
 	}
-	for _, pair := range [][2]*disk.Guard{{a, b}, {b, a}} { // the first has made the reservation
+	for _, pair := range [][2]*disk.Guard{{a, b}, {b, a}} { // the first host created the reservation
 		own, victim := pair[0], pair[1]
 		fence(t, own, victim.Key())
 		if err := victim.WriteAt(ctx, block(1), 0); !errors.Is(err, disk.ErrFenced) {
 			t.Errorf("write of a fenced host: %v", err)
 		}
-		if err := past(func() error { return victim.LUN().WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
+		if err := retryOnAttention(func() error { return victim.LUN().WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
 			t.Errorf("write past the gate: %v", err)
 		}
 		must(t, own.WriteAt(ctx, block(2), 0))
@@ -149,7 +149,7 @@ func is(so bool) error {
 	return nil
 }
 
-// witnessMoves: only the holder of a reservation of type 1 writes, whatever its key is.
+// witnessMoves checks that only the holder of a type 1 reservation can write, regardless of its key.
 func witnessMoves(t *testing.T) {
 	ctx, s := t.Context(), newTarget(t)
 	s.add(t, 1<<20, 0, true)
@@ -165,7 +165,7 @@ func witnessMoves(t *testing.T) {
 	_, err := disk.Fence(ctx, b, disk.FenceRequest{Own: 3, Victim: 2, Type: disk.WriteExclusive})
 	must(t, err)
 	must(t, b.WriteAt(ctx, block(2), 0))
-	if err := past(func() error { return a.WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
+	if err := retryOnAttention(func() error { return a.WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
 		t.Errorf("write of the former holder: %v", err)
 	}
 }
@@ -185,7 +185,7 @@ func restarts(t *testing.T) {
 	p.live(t)
 	until(t, "it writes again", func() error { return a.WriteAt(ctx, block(2), 0) })
 	if r, err := a.LUN().Reservations(ctx); err != nil || !r.Has(0xa) || r.Type != shared {
-		t.Errorf("it wrote without its key: %+v, %v", r, err)
+		t.Errorf("the host wrote without its key: %+v, %v", r, err)
 	}
 }
 

@@ -13,10 +13,10 @@ import (
 // operation describes how a test requests an operation. tag is "a" for the first of a pair and "b" for the
 // second, and is part of the names of the objects that the operation creates.
 type operation struct {
-	// running and off are the states of the VM that it needs; neither: the VM must not exist.
+	// running and off are the VM states that the operation accepts. If neither is set, the VM must not exist.
 	running, off bool
 	needs        fixture
-	// plain: the VM must not have checkpoints. unreplicated: it must not have a replica.
+	// plain requires a VM without checkpoints, and unreplicated a VM without a replica.
 	plain, unreplicated bool
 	// hold is the name of the hold point, if it differs from the operation's name.
 	hold string

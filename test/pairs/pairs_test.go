@@ -31,7 +31,7 @@ func allOperations(t *testing.T) []pb.Operation {
 	return slices.Sorted(maps.Keys(operations))
 }
 
-// fixtureFor prepares a VM for an operation, and for as many of some others as fit it.
+// fixtureFor prepares a VM for an operation, and for as many of the other given operations as are compatible.
 func fixtureFor(first operation, others ...operation) fixture {
 	f := first.needs
 	f.absent, f.running = !first.running && !first.off, first.running
@@ -133,7 +133,8 @@ func TestEveryPair(t *testing.T) {
 	}
 }
 
-// testRefusals asks for all operations that the table refuses during one operation, since none of them may change anything.
+// testRefusals requests all operations that the table refuses during one operation. They can share a VM,
+// since none may change anything.
 func testRefusals(t *testing.T, first pb.Operation, seconds []pb.Operation) {
 	var others []operation
 	for _, second := range seconds {
@@ -181,7 +182,7 @@ func testPair(t *testing.T, first, second pb.Operation) {
 	case answer == cluster.Waits:
 		await(t, "the "+name+" waits for the first operation", func() bool {
 			if c.ended() {
-				t.Fatalf("it has not waited: %+v", c.result)
+				t.Fatalf("the operation did not wait: %+v", c.result)
 			}
 			return slices.ContainsFunc(openTasks(t, v.name), func(k task) bool {
 				return k.Operation == name && k.State == "waiting" && h.isNamedIn(k.Reason)

@@ -54,7 +54,8 @@ func awaitProgress(t *testing.T, id uint64) {
 	})
 }
 
-// TestCancelUnderALowLimit has the operations that have a bandwidth limit. Each would take minutes.
+// TestCancelUnderALowLimit cancels the operations that have a bandwidth limit. Each would otherwise take
+// minutes.
 func TestCancelUnderALowLimit(t *testing.T) {
 	requireLab(t)
 	for _, c := range []struct {

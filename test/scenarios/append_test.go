@@ -10,8 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// appendEnv makes the test's program one that appends lines to a file, on a node of
-// the lab: LOCK FILE NODE LINES.
+// appendEnv makes the test binary append lines to a file on a lab node. Its value is LOCK FILE NODE LINES.
 const appendEnv = "QUORATE_TEST_APPEND"
 
 // The kinds of lock that the appending program uses.

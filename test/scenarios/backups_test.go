@@ -21,8 +21,8 @@ import (
 	"quorate/test/stage"
 )
 
-// backups backs up a VM during other operations and faults.
-func backups() []scenario {
+// backupScenarios backs up a VM during other operations and faults.
+func backupScenarios() []scenario {
 	return []scenario{{
 		name: "backups", nodes: 3, fresh: true, play: backedUp,
 		story: "the VM is backed up forty times, across migrations, restarts and power cuts of its node, the leader and the target; a new cluster restores every restore point",
@@ -66,8 +66,8 @@ func (d backupDisk) mount(nodes ...string) {
 	d.on(nodes, fmt.Sprintf("mkdir -p %[1]s && mount %[2]s %[1]s", backupMount, d.device))
 }
 
-// losePower discards all that was not made durable, and has every access fail (EXT4_IOC_SHUTDOWN with
-// EXT4_GOING_FLAGS_NOLOGFLUSH, fs/ext4/ext4.h of Linux). Then the file system comes back.
+// losePower discards all data that is not durable, and makes every access fail (EXT4_IOC_SHUTDOWN with
+// EXT4_GOING_FLAGS_NOLOGFLUSH, fs/ext4/ext4.h of Linux). Then the file system is mounted again.
 func (d backupDisk) losePower() {
 	const shutdown, noLogFlush = 0x8004587d, 2
 	d.s.Tell("the target loses power")
@@ -87,7 +87,7 @@ func (d backupDisk) losePower() {
 type backupPlay struct {
 	*stage.Stage
 	nas backupDisk
-	// seen is the last number that the guest had acknowledged at some moments.
+	// seen holds timestamped samples of the last number that the guest had acknowledged.
 	seen []seenNumber
 	// after describes what happened before or during each restore point, by its ID.
 	after map[string]string
@@ -122,7 +122,7 @@ func (p *backupPlay) cutPower(node string) {
 	p.Eventually(node+" is down, and the machine runs elsewhere", func() error {
 		st, err := p.StatusOf(asked)
 		if owner, state, _ := st.Owner(); err == nil && (st.Node(node) != "down" || owner == node || state != "online") {
-			err = fmt.Errorf("%s is %s; the machine is %s on %s", node, st.Node(node), state, owner)
+			err = fmt.Errorf("%s is %s; the VM is %s on %s", node, st.Node(node), state, owner)
 		}
 		return err
 	})
@@ -281,7 +281,7 @@ func (p *backupPlay) restoreAll(count int, file string) {
 		}
 		// A record has 4 KiB. The rest is the blocks at both ends, and the tables of qcow2.
 		if limit := int64(disk.Last-before)*4096 + 1<<20; i > 0 && (point.Full || point.Stored > limit) {
-			p.Fatalf("%s is no increment: it has %d bytes, of %d at most", point.ID, point.Stored, limit)
+			p.Fatalf("%s is not incremental: it has %d bytes, want at most %d", point.ID, point.Stored, limit)
 		}
 		before = disk.Last
 	}

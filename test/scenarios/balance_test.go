@@ -10,8 +10,8 @@ import (
 	"quorate/test/stage"
 )
 
-// balances covers load balancing and rolling updates under running VMs.
-func balances() []scenario {
+// balanceScenarios covers load balancing and rolling updates under running VMs.
+func balanceScenarios() []scenario {
 	return []scenario{
 		{
 			name: "balance", story: "s1 is overloaded: the plan is shown but not executed; then load balancing is enabled, and the VM is migrated away automatically, once", nodes: 2,
@@ -25,7 +25,7 @@ func balances() []scenario {
 				s.Eventually("the command runs on s2", func() error { return atStep(s, "s1", "s2", "command") })
 				s.Signal("s2", "clusterd", syscall.SIGKILL)
 				s.StartDaemon("s2", "clusterd")
-				ends(s, "s1", "done")
+				awaitUpdateResult(s, "s1", "done")
 				for _, n := range s.Lab.Nodes() {
 					if got, _ := s.Sh(n, "cat /var/lib/quorate/mark"); got != "updated" {
 						s.Fatalf("the command has written %q on %s", got, n)
@@ -79,13 +79,13 @@ func balanced(s *stage.Stage) {
 	end := time.Now().Add(4 * time.Minute) // lets the earlier load average out
 	for len(plan()) == 0 {
 		if time.Now().After(end) {
-			s.Fatalf("no move is worth it:\n%s", s.Must("s2", "balance", "show"))
+			s.Fatalf("the plan has no worthwhile migration:\n%s", s.Must("s2", "balance", "show"))
 		}
 		time.Sleep(time.Second)
 	}
 	s.Tell("%s%s", s.Must("s2", "balance", "show"), s.Must("s2", "balance", "run"))
 	if owner, _, _ := s.MustStatus("s2").Owner(); owner != "s1" {
-		s.Fatalf("showing the plan has moved the machine to %s", owner)
+		s.Fatalf("showing the plan migrated the VM to %s", owner)
 	}
 	_, _, before := s.MustStatus("s2").Owner()
 	s.Must("s2", "balance", "set", "--level", "high", "--after", "10s")
@@ -93,12 +93,12 @@ func balanced(s *stage.Stage) {
 	s.MovedTo("s2", before)
 	s.Counts()
 	if moves := plan(); len(moves) != 0 {
-		s.Fatalf("it would move again at once: %v", moves)
+		s.Fatalf("the VM would be migrated again immediately: %v", moves)
 	}
 	s.Tell("%s", s.Must("s2", "events"))
 }
 
-// atStep is an error unless an update is at a node's step.
+// atStep returns an error unless an update has reached the given step on a node.
 func atStep(s *stage.Stage, at, node, step string) error {
 	var u struct {
 		State, Why, Waits string
@@ -117,8 +117,8 @@ func atStep(s *stage.Stage, at, node, step string) error {
 	return fmt.Errorf("the update %s%s, %s: %v", u.State, u.Why, u.Waits, u.Nodes)
 }
 
-// ends waits until an update has ended with the given result.
-func ends(s *stage.Stage, at, want string) {
+// awaitUpdateResult waits until an update has ended with the given result.
+func awaitUpdateResult(s *stage.Stage, at, want string) {
 	for end := time.Now().Add(8 * time.Minute); ; time.Sleep(time.Second) {
 		var u struct{ State, Why string }
 		out, errs, code := s.Ctl(at, "update", "show", "-o", "json")

@@ -13,7 +13,7 @@ import (
 	"quorate/test/stage"
 )
 
-func checkpoints() []scenario {
+func checkpointScenarios() []scenario {
 	return []scenario{{
 		name: "checkpoints", story: "a writing VM gets ten checkpoints while it migrates, and they are merged while its node loses power", nodes: 2, fresh: true,
 		play: chainOfCheckpoints,
@@ -108,7 +108,8 @@ func chainOfCheckpoints(s *stage.Stage) {
 	for _, m := range moments {
 		hasItsRecords(s, m)
 	}
-	// Bulk was written after 0, 3, 6 and 9: a merge in the middle, into the disk's own file, and of the top.
+	// Bulk data was written after checkpoints 0, 3, 6 and 9. This covers merging a middle layer, merging into
+	// the disk's base file, and merging the top layer.
 	for _, i := range []int{3, 0, 9, 6} {
 		cutMerge(s, moments[i].name, i == 6)
 		for _, near := range []int{i - 1, i + 1} {
@@ -168,7 +169,7 @@ func revertToCheckpoints(s *stage.Stage) {
 		lines := len(s.Console().Ticks) + len(s.Console().Faults)
 		s.Eventually("the VM writes", func() error {
 			if c := s.Console(); len(c.Ticks)+len(c.Faults) < lines+5 || len(c.Boots) != boots {
-				return fmt.Errorf("it has started %d times, want %d, or is silent", len(c.Boots), boots)
+				return fmt.Errorf("the VM has booted %d times, want %d, or is silent", len(c.Boots), boots)
 			}
 			return nil
 		})

@@ -9,26 +9,26 @@ import (
 	"quorate/test/stage"
 )
 
-// stays runs a fault that must not affect the VM.
-func stays(s *stage.Stage, node string, play func()) {
+// checkVMUnaffected runs a fault that must not affect the VM.
+func checkVMUnaffected(s *stage.Stage, node string, play func()) {
 	s.Home(node)
 	_, _, before := s.MustStatus(node).Owner()
 	boots := len(s.Console().Boots)
 	play()
 	s.Healthy()
 	if owner, _, epoch := s.MustStatus(node).Owner(); owner != node || epoch != before || len(s.Console().Boots) != boots {
-		s.Fatalf("the machine is %s's, epoch %d, with %d starts; was %s's, epoch %d, with %d", owner, epoch, len(s.Console().Boots), node, before, boots)
+		s.Fatalf("the VM is on %s, epoch %d, with %d boots; it was on %s, epoch %d, with %d", owner, epoch, len(s.Console().Boots), node, before, boots)
 	}
 }
 
-// daemons covers crashes and hangs of Quorate's own processes.
-func daemons() []scenario {
+// daemonScenarios covers crashes and hangs of Quorate's own processes.
+func daemonScenarios() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
 			name: "clusterd-killed-" + node, story: "clusterd on the VM's node is killed and restarts; the VM is unaffected", nodes: 2, quick: true,
 			play: func(s *stage.Stage) {
-				stays(s, node, func() {
+				checkVMUnaffected(s, node, func() {
 					s.Signal(node, "clusterd", syscall.SIGKILL)
 					s.Counts()
 					s.StartDaemon(node, "clusterd")
@@ -40,7 +40,7 @@ func daemons() []scenario {
 		out = append(out, scenario{
 			name: "noded-killed-" + node, story: "noded on the VM's node is killed and restarts; the VM's I/O stalls briefly", nodes: 2,
 			play: func(s *stage.Stage) {
-				stays(s, node, func() {
+				checkVMUnaffected(s, node, func() {
 					s.Signal(node, "noded", syscall.SIGKILL)
 					s.StartDaemon(node, "noded")
 					s.Counts()
@@ -48,7 +48,7 @@ func daemons() []scenario {
 			},
 		})
 	}
-	out = append(out, hangs()...)
+	out = append(out, hangScenarios()...)
 	return append(out,
 		scenario{
 			name: "clusterd-hangs", story: "clusterd on the VM's node hangs for a while; noded renews the lease, and the VM stays", nodes: 2,
@@ -74,16 +74,16 @@ func daemons() []scenario {
 }
 
 func clusterdHangs(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		s.Freeze("s1", "clusterd")
-		s.Eventually("s2 leads and knows it", func() error { return unmonitored(s, "s1") })
+		s.Eventually("s2 reports itself as the leader", func() error { return unmonitored(s, "s1") })
 		s.Counts()
 		s.Thaw("s1", "clusterd")
 	})
 }
 
 func nodedUpgraded(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		s.Replace("s1")
 		s.Counts()
 	})
@@ -114,17 +114,17 @@ func machineCrashes(s *stage.Stage) {
 	s.Crash("s2")
 	s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 	if owner, _, _ := s.MustStatus("s1").Owner(); owner != "s2" {
-		s.Fatalf("the machine is %s's", owner)
+		s.Fatalf("the VM is owned by %s", owner)
 	}
 }
 
-// hangs covers a hang of only the keeper, or only the holder of its mounts.
-func hangs() []scenario {
+// hangScenarios covers a hang of only the keeper, or only the holder of its mounts.
+func hangScenarios() []scenario {
 	return []scenario{
 		{
 			name: "noded-hangs-briefly", story: "noded on the VM's node hangs for less than its lease; the VM's I/O stalls briefly", nodes: 2,
 			play: func(s *stage.Stage) {
-				stays(s, "s1", func() {
+				checkVMUnaffected(s, "s1", func() {
 					s.FreezeOne("s1", stage.Keeper)
 					s.Pass(time.Second)
 					s.ThawOne("s1", stage.Keeper)
@@ -140,7 +140,7 @@ func hangs() []scenario {
 				s.FreezeOne("s1", stage.Keeper)
 				s.MovedTo("s2", before)
 				if n := s.Processes("s1"); n != 0 {
-					s.Fatalf("%d processes of the machine are left where its keeper hangs", n)
+					s.Fatalf("%d processes of the VM remain on the node whose noded hangs", n)
 				}
 				s.Counts()
 				s.ThawOne("s1", stage.Keeper)
@@ -150,7 +150,7 @@ func hangs() []scenario {
 		{
 			name: "holder-hangs", story: "the mount holder on the VM's node hangs; noded replaces it, and can then be killed as usual", nodes: 2,
 			play: func(s *stage.Stage) {
-				stays(s, "s1", func() {
+				checkVMUnaffected(s, "s1", func() {
 					hung := s.HolderOf("s1")
 					s.FreezeOne("s1", stage.Holder)
 					s.Eventually("there is another holder", func() error {

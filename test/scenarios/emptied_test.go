@@ -20,9 +20,9 @@ const (
 	leavingShare = 0.75
 )
 
-// emptied migrates twenty VMs off a node, and checks that each runs once on the other node, that nothing is
+// migrateTwentyVMs migrates twenty VMs off a node, and checks that each runs once on the other node, that nothing is
 // left, and that the link was used efficiently.
-func emptied(s *stage.Stage) {
+func migrateTwentyVMs(s *stage.Stage) {
 	s.Create()
 	s.Furnish()
 	for i := range leaving - 1 {
@@ -31,7 +31,7 @@ func emptied(s *stage.Stage) {
 	s.Must("s1", "network", "set", "192.168.101.0/24", "--migration-order", "1")
 	s.Check(s.Lab.LimitLink("s2", lab.Migration, leavingLink))
 	s.Tell("%d VMs run on s1", leaving)
-	leave(s)
+	migrateAllOffS1(s)
 	s.Eventually("all run on s2", func() error {
 		st := s.MustStatus("s2")
 		moved := 0
@@ -41,7 +41,7 @@ func emptied(s *stage.Stage) {
 			}
 		}
 		if moved != leaving {
-			return fmt.Errorf("%d machines run on s2: %+v", moved, st.Groups)
+			return fmt.Errorf("%d VMs run on s2: %+v", moved, st.Groups)
 		}
 		return nil
 	})
@@ -55,10 +55,10 @@ func emptied(s *stage.Stage) {
 	s.Verify()
 }
 
-// leave migrates all VMs off s1, and returns the link utilization.
-func leave(s *stage.Stage) {
+// migrateAllOffS1 migrates all VMs off s1, and returns the link utilization.
+func migrateAllOffS1(s *stage.Stage) {
 	stop, idle := make(chan struct{}), make(chan [2]time.Duration)
-	go func() { idle <- idling(s, stop) }()
+	go func() { idle <- measureLinkIdle(s, stop) }()
 	began := time.Now()
 	s.Must("s1", "live-migrate", "--from", "s1", "--all")
 	took := time.Since(began)
@@ -84,8 +84,8 @@ func leave(s *stage.Stage) {
 	}
 }
 
-// idling measures how long the link was nearly idle, before and after its first use, until stop is closed.
-func idling(s *stage.Stage, stop <-chan struct{}) (idle [2]time.Duration) {
+// measureLinkIdle measures how long the link was nearly idle, before and after its first use, until stop is closed.
+func measureLinkIdle(s *stage.Stage, stop <-chan struct{}) (idle [2]time.Duration) {
 	const every = 100 * time.Millisecond
 	ticker := time.NewTicker(every)
 	defer ticker.Stop()

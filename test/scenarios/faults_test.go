@@ -26,8 +26,8 @@ func cut(fatal bool, networks ...string) fault {
 	}
 }
 
-// faults runs each fault on each of two nodes while the VM runs there.
-func faults() []scenario {
+// faultScenarios runs each fault on each of two nodes while the VM runs there.
+func faultScenarios() []scenario {
 	var out []scenario
 	for _, f := range []fault{
 		{"power-cut", "its power is cut", (*stage.Stage).Kill, (*stage.Stage).Start, true},
@@ -59,12 +59,12 @@ func (f fault) play(s *stage.Stage, node string) {
 	f.undo(s, node)
 	s.Healthy()
 	if owner, _, epoch := s.MustStatus(other).Owner(); !f.fatal && (owner != node || epoch != before) {
-		s.Fatalf("the machine moved to %s, epoch %d, for nothing", owner, epoch)
+		s.Fatalf("the VM moved needlessly to %s, epoch %d", owner, epoch)
 	}
 }
 
-// splits partitions two nodes while both reach the SAN. One side keeps quorum, and the other stops its VMs.
-func splits() []scenario {
+// partitionScenarios partitions two nodes while both reach the SAN. One side keeps quorum, and the other stops its VMs.
+func partitionScenarios() []scenario {
 	var out []scenario
 	for _, node := range []string{"s1", "s2"} {
 		out = append(out, scenario{
@@ -85,7 +85,7 @@ func splits() []scenario {
 						running += s.Processes(n)
 					}
 					if have != 1 || running != 1 {
-						return fmt.Errorf("%d sides have quorum, %d processes of the machine", have, running)
+						return fmt.Errorf("%d sides have quorum, %d processes of the VM", have, running)
 					}
 					return nil
 				})
@@ -106,7 +106,7 @@ func splits() []scenario {
 			}
 			s.Healthy()
 			if now, _, epoch := s.MustStatus("s2").Owner(); now != owner || epoch != before {
-				s.Fatalf("the machine moved from %s to %s", owner, now)
+				s.Fatalf("the VM moved from %s to %s", owner, now)
 			}
 		},
 	})

@@ -16,7 +16,7 @@ import (
 	"quorate/test/stage"
 )
 
-// shop is a group with an address and a web server, which says on which node it is.
+// shop is a group with an address and a web server, which responds with the name of its node.
 const (
 	shop        = "shop"
 	shopAddress = "192.168.100.60"
@@ -40,20 +40,20 @@ func shopOn(s *stage.Stage, node string) {
 		code, err := s.Lab.Exec(context.Background(), lab.Admin, []string{"sh", "-c", `printf 'GET /node HTTP/1.0\r\n\r\n' | busybox nc -w 1 ` + shopAddress + ` 80 | tail -n 1`}, box.Stdio{Out: &out, Err: &errs})
 		s.Check(err)
 		if got := strings.TrimSpace(out.String()); code != 0 || got != node {
-			return fmt.Errorf("status %d, %q answers: %s", code, got, strings.TrimSpace(errs.String()))
+			return fmt.Errorf("status %d, response %q: %s", code, got, strings.TrimSpace(errs.String()))
 		}
 		return nil
 	})
 	s.Eventually("the shop is on "+node+" alone", func() error {
 		if got := shopsOn(s); !slices.Equal(got, []string{node}) {
-			return fmt.Errorf("it is on %v", got)
+			return fmt.Errorf("the shop is on %v", got)
 		}
 		return nil
 	})
 	s.Tell("the shop responds from %s, and runs only there", node)
 }
 
-// shopsOn are the nodes with power that have a process or the address of the shop.
+// shopsOn returns the running nodes that have a process or the address of the shop.
 func shopsOn(s *stage.Stage) (out []string) {
 	for _, n := range s.Lab.Nodes() {
 		var said bytes.Buffer
@@ -76,8 +76,8 @@ func allUp(s *stage.Stage, at string) {
 	})
 }
 
-// groups covers the failover of resource groups.
-func groups() []scenario {
+// groupScenarios covers the failover of resource groups.
+func groupScenarios() []scenario {
 	return []scenario{
 		{
 			name: "service-fails-over", story: "a web server and its address lose their node's power, then the next node hangs and wakes", nodes: 2, fresh: true, quick: true,
@@ -88,7 +88,7 @@ func groups() []scenario {
 			play: serviceNodedHangs,
 		},
 		{
-			name: "service-crashes", story: "a web server dies and is started again where it is; clusterd and noded are killed, and it does not notice; it dies once more, and goes to the other node", nodes: 2, fresh: true,
+			name: "service-crashes", story: "a web server dies and is restarted in place; clusterd and noded are killed without affecting it; it dies again, and fails over to the other node", nodes: 2, fresh: true,
 			play: serviceCrashes,
 		},
 	}
@@ -154,7 +154,7 @@ func serviceCrashes(s *stage.Stage) {
 	s.Must("s1", "resource", "add", shop, "log", "--type", "service", "--on-failure", "stay", "start=sleep 1234 &")
 	s.Eventually("a resource added to a running group starts", func() error {
 		if out, code := s.Sh("s1", "pgrep -f '[s]leep 1234'"); code != 0 {
-			return fmt.Errorf("it does not: %s", out)
+			return fmt.Errorf("the added resource does not run: %s", out)
 		}
 		return nil
 	})
@@ -184,7 +184,7 @@ func serviceCrashes(s *stage.Stage) {
 			return nil
 		}
 		if got := shopsOn(s); !slices.Equal(got, []string{"s2"}) {
-			return fmt.Errorf("it is on %v", got)
+			return fmt.Errorf("the shop is on %v", got)
 		}
 		return nil
 	})
@@ -202,8 +202,8 @@ while :; do
 	echo $n > /var/lib/quorate/said.new && mv /var/lib/quorate/said.new /var/lib/quorate/said
 done > /dev/null 2>&1 &`
 
-// journal checks that the database on a node has all acknowledged writes, and keeps writing.
-func journal(s *stage.Stage, node string, said int) int {
+// checkJournal checks that the database on a node has all acknowledged writes, and keeps writing.
+func checkJournal(s *stage.Stage, node string, said int) int {
 	now := 0
 	s.Eventually("the database writes on "+node, func() error {
 		out, _ := s.Sh(node, "tail -n 1 /srv/db/journal")
@@ -219,13 +219,13 @@ func journal(s *stage.Stage, node string, said int) int {
 	return now
 }
 
-// databases checks that acknowledged writes to a group's disk survive a failover.
-func databases() []scenario {
+// databaseScenarios checks that acknowledged writes to a group's disk survive a failover.
+func databaseScenarios() []scenario {
 	return []scenario{{
 		name: "lun-fails-over", story: "a database on a LUN of its own loses its node's power; the next node hangs, and wakes when the first has the LUN again; then one loses its path there", nodes: 2, fresh: true,
 		play: lunFailsOver,
 	}, {
-		name: "disk-fails-over", story: "a database on a disk of its own loses its node's power; then it is moved, and its node is cut off", nodes: 2, fresh: true,
+		name: "disk-fails-over", story: "the node of a database with its own disk loses power; then the database is moved, and its node is isolated", nodes: 2, fresh: true,
 		play: func(s *stage.Stage) {
 			s.Create()
 			s.Must("s1", "csv", "enable")
@@ -234,9 +234,9 @@ func databases() []scenario {
 			s.Must("s1", "resource", "add", "db", "disk", "--type", "disk", "volume="+volume, "size=64MiB", "mount=/srv/db")
 			s.Must("s1", "resource", "add", "db", "server", "--type", "service", "--needs", "disk", "--looks-alive", "1s", "start="+journalWriter)
 			s.Tell("%s", strings.TrimSpace(s.Must("s1", "group", "start", "db")))
-			journal(s, "s1", 0)
+			checkJournal(s, "s1", 0)
 			s.Kill("s1")
-			journal(s, "s2", saidOn(s, "s1"))
+			checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 			s.Start("s1")
 			allUp(s, "s2")
 			s.Eventually("the database goes to s1, when that has the volume again", func() error {
@@ -247,24 +247,24 @@ func databases() []scenario {
 				s.Tell("%s", strings.TrimSpace(out))
 				return nil
 			})
-			journal(s, "s1", saidOn(s, "s2"))
+			checkJournal(s, "s1", lastAcknowledgedOn(s, "s2"))
 			s.Cut("s1", "all")
-			journal(s, "s2", saidOn(s, "s1"))
+			checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 			s.Heal("s1", "all")
 			allUp(s, "s2")
 			s.Eventually("s1 has let the disk go", func() error {
 				if s.Mounted("s1", "/srv/db") {
-					return fmt.Errorf("it is mounted there")
+					return fmt.Errorf("the disk is still mounted on the former owner")
 				}
 				return nil
 			})
-			journal(s, "s2", saidOn(s, "s1"))
+			checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 		},
 	}}
 }
 
-// saidOn is the last number that was acknowledged on a node.
-func saidOn(s *stage.Stage, node string) int {
+// lastAcknowledgedOn is the last number that was acknowledged on a node.
+func lastAcknowledgedOn(s *stage.Stage, node string) int {
 	b, err := os.ReadFile(filepath.Join(s.Lab.NodeDir(node), "var", "said"))
 	s.Check(err)
 	n := 0
@@ -280,15 +280,15 @@ func lunFailsOver(s *stage.Stage) {
 	takeLUNs(s)
 	s.Must("s1", "resource", "add", "db", "server", "--type", "service", "--needs", "disk", "--looks-alive", "1s", "start="+journalWriter)
 	s.Tell("%s", strings.TrimSpace(s.Must("s1", "group", "start", "db")))
-	journal(s, "s1", 0)
+	checkJournal(s, "s1", 0)
 	s.Kill("s1")
-	journal(s, "s2", saidOn(s, "s1"))
+	checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 	s.Start("s1")
 	allUp(s, "s2")
 	hungOwnerWakes(s)
 	s.GrowLUN("R", 100<<20) // from 200 MiB
 	s.Tell("%s", strings.TrimSpace(s.Must("s1", "group", "move", "db", "--to", "s2")))
-	journal(s, "s2", saidOn(s, "s1"))
+	checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 	// resize2fs needs a capability that a lab may lack.
 	if out, _ := s.Sh("s2", "blockdev --getsize64 $(findmnt -n -o SOURCE /srv/db)"); out != fmt.Sprint(300<<20) {
 		s.Fatalf("the disk did not grow with its LUN: %s", out)
@@ -319,16 +319,16 @@ func takeLUNs(s *stage.Stage) {
 // hungOwnerWakes freezes s2, which owns the LUN, and wakes it after s1 has taken over.
 func hungOwnerWakes(s *stage.Stage) {
 	s.Hang("s2")
-	said := saidOn(s, "s2")
-	journal(s, "s1", said)
+	said := lastAcknowledgedOn(s, "s2")
+	checkJournal(s, "s1", said)
 	s.Wake("s2")
 	s.Eventually("s2 has let the disk go", func() error {
 		if s.Mounted("s2", "/srv/db") {
-			return fmt.Errorf("it is mounted there")
+			return fmt.Errorf("the disk is still mounted on the former owner")
 		}
 		return nil
 	})
-	if now := saidOn(s, "s2"); now > said+1 { // one request may have been served before the hang
+	if now := lastAcknowledgedOn(s, "s2"); now > said+1 { // one request may have been served before the hang
 		s.Fatalf("s2 had acknowledged %d when it hung, and then %d", said, now)
 	}
 	allUp(s, "s1")
@@ -339,14 +339,14 @@ func hungOwnerWakes(s *stage.Stage) {
 func ownerLosesItsPath(s *stage.Stage) {
 	s.Cut("s2", lab.Storage)
 	cut := time.Now()
-	journal(s, "s1", saidOn(s, "s2"))
+	checkJournal(s, "s1", lastAcknowledgedOn(s, "s2"))
 	s.Tell("the group runs on s1 %v after s2 lost its path", time.Since(cut).Round(time.Second))
 	events := s.Must("s1", "events")
 	if s.Tell("%s", events); strings.Contains(events, "failed on s2: it failed to start") {
-		s.Fatalf("it was started again where it has no path")
+		s.Fatalf("the group was restarted on a node without a path to its LUN")
 	}
 	if _, err, code := s.Ctl("s1", "group", "move", "db", "--to", "s2"); code == 0 || !strings.Contains(err, "it has no path to") {
-		s.Fatalf("it is moved to where it has no path: status %d, %s", code, err)
+		s.Fatalf("moving the group to a node without a path: status %d, %s", code, err)
 	}
 	s.Heal("s2", lab.Storage)
 	s.Eventually("the database may go to s2 again", func() error {
@@ -355,6 +355,6 @@ func ownerLosesItsPath(s *stage.Stage) {
 		}
 		return nil
 	})
-	journal(s, "s2", saidOn(s, "s1"))
+	checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 	allUp(s, "s1")
 }

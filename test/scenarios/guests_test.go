@@ -36,8 +36,8 @@ func untilAgent(s *stage.Stage, at, state string) {
 	})
 }
 
-// resets counts how often the VM was reset or moved because it was unhealthy.
-func resets(s *stage.Stage) int {
+// countResets counts how often the VM was reset or moved because it was unhealthy.
+func countResets(s *stage.Stage) int {
 	out := s.Must("s1", "events", "-o", "json")
 	return strings.Count(out, `"guest-reset"`) + strings.Count(out, `"guest-moved"`) + strings.Count(out, `"guest-restarted"`)
 }
@@ -50,14 +50,14 @@ func watch(s *stage.Stage, what, action string) {
 // awaitRestart waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
 func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
 	s.Eventually("the VM was killed", func() error {
-		if resets(s) == before {
-			return fmt.Errorf("nothing was done about it: %s", s.Must("s1", "group", "show", stage.Machine))
+		if countResets(s) == before {
+			return fmt.Errorf("the unhealthy VM was not handled: %s", s.Must("s1", "group", "show", stage.Machine))
 		}
 		return nil
 	})
 	s.Healthy() // also checks that only one instance runs
-	if owner, _, _ := s.MustStatus("s1").Owner(); owner != on || pidOf(s, on) == pid || resets(s) != before+1 || len(s.Console().Boots) != boots+1 {
-		s.Fatalf("it was not ended once, to start on %s: %s", on, s.Must("s1", "events"))
+	if owner, _, _ := s.MustStatus("s1").Owner(); owner != on || pidOf(s, on) == pid || countResets(s) != before+1 || len(s.Console().Boots) != boots+1 {
+		s.Fatalf("the VM was not killed exactly once to restart on %s: %s", on, s.Must("s1", "events"))
 	}
 }
 
@@ -65,7 +65,7 @@ func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
 func qemuHangs(s *stage.Stage) {
 	s.Home("s1")
 	watch(s, "qemu", "reset")
-	before, boots, pid := resets(s), len(s.Console().Boots), pidOf(s, "s1")
+	before, boots, pid := countResets(s), len(s.Console().Boots), pidOf(s, "s1")
 
 	s.FreezeOne("s1", qemu)
 	s.Pass(5 * time.Second)
@@ -75,8 +75,8 @@ func qemuHangs(s *stage.Stage) {
 	s.Pass(15 * time.Second)
 	s.StartSAN()
 	s.Counts()
-	if resets(s) != before || pidOf(s, "s1") != pid {
-		s.Fatalf("a machine that hung for a moment, or waited for its disk, was ended: %s", s.Must("s1", "events"))
+	if countResets(s) != before || pidOf(s, "s1") != pid {
+		s.Fatalf("a VM that hung briefly, or waited for its disk, was killed: %s", s.Must("s1", "events"))
 	}
 	s.Tell("QEMU hung briefly and then waited for its disk, and was left alone")
 
@@ -109,7 +109,7 @@ func movesOn(s *stage.Stage) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "none") // otherwise the VM would be stopped again
 	s.MovedTo("s2", before)
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("it moved, and has booted %d times since", n-boots)
+		s.Fatalf("the VM migrated, and has booted %d times since", n-boots)
 	}
 	s.Tell("the VM was live-migrated, which did not revive its agent")
 	s.Eventually("the VM is killed, to start on another node", func() error {
@@ -132,8 +132,8 @@ func epochOf(s *stage.Stage) uint64 {
 	return epoch
 }
 
-// guests covers health monitoring through the guest agent.
-func guests() []scenario {
+// guestScenarios covers health monitoring through the guest agent.
+func guestScenarios() []scenario {
 	return []scenario{{
 		name: "qemu-hangs", story: "the VM's QEMU hangs briefly, and waits for its disk, which is tolerated; then it hangs permanently, is killed, and restarts on either node", nodes: 2,
 		play: qemuHangs,
@@ -147,7 +147,7 @@ func guests() []scenario {
 			s.Home("s1")
 			s.Must("s2", "group", "set", stage.Machine, "--watch", "agent,disk", "--watch-action", "reset", "--watch-after", after.String())
 			untilAgent(s, "s1", "well")
-			before, boots := resets(s), len(s.Console().Boots)
+			before, boots := countResets(s), len(s.Console().Boots)
 			s.Home("s2")
 			untilAgent(s, "s1", "well")
 			s.Must("s1", "vm", "save", stage.Machine)
@@ -161,7 +161,7 @@ func guests() []scenario {
 			s.Must("s1", "vm", "start", stage.Machine)
 			s.Counts()
 			untilAgent(s, "s1", "well")
-			if resets(s) != before || len(s.Console().Boots) != boots {
+			if countResets(s) != before || len(s.Console().Boots) != boots {
 				s.Fatalf("a guest that moved, or was saved, was taken for dead: %s", s.Must("s1", "events"))
 			}
 			s.Tell("the VM was migrated and saved, and the guest still runs")
@@ -170,7 +170,7 @@ func guests() []scenario {
 			pid := pidOf(s, "s2")
 			s.Must("s1", "group", "set", stage.Machine, "--watch-service", "/bin/busybox killall -STOP agent")
 			s.Eventually("the VM is reset", func() error {
-				if resets(s) == before {
+				if countResets(s) == before {
 					return fmt.Errorf("its agent is %s", agentOf(s, "s1"))
 				}
 				return nil
@@ -179,13 +179,13 @@ func guests() []scenario {
 			untilAgent(s, "s1", "well")
 			s.Eventually("the guest boots", func() error {
 				if n := len(s.Console().Boots); n != boots+1 {
-					return fmt.Errorf("it has booted %d times, and had %d times", n, boots)
+					return fmt.Errorf("the VM has booted %d times, and %d times before", n, boots)
 				}
 				return nil
 			})
 			s.Counts()
-			if _, _, now := s.MustStatus("s1").Owner(); now != epoch || pidOf(s, "s2") != pid || resets(s) != before+1 {
-				s.Fatalf("it was not reset once, where it was: %s", s.Must("s1", "events"))
+			if _, _, now := s.MustStatus("s1").Owner(); now != epoch || pidOf(s, "s2") != pid || countResets(s) != before+1 {
+				s.Fatalf("the VM was not reset exactly once on its node: %s", s.Must("s1", "events"))
 			}
 			s.Tell("%s", s.Must("s1", "group", "show", stage.Machine))
 			s.Must("s1", "group", "set", stage.Machine, "--watch", "none")

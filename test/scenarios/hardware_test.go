@@ -16,19 +16,19 @@ import (
 	"quorate/test/stage"
 )
 
-// hardware checks that a VM with the hardware profile for Windows can move everywhere, and keeps its TPM's
+// hardwareScenarios checks that a VM with the hardware profile for Windows can move everywhere, and keeps its TPM's
 // contents.
-func hardware() []scenario {
+func hardwareScenarios() []scenario {
 	return []scenario{{
 		name: "hardware", story: "a VM with UEFI, Secure Boot, TPM, SATA and two NICs gets a disk and a NIC while it runs, migrates ten times, is saved, and fails over; its TPM keeps its state", nodes: 2, fresh: true,
 		play: hardwareKept,
 	}, {
 		name: "change-cut", story: "clusterd dies while disks and NICs are added to and removed from the VM; every change is atomic, and the VM is unaffected", nodes: 2,
 		play: func(s *stage.Stage) {
-			stays(s, "s1", func() { changesCut(s) })
-			s.Must("s2", "vm", "stop", stage.Machine) // for a change that was written but not yet made
+			checkVMUnaffected(s, "s1", func() { changesCut(s) })
+			s.Must("s2", "vm", "stop", stage.Machine) // for a change that was recorded but not yet applied
 			s.Must("s2", "vm", "start", stage.Machine)
-			if out := said(s, "vm", "show", stage.Machine); strings.Contains(out, "After the next start") {
+			if out := outputOnS2(s, "vm", "show", stage.Machine); strings.Contains(out, "After the next start") {
 				s.Fatalf("something still waits for the next start:\n%s", out)
 			}
 			s.Home("s2") // the migration compares the VM's devices with its settings
@@ -46,9 +46,9 @@ func hardwareKept(s *stage.Stage) {
 	s.Must("s1", "vm", "create", server, "--os", "windows", "--memory", "1GiB", "--image", signedImage(s), "--network", "br0", "--network", "br0")
 	s.Must("s1", "vm", "add", server)
 	s.Must("s1", "vm", "start", server)
-	keeps(s, "s1")
+	awaitTPMText(s, "s1")
 	if out, _ := s.Sh("s1", "grep -a efi: "+consoleOf(server)); !strings.Contains(out, "secure boot: 1 disks: sda cards: eth0 eth1") {
-		s.Fatalf("it finds %s", out)
+		s.Fatalf("the guest finds %s", out)
 	}
 	s.Must("s2", "vm", "disk", "add", server, "--size", "64MiB", "--bus", "scsi")
 	s.Must("s2", "vm", "nic", "add", server, "--network", "br0")
@@ -56,20 +56,20 @@ func hardwareKept(s *stage.Stage) {
 	for i := range 10 {
 		to := []string{"s2", "s1"}[i%2]
 		s.Must("s1", "live-migrate", server, "--to", to)
-		keeps(s, to)
+		awaitTPMText(s, to)
 	}
 	s.Tell("the VM migrated ten times")
 
 	s.Must("s1", "vm", "save", server)
 	s.Must("s1", "vm", "start", server)
-	keeps(s, "s1")
+	awaitTPMText(s, "s1")
 	s.Tell("the VM was saved and resumed")
 
 	hasAll(s, "s1")
 	s.Kill("s1")
 	s.Eventually("the VM starts on s2, and its TPM has kept its state", func() error {
 		if out, code := s.Sh("s2", "grep -a 'it was there' "+consoleOf(server)); code != 0 {
-			return fmt.Errorf("its console says nothing of it: %s", out)
+			return fmt.Errorf("the VM's console lacks the expected report: %s", out)
 		}
 		return nil
 	})
@@ -87,8 +87,8 @@ func hasAll(s *stage.Stage, node string) {
 	}
 }
 
-// signedImage is a disk that starts under Secure Boot, with a system that has only the drivers that the
-// installation of Windows has.
+// signedImage returns a disk that boots under Secure Boot, with a system that has only the drivers that the
+// Windows installer has.
 func signedImage(s *stage.Stage) string {
 	cache, err := os.UserCacheDir()
 	s.Check(err)
@@ -103,8 +103,8 @@ func signedImage(s *stage.Stage) string {
 
 func consoleOf(machine string) string { return "/run/quorate/machines/" + machine + "/console.log" }
 
-// keeps waits until the VM reports again, on a node, that its TPM has the text.
-func keeps(s *stage.Stage, node string) {
+// awaitTPMText waits until the VM reports again, on a node, that its TPM has the text.
+func awaitTPMText(s *stage.Stage, node string) {
 	count := func() string {
 		out, _ := s.Sh(node, "grep -a -c 'tpm: quorate1' "+consoleOf(server))
 		return out
@@ -112,7 +112,7 @@ func keeps(s *stage.Stage, node string) {
 	before := count()
 	s.Eventually("the TPM responds on "+node, func() error {
 		if now := count(); now == before || strings.TrimSpace(now) == "0" {
-			return fmt.Errorf("it said so %s times, as before", strings.TrimSpace(now))
+			return fmt.Errorf("the guest has reported its TPM's text %s times, as before", strings.TrimSpace(now))
 		}
 		return nil
 	})
@@ -126,7 +126,7 @@ type device struct{ Disk, MAC string }
 func changesCut(s *stage.Stage) {
 	list := func(kind string) (names []string) {
 		var all []device
-		s.Check(json.Unmarshal([]byte(said(s, "vm", kind, "list", stage.Machine, "-o", "json")), &all))
+		s.Check(json.Unmarshal([]byte(outputOnS2(s, "vm", kind, "list", stage.Machine, "-o", "json")), &all))
 		for _, d := range all {
 			names = append(names, d.Disk+d.MAC)
 		}
@@ -144,18 +144,18 @@ func changesCut(s *stage.Stage) {
 			}
 			cutOff(s, after*time.Millisecond, []string{"vm", kind, "remove", stage.Machine, added}, func() bool { return !slices.Contains(list(kind), added) })
 			if now := list(kind); !slices.Equal(now, before) {
-				s.Fatalf("it had %v, and now has %v", before, now)
+				s.Fatalf("the VM had %v, and now has %v", before, now)
 			}
 		}
 		s.Counts()
 	}
 	cutOff(s, 100*time.Millisecond, []string{"vm", "set", stage.Machine, "--description", "cut"}, func() bool {
-		return strings.Contains(said(s, "vm", "show", stage.Machine), "description: cut")
+		return strings.Contains(outputOnS2(s, "vm", "show", stage.Machine), "description: cut")
 	})
 }
 
-// said returns a command's output on s2, once s1 responds again.
-func said(s *stage.Stage, args ...string) (out string) {
+// outputOnS2 returns a command's output on s2, once s1 responds again.
+func outputOnS2(s *stage.Stage, args ...string) (out string) {
 	s.Eventually("a response to "+strings.Join(args, " "), func() error {
 		text, errs, code := s.Ctl("s2", args...)
 		if out = text; code != 0 {
@@ -184,7 +184,7 @@ func cutOff(s *stage.Stage, after time.Duration, change []string, done func() bo
 	}
 	s.Eventually("the change is made", func() error {
 		if !done() {
-			return errors.New("it is not in the machine's settings")
+			return errors.New("the change is not in the VM's settings")
 		}
 		return nil
 	})

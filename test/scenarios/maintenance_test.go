@@ -28,16 +28,16 @@ func drainOf(s *stage.Stage, at, node string) (state string, returning []string)
 func untilDrained(s *stage.Stage, at, node string) {
 	s.Eventually(node+" is drained", func() error {
 		if state, _ := drainOf(s, at, node); state != "drained" {
-			return fmt.Errorf("it is %s", state)
+			return fmt.Errorf("the state is %s", state)
 		}
 		return nil
 	})
 }
 
-// empty checks that nothing is left on a node.
-func empty(s *stage.Stage, at, node string) {
+// checkNodeEmpty checks that nothing is left on a node.
+func checkNodeEmpty(s *stage.Stage, at, node string) {
 	if n := s.Processes(node); n > 0 {
-		s.Fatalf("%d processes of the machine run on %s, which is drained", n, node)
+		s.Fatalf("%d processes of the VM run on %s, which is drained", n, node)
 	}
 	if c := showVolume(s, at).Coordinator; c == node {
 		s.Fatalf("%s is drained, and coordinates the volume", node)
@@ -54,18 +54,18 @@ func backHome(s *stage.Stage, at, node string) {
 	s.Eventually(node+" has back what it had", func() error {
 		state, left := drainOf(s, at, node)
 		if owner, is, _ := s.MustStatus(at).Owner(); owner != node || is != "online" || state != "up" || len(left) > 0 {
-			return fmt.Errorf("the machine is %s at %s, %s is %s and waits for %v", is, owner, node, state, left)
+			return fmt.Errorf("the VM is %s on %s, %s is %s and waits for %v", is, owner, node, state, left)
 		}
 		return nil
 	})
 }
 
-// maintenance covers draining and resuming a node, and disarming the cluster.
-func maintenance() []scenario {
+// maintenanceScenarios covers draining and resuming a node, and disarming the cluster.
+func maintenanceScenarios() []scenario {
 	return []scenario{
 		{
 			name: "node-drained", story: "the VM's node, which is the leader, is drained while the VM writes, and its clusterd dies midway; then its groups fail back", nodes: 3,
-			play: func(s *stage.Stage) { drainedUnderWay(s, leaderOf(s)) },
+			play: func(s *stage.Stage) { killLeaderDuringDrain(s, leaderOf(s)) },
 		},
 		{
 			name: "node-drained-leader-dies", story: "the same with a node that does not lead; the one that leads loses power in the middle", nodes: 3,
@@ -103,16 +103,16 @@ func nodeDrainedLeaderDies(s *stage.Stage) {
 	if leaderOf(s) == node {
 		node = "s2"
 	}
-	drainedUnderWay(s, node)
+	killLeaderDuringDrain(s, node)
 }
 
 func drainedForShutdown(s *stage.Stage) {
 	s.Home("s1")
 	s.Tell("%s", s.Must("s1", "node", "drain", "--local", "--for", "shutdown", "--force", "save", "--timeout", "3m"))
-	empty(s, "s2", "s1")
+	checkNodeEmpty(s, "s2", "s1")
 	s.Counts()
 	if _, errs, code := s.Ctl("s2", "live-migrate", stage.Machine, "--to", "s1"); code != 4 || !strings.Contains(errs, "being drained") {
-		s.Fatalf("a move to it: exit status %d, %s", code, errs)
+		s.Fatalf("a migration to that node: exit status %d, %s", code, errs)
 	}
 	s.Kill("s1")
 	s.Counts()
@@ -136,14 +136,14 @@ func hungNodeIsSwitchedOff(s *stage.Stage) {
 		s.Eventually("the VM runs on another node", func() error {
 			st, err := s.StatusOf(other)
 			if now, state, at := st.Owner(); err == nil && (now == owner || state != "online" || at <= epoch) {
-				err = fmt.Errorf("it is %s at %s", state, now)
+				err = fmt.Errorf("the VM is %s on %s", state, now)
 			}
 			return err
 		})
 		s.Eventually(owner+" is back", func() error {
 			st, err := s.StatusOf(other)
 			if err == nil && st.Node(owner) != "up" {
-				err = fmt.Errorf("it is %s", st.Node(owner))
+				err = fmt.Errorf("the state is %s", st.Node(owner))
 			}
 			return err
 		})
@@ -161,7 +161,7 @@ func nodeQuarantined(s *stage.Stage) {
 		s.Eventually(fmt.Sprintf("%s is %v", bad, wanted), func() error {
 			st, err := s.StatusOf("s1")
 			if state = st.Node(bad); err == nil && !slices.Contains(wanted, state) {
-				err = fmt.Errorf("it is %s", state)
+				err = fmt.Errorf("the state is %s", state)
 			}
 			return err
 		})
@@ -177,7 +177,7 @@ func nodeQuarantined(s *stage.Stage) {
 		s.Start(bad)
 	}
 	if _, errs, code := s.Ctl("s1", "live-migrate", stage.Machine, "--to", bad); code != 4 || !strings.Contains(errs, "quarantined") {
-		s.Fatalf("a move to it: exit status %d, %s", code, errs)
+		s.Fatalf("a migration to that node: exit status %d, %s", code, errs)
 	}
 	s.Must("s1", "node", "quarantine", "clear", bad)
 	s.Home(bad)
@@ -192,7 +192,7 @@ func drainSaves(s *stage.Stage) {
 	}
 	s.Tell("%s", s.Must("s2", "node", "drain", "s1", "--force", "save", "--timeout", "3m"))
 	if n := s.Processes("s1") + s.Processes("s2"); n > 0 {
-		s.Fatalf("%d processes of the machine run on two nodes that are drained", n)
+		s.Fatalf("%d processes of the VM run on two drained nodes", n)
 	}
 	if _, errs, code := s.Ctl("s1", "vm", "start", stage.Machine); code != 4 || !strings.Contains(errs, "is drained") {
 		s.Fatalf("its start: exit status %d, %s", code, errs)
@@ -222,10 +222,10 @@ func disarmed(s *stage.Stage) {
 			return nil
 		}
 		if n := s.Processes("s2"); n > 0 {
-			s.Fatalf("%d processes of the machine run on s2, and the cluster is disarmed", n)
+			s.Fatalf("%d processes of the VM run on s2 although the cluster is disarmed", n)
 		}
 		silent = silent || s.MustStatus("s2").Node("s1") == "silent"
-		return fmt.Errorf("it is disarmed: %s", errs)
+		return fmt.Errorf("the cluster is disarmed: %s", errs)
 	})
 	if !silent {
 		s.Fatalf("nothing said that s1 is silent")
@@ -235,16 +235,16 @@ func disarmed(s *stage.Stage) {
 	s.Start("s1")
 }
 
-// leaderOf is the node that leads.
+// leaderOf returns the leader.
 func leaderOf(s *stage.Stage) string {
 	q, err := s.QuorumOf("s1")
 	s.Check(err)
 	return q.Leader
 }
 
-// drainedUnderWay drains a node and kills the leader during the migration: only its clusterd if it is the
+// killLeaderDuringDrain drains a node and kills the leader during the migration: only its clusterd if it is the
 // drained node, and otherwise its power.
-func drainedUnderWay(s *stage.Stage, node string) {
+func killLeaderDuringDrain(s *stage.Stage, node string) {
 	s.Home(node)
 	q, err := s.QuorumOf(node)
 	s.Check(err)
@@ -265,7 +265,7 @@ func drainedUnderWay(s *stage.Stage, node string) {
 				return nil
 			}
 		}
-		return fmt.Errorf("no process waits for it")
+		return fmt.Errorf("no target process is waiting for the VM")
 	})
 	if q.Leader == node {
 		s.Signal(node, "clusterd", syscall.SIGKILL)
@@ -275,7 +275,7 @@ func drainedUnderWay(s *stage.Stage, node string) {
 	}
 	s.Tell("the leader was %s", q.Leader)
 	untilDrained(s, at, node)
-	empty(s, at, node)
+	checkNodeEmpty(s, at, node)
 	s.Counts()
 	if q.Leader != node {
 		s.Start(q.Leader)

@@ -10,8 +10,8 @@ import (
 	"quorate/test/stage"
 )
 
-// add adds a node to the cluster with the enrollment line that the node prints.
-func add(s *stage.Stage, node, by string) {
+// addNode adds a node to the cluster with the enrollment line that the node prints.
+func addNode(s *stage.Stage, node, by string) {
 	line := ""
 	s.Eventually(node+" may be enrolled", func() error {
 		out, errs, code := s.Ctl(node, "node", "enroll")
@@ -25,8 +25,8 @@ func add(s *stage.Stage, node, by string) {
 	s.Tell("%s is added", node)
 }
 
-// members waits until a node sees exactly these members, all up.
-func members(s *stage.Stage, by string, want ...string) {
+// awaitMembers waits until a node sees exactly these members, all up.
+func awaitMembers(s *stage.Stage, by string, want ...string) {
 	s.Eventually(fmt.Sprintf("%v are the nodes", want), func() error {
 		st, err := s.StatusOf(by)
 		if err != nil {
@@ -46,8 +46,8 @@ func members(s *stage.Stage, by string, want ...string) {
 	})
 }
 
-// membership covers nodes that leave, are removed, lose their disks and return.
-func membership() []scenario {
+// membershipScenarios covers nodes that leave, are removed, lose their disks and return.
+func membershipScenarios() []scenario {
 	return []scenario{
 		{
 			name: "leave-and-return", story: "s3 leaves the cluster, which continues with two nodes; then it is added again as a new node", nodes: 3,
@@ -62,7 +62,7 @@ func membership() []scenario {
 			play: emptyDisk,
 		},
 		{
-			name: "evicted-while-off", story: "s3 is evicted while it is off; when it comes back it learns so, and is in no cluster", nodes: 3, fresh: true,
+			name: "evicted-while-off", story: "s3 is evicted while it is off; when it returns, it learns of the eviction and belongs to no cluster", nodes: 3, fresh: true,
 			play: evictedWhileOff,
 		},
 		{
@@ -81,13 +81,13 @@ func leaveAndReturn(s *stage.Stage) {
 	s.Home("s1")
 	s.Must("s3", "node", "leave")
 	s.Tell("s3 has left")
-	members(s, "s1", "s1", "s2")
+	awaitMembers(s, "s1", "s1", "s2")
 	s.Counts()
 	if _, errs, code := s.Ctl("s3", "status"); code == 0 || !strings.Contains(errs, "not in a cluster") {
 		s.Fatalf("exit status %d: %s", code, errs)
 	}
-	add(s, "s3", "s2")
-	members(s, "s1", "s1", "s2", "s3")
+	addNode(s, "s3", "s2")
+	awaitMembers(s, "s1", "s1", "s2", "s3")
 }
 
 func leaderLeaves(s *stage.Stage) {
@@ -97,18 +97,18 @@ func leaderLeaves(s *stage.Stage) {
 	s.Home(others[0])
 	_, errs, code := s.Ctl(others[0], "node", "leave")
 	if code != 4 || !strings.Contains(errs, "move it first") {
-		s.Fatalf("the machine's node may leave: exit status %d: %s", code, errs)
+		s.Fatalf("removing the VM's node: exit status %d: %s", code, errs)
 	}
 	s.Must(others[1], "node", "evict", q.Leader)
 	s.Tell("%s, which led, is out", q.Leader)
-	members(s, others[0], others...)
+	awaitMembers(s, others[0], others...)
 	s.Counts()
-	add(s, q.Leader, others[0])
-	members(s, others[0], s.Lab.Nodes()...)
+	addNode(s, q.Leader, others[0])
+	awaitMembers(s, others[0], s.Lab.Nodes()...)
 }
 
 func emptyDisk(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		s.Kill("s2")
 		state := filepath.Join(s.Lab.NodeDir("s2"), "var")
 		entries, err := os.ReadDir(state)
@@ -120,8 +120,8 @@ func emptyDisk(s *stage.Stage) {
 		s.Tell("s2: its disk is empty")
 		s.Must("s1", "node", "evict", "s2")
 		s.Tell("s2 is evicted")
-		add(s, "s2", "s1")
-		members(s, "s1", "s1", "s2")
+		addNode(s, "s2", "s1")
+		awaitMembers(s, "s1", "s1", "s2")
 	})
 }
 
@@ -130,10 +130,10 @@ func evictedWhileOff(s *stage.Stage) {
 	s.Kill("s3")
 	s.Must("s1", "node", "evict", "s3")
 	s.Tell("s3 is evicted")
-	members(s, "s1", "s1", "s2")
+	awaitMembers(s, "s1", "s1", "s2")
 	s.Start("s3")
-	add(s, "s3", "s1")
-	members(s, "s1", "s1", "s2", "s3")
+	addNode(s, "s3", "s1")
+	awaitMembers(s, "s1", "s1", "s2", "s3")
 }
 
 // restart powers nodes off in one order, waiting each time for the votes to adjust, makes a change while the
@@ -155,8 +155,8 @@ func restart(s *stage.Stage, off, on []string) {
 	for _, n := range on {
 		s.Start(n)
 	}
-	members(s, off[0], "s1", "s2", "s3")
+	awaitMembers(s, off[0], "s1", "s2", "s3")
 	if out := s.Must(off[0], "events"); !strings.Contains(out, "shared volumes are enabled") {
-		s.Fatalf("%s does not know what was changed without it:\n%s", off[0], out)
+		s.Fatalf("%s lacks the change that was made while it was off:\n%s", off[0], out)
 	}
 }

@@ -11,16 +11,16 @@ import (
 	"quorate/test/stage"
 )
 
-// during requests a migration from s1 to s2 at a node, runs an action meanwhile, and waits until the
+// duringMigration requests a migration from s1 to s2 at a node, runs an action meanwhile, and waits until the
 // migration ends with any result.
-func during(s *stage.Stage, at string, do func()) {
+func duringMigration(s *stage.Stage, at string, do func()) {
 	s.Home("s1")
 	var wg sync.WaitGroup
 	began := make(chan struct{})
 	wg.Go(func() {
 		close(began)
 		out, errs, code := s.Ctl(at, "live-migrate", stage.Machine, "--to", "s2")
-		s.Tell("the migration ended with exit status %d: %s%s", code, last(out), last(errs))
+		s.Tell("the migration ended with exit status %d: %s%s", code, outputTail(out), outputTail(errs))
 	})
 	<-began
 	s.Eventually("the migration is in progress", func() error {
@@ -33,8 +33,8 @@ func during(s *stage.Stage, at string, do func()) {
 	wg.Wait()
 }
 
-// last returns the end of a command's output.
-func last(out string) string {
+// outputTail returns the end of a command's output.
+func outputTail(out string) string {
 	const most = 200
 	if len(out) > most {
 		return out[len(out)-most:]
@@ -81,7 +81,7 @@ func alone() []scenario {
 			s.Home("s1")
 			boots, told := len(s.Console().Boots), len(eventsOf(s, f.event))
 			s.Must("s1", "migration", "set", "--bandwidth", "8MiB")
-			during(s, f.asked, func() { f.do(s) })
+			duringMigration(s, f.asked, func() { f.do(s) })
 			f.after(s)
 			s.Counts()
 			s.Eventually("the expected event is recorded", func() error {
@@ -123,8 +123,8 @@ func eventsOf(s *stage.Stage, kind string) (out []string) {
 	return out
 }
 
-// moves covers faults during a migration. The VM must always keep running on exactly one node.
-func moves() []scenario {
+// migrationScenarios covers faults during a migration. The VM must always keep running on exactly one node.
+func migrationScenarios() []scenario {
 	return append(alone(), []scenario{
 		{
 			name: "move-cancelled", story: "a migration in progress is cancelled: the VM keeps running unaffected, and migrates at the next request", nodes: 2,
@@ -132,10 +132,10 @@ func moves() []scenario {
 				s.Home("s1")
 				s.Must("s1", "migration", "set", "--bandwidth", "8MiB")
 				defer s.Must("s1", "migration", "set", "--bandwidth", "0")
-				during(s, "s1", func() { s.Must("s2", "migration", "cancel", stage.Machine) })
+				duringMigration(s, "s1", func() { s.Must("s2", "migration", "cancel", stage.Machine) })
 				nothingOn(s, "s2")
 				if owner, state, _ := s.MustStatus("s1").Owner(); owner != "s1" || state != "online" {
-					s.Fatalf("it is %s at %s", state, owner)
+					s.Fatalf("the VM is %s on %s", state, owner)
 				}
 				s.Counts()
 				s.Must("s1", "live-migrate", stage.Machine, "--to", "s2", "--bandwidth", "0", "--streams", "2", "--compress", "on")
@@ -144,12 +144,12 @@ func moves() []scenario {
 		},
 		{
 			name: "node-emptied", story: "twenty VMs migrate, two at a time, off the node that coordinates their volume", nodes: 2, fresh: true,
-			play: emptied,
+			play: migrateTwentyVMs,
 		},
 		{
 			name: "move-target-dies", story: "the target loses power during a migration; the VM stays on the source", nodes: 2,
 			play: func(s *stage.Stage) {
-				during(s, "s1", func() { s.Kill("s2") })
+				duringMigration(s, "s1", func() { s.Kill("s2") })
 				s.Counts()
 				s.Start("s2")
 			},
@@ -158,7 +158,7 @@ func moves() []scenario {
 			name: "move-source-dies", story: "the source loses power during a migration; the VM continues or restarts on the target", nodes: 2,
 			play: func(s *stage.Stage) {
 				_, _, before := s.MustStatus("s1").Owner()
-				during(s, "s2", func() { s.Kill("s1") })
+				duringMigration(s, "s2", func() { s.Kill("s1") })
 				s.MovedTo("s2", before)
 				s.Counts()
 				s.Start("s1")
@@ -167,7 +167,7 @@ func moves() []scenario {
 		{
 			name: "move-network-cut", story: "the migration network is cut during a migration", nodes: 2,
 			play: func(s *stage.Stage) {
-				during(s, "s2", func() { s.Cut("s1", lab.Migration) })
+				duringMigration(s, "s2", func() { s.Cut("s1", lab.Migration) })
 				s.Counts()
 				s.Heal("s1", lab.Migration)
 			},
@@ -181,7 +181,7 @@ func moves() []scenario {
 					s.Home("s1")
 				}
 				if n := len(s.Console().Boots); n != boots {
-					s.Fatalf("it started %d times on the way", n-boots)
+					s.Fatalf("the VM restarted %d times during the migrations", n-boots)
 				}
 			},
 		},

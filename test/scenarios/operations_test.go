@@ -10,7 +10,7 @@ import (
 	"quorate/test/stage"
 )
 
-// sizeOf is how large the volume is, in bytes.
+// sizeOf returns the volume's size in bytes.
 func sizeOf(s *stage.Stage) int64 {
 	var v struct {
 		Size int64 `json:"size"`
@@ -26,13 +26,13 @@ const coordinatorPort = "7401"
 func pidOf(s *stage.Stage, node string) string {
 	pid, code := s.Sh(node, "pgrep -f 'qemu-system.*guest="+stage.Machine+"' | head -1")
 	if code != 0 || pid == "" {
-		s.Fatalf("%s has no process of the machine", node)
+		s.Fatalf("%s has no process of the VM", node)
 	}
 	return pid
 }
 
-// smallest returns the smallest available disk.
-func smallest(s *stage.Stage) string {
+// smallestDisk returns the smallest available disk.
+func smallestDisk(s *stage.Stage) string {
 	var disks []struct {
 		Name, Role string
 		Size       int64
@@ -50,8 +50,8 @@ func smallest(s *stage.Stage) string {
 	return disks[best].Name
 }
 
-// operations covers volume administration under a running VM.
-func operations() []scenario {
+// operationScenarios covers volume administration under a running VM.
+func operationScenarios() []scenario {
 	return []scenario{
 		{
 			name: "volume-grown", story: "the volume's LUN is enlarged, and the volume grows while the VM runs", nodes: 2,
@@ -62,7 +62,7 @@ func operations() []scenario {
 			play: volumeMaintenance,
 		},
 		{
-			name: "volume-removed", story: "the volume is taken out of the cluster, and in again with all that it holds", nodes: 2, fresh: true,
+			name: "volume-removed", story: "the volume is removed from the cluster, and added again with all its contents", nodes: 2, fresh: true,
 			play: volumeRemoved,
 		},
 		{
@@ -87,7 +87,7 @@ func volumeGrown(s *stage.Stage) {
 	s.Healthy()
 	s.Tell("%s", s.Must("s2", "csv", "grow", volume))
 	if got := sizeOf(s) - before; got != by {
-		s.Fatalf("it grew by %d bytes", got)
+		s.Fatalf("the volume grew by %d bytes", got)
 	}
 	s.Counts() // new space is first allocated beyond the old end of the volume
 	s.Home("s2")
@@ -96,7 +96,7 @@ func volumeGrown(s *stage.Stage) {
 	s.Must("s1", "csv", "move", volume, "--to", to)
 	s.Eventually("the volume keeps its size under the next coordinator", func() error {
 		if got := sizeOf(s) - before; got != by {
-			return fmt.Errorf("it has %d bytes more than it had", got)
+			return fmt.Errorf("the volume has %d bytes more than before", got)
 		}
 		return nil
 	})
@@ -107,7 +107,7 @@ func volumeGrown(s *stage.Stage) {
 func volumeMaintenance(s *stage.Stage) {
 	s.Home("s1")
 	if _, errs, code := s.Ctl("s1", "csv", "maintenance", "on", volume); code != 4 || !strings.Contains(errs, stage.Machine) {
-		s.Fatalf("with a machine that runs: exit status %d, %s", code, errs)
+		s.Fatalf("with a running VM: exit status %d, %s", code, errs)
 	}
 	s.Counts()
 	s.Tell("%s", s.Must("s2", "csv", "maintenance", "on", volume, "--stop"))
@@ -115,11 +115,11 @@ func volumeMaintenance(s *stage.Stage) {
 		for _, n := range s.Lab.Nodes() {
 			for _, on := range showVolume(s, n).On {
 				if on.State != "maintenance" {
-					return fmt.Errorf("%s says that it is %s on %s", n, on.State, on.Node)
+					return fmt.Errorf("%s reports the volume as %s on %s", n, on.State, on.Node)
 				}
 			}
 			if s.Processes(n) > 0 || s.Mounted(n, "/ClusterStorage/"+volume) {
-				return fmt.Errorf("%s has a process of the machine, or the volume mounted", n)
+				return fmt.Errorf("%s has a process of the VM, or the volume mounted", n)
 			}
 		}
 		return nil
@@ -133,7 +133,7 @@ func volumeMaintenance(s *stage.Stage) {
 		s.Eventually(n+" is down", func() error {
 			st, err := s.StatusOf(s.Other(n))
 			if err == nil && st.Node(n) != "down" {
-				err = fmt.Errorf("it is %s", st.Node(n))
+				err = fmt.Errorf("the state is %s", st.Node(n))
 			}
 			return err
 		})
@@ -149,7 +149,7 @@ func volumeMaintenance(s *stage.Stage) {
 	}
 	s.Tell("%s", s.Must("s1", "csv", "check", volume))
 	if _, errs, code := s.Ctl("s1", "vm", "start", stage.Machine); code != 4 {
-		s.Fatalf("a machine is started on it: exit status %d, %s", code, errs)
+		s.Fatalf("starting a VM on the closed volume: exit status %d, %s", code, errs)
 	}
 	s.Tell("%s", s.Must("s1", "csv", "maintenance", "off", volume))
 	s.Counts()
@@ -159,7 +159,7 @@ func volumeRemoved(s *stage.Stage) {
 	s.Create()
 	s.Furnish()
 	if _, errs, code := s.Ctl("s1", "csv", "remove", volume); code != 4 || !strings.Contains(errs, stage.Machine) {
-		s.Fatalf("with a machine on it: exit status %d, %s", code, errs)
+		s.Fatalf("with a VM on the volume: exit status %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s1", "vm", "remove", stage.Machine)
@@ -167,7 +167,7 @@ func volumeRemoved(s *stage.Stage) {
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "csv", "remove", volume, "-o", "json")), &gone))
 	for _, n := range s.Lab.Nodes() {
 		if s.Mounted(n, "/ClusterStorage/"+volume) {
-			s.Fatalf("%s has it mounted", n)
+			s.Fatalf("%s has the volume mounted", n)
 		}
 	}
 	if _, errs, code := s.Ctl("s2", "csv", "add", gone.Disk); code == 0 || !strings.Contains(errs, "--keep") {
@@ -183,7 +183,7 @@ func volumeRemoved(s *stage.Stage) {
 func volumeHeldUp(s *stage.Stage) {
 	const file = "/ClusterStorage/" + volume + "/held"
 	s.Home("s1")
-	coordinate(s, "s1")
+	makeCoordinator(s, "s1")
 	if out, code := s.Sh("s2", "(exec 3>"+file+"; echo s2 >&3; exec sleep 600) > /dev/null 2>&1 < /dev/null & until test -s "+file+"; do sleep 0.1; done"); code != 0 {
 		s.Fatalf("opening a file on s2 failed: %s", out)
 	}
@@ -192,26 +192,26 @@ func volumeHeldUp(s *stage.Stage) {
 	s.DropPort("s2", coordinatorPort)
 	began := time.Now()
 	if out, code := s.Sh("s1", "timeout 90 sh -c 'echo s1 >> "+file+"'"); code != 0 {
-		s.Fatalf("who needs the file waits on: exit status %d, %s", code, out)
+		s.Fatalf("the other user of the file is still blocked: exit status %d, %s", code, out)
 	}
 	took := time.Since(began)
 	s.Tell("the other user of the file waited %v", took.Round(100*time.Millisecond))
 	if took < 10*time.Second {
-		s.Fatalf("nobody was waited for")
+		s.Fatalf("the access did not wait for the isolated node")
 	}
 	s.Counts()
 	if out := s.Must("s1", "events"); !strings.Contains(out, "node s2 is down: s2 blocks "+volume) {
 		s.Fatalf("the events do not say why: %s", out)
 	}
 	if _, _, epoch := s.MustStatus("s1").Owner(); epoch != before || len(s.Console().Boots) != boots {
-		s.Fatalf("the machine on s1 was started again")
+		s.Fatalf("the VM on s1 was restarted")
 	}
 	s.PassPort("s2", coordinatorPort)
 	s.Sh("s2", "pkill -f 'sleep 600'")
 	s.Healthy()
 	s.Eventually("s2 reads the data that s1 wrote", func() error { // the volume is attached again
 		if out, _ := s.Sh("s2", "cat "+file); !strings.HasSuffix(out, "s1") {
-			return fmt.Errorf("it reads %q", out)
+			return fmt.Errorf("read %q", out)
 		}
 		return nil
 	})
@@ -222,14 +222,14 @@ func volumeFull(s *stage.Stage) {
 	const dir = "/ClusterStorage/" + volume
 	s.Create()
 	s.Must("s1", "csv", "enable")
-	s.Must("s1", "csv", "add", smallest(s), "--name", volume)
+	s.Must("s1", "csv", "add", smallestDisk(s), "--name", volume)
 	s.Run()
 	pid := pidOf(s, "s1")
 	if out, code := s.Sh("s2", "head -c 8M /dev/urandom > "+dir+"/other && sync "+dir+"/other && sha256sum "+dir+"/other > /run/other"); code != 0 {
 		s.Fatalf("writing a file on s2 failed: %s", out)
 	}
 	if out, code := s.Sh("s2", "dd if=/dev/zero of="+dir+"/filler bs=1M"); code == 0 || !strings.Contains(out, "No space left") {
-		s.Fatalf("it was not filled up: %s", out)
+		s.Fatalf("the volume was not filled up: %s", out)
 	}
 	s.Tell("the volume is full")
 	s.Eventually("the VM is paused", func() error {
@@ -244,16 +244,16 @@ func volumeFull(s *stage.Stage) {
 		}
 	}
 	if out, code := s.Sh("s2", "sha256sum -c /run/other"); code != 0 {
-		s.Fatalf("another file is not what it was: %s", out)
+		s.Fatalf("another file has changed: %s", out)
 	}
 	s.Sh("s2", "rm "+dir+"/filler")
 	s.Tell("the volume has free space again")
 	s.Counts()
 	if now := pidOf(s, "s1"); now != pid {
-		s.Fatalf("the machine's process is %s, and was %s", now, pid)
+		s.Fatalf("the VM's process is %s, and was %s", now, pid)
 	}
 	if out, code := s.Sh("s2", "sha256sum -c /run/other"); code != 0 {
-		s.Fatalf("another file is not what it was: %s", out)
+		s.Fatalf("another file has changed: %s", out)
 	}
 	s.Tell("%s", s.Must("s1", "csv", "check", volume))
 	s.Verify()

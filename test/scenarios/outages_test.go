@@ -10,11 +10,11 @@ import (
 	"quorate/test/stage"
 )
 
-// slowest is how slow the SAN gets: an election timeout is ten times that and more.
+// slowest is the highest SAN latency. The election timeout is at least ten times longer.
 const slowest = 100 * time.Millisecond
 
-// storage covers a SAN that fails or is slow, and node disks that fill up.
-func storage() []scenario {
+// storageScenarios covers a SAN that fails or is slow, and node disks that fill up.
+func storageScenarios() []scenario {
 	return []scenario{
 		{
 			name: "slow-san", story: "every SAN response takes 100 ms, for the witness too: no node is declared dead, and the witness still arbitrates a real failure",
@@ -51,7 +51,7 @@ func storage() []scenario {
 
 func slowSan(s *stage.Stage) {
 	s.WhileSANIsSlow(slowest, func() {
-		stays(s, "s1", func() {
+		checkVMUnaffected(s, "s1", func() {
 			for i := range 20 {
 				s.Must("s1", "events", "add", fmt.Sprintf("note %d", i))
 			}
@@ -80,11 +80,11 @@ func sanPathOfHost(s *stage.Stage) {
 	host := witnessHost(s)
 	other := s.Other(host)
 	s.Home(host)
-	coordinate(s, host)
-	stays(s, host, func() {
+	makeCoordinator(s, host)
+	checkVMUnaffected(s, host, func() {
 		s.Cut(host, lab.Storage)
-		coordinated(s, other)
-		s.Eventually(other+" hosts the witness", func() error { return hosts(s, other) })
+		awaitCoordinator(s, other)
+		s.Eventually(other+" hosts the witness", func() error { return checkWitnessHost(s, other) })
 		s.Counts()
 		s.Heal(host, lab.Storage)
 	})
@@ -93,12 +93,12 @@ func sanPathOfHost(s *stage.Stage) {
 func sanPathOfCoordinator(s *stage.Stage) {
 	host := witnessHost(s)
 	other := s.Other(host)
-	stays(s, host, func() {
-		coordinate(s, other)
+	checkVMUnaffected(s, host, func() {
+		makeCoordinator(s, other)
 		s.Cut(other, lab.Storage)
-		coordinated(s, host)
+		awaitCoordinator(s, host)
 		s.Counts()
-		if err := hosts(s, host); err != nil {
+		if err := checkWitnessHost(s, host); err != nil {
 			s.Fatalf("check the witness host: %v", err)
 		}
 		s.Heal(other, lab.Storage)
@@ -121,7 +121,7 @@ func logDiskFull(s *stage.Stage) {
 }
 
 func sanRestarts(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		s.StopSAN()
 		s.StartSAN()
 		s.Counts()
@@ -129,7 +129,7 @@ func sanRestarts(s *stage.Stage) {
 }
 
 func sanAway(s *stage.Stage) {
-	stays(s, "s2", func() {
+	checkVMUnaffected(s, "s2", func() {
 		s.StopSAN()
 		s.Eventually("the volume is not online", func() error {
 			st, err := s.StatusOf("s1")
@@ -174,17 +174,17 @@ func status(errs string, code int) error {
 	return nil
 }
 
-// coordinate has a node coordinate the volume.
-func coordinate(s *stage.Stage, node string) {
+// makeCoordinator makes a node the volume's coordinator.
+func makeCoordinator(s *stage.Stage, node string) {
 	v := s.MustStatus(node).Volumes[0]
 	if v.Coordinator != node {
 		s.Must(node, "csv", "move", v.Name, "--to", node)
 	}
-	coordinated(s, node)
+	awaitCoordinator(s, node)
 }
 
-// coordinated waits until a node coordinates the volume.
-func coordinated(s *stage.Stage, node string) {
+// awaitCoordinator waits until a node coordinates the volume.
+func awaitCoordinator(s *stage.Stage, node string) {
 	s.Eventually(node+" coordinates the volume", func() error {
 		st, err := s.StatusOf(node)
 		if err == nil && (st.Volumes[0].Coordinator != node || st.Volumes[0].State != "online") {
@@ -194,8 +194,8 @@ func coordinated(s *stage.Stage, node string) {
 	})
 }
 
-// hosts is an error unless a node hosts the witness.
-func hosts(s *stage.Stage, node string) error {
+// checkWitnessHost returns an error unless a node hosts the witness.
+func checkWitnessHost(s *stage.Stage, node string) error {
 	st, err := s.StatusOf(node)
 	if err == nil && st.Quorum.Witness.Host != node {
 		err = fmt.Errorf("%q hosts the witness", st.Quorum.Witness.Host)
@@ -203,8 +203,8 @@ func hosts(s *stage.Stage, node string) error {
 	return err
 }
 
-// power covers the loss of more than one node.
-func power() []scenario {
+// powerScenarios covers the loss of more than one node.
+func powerScenarios() []scenario {
 	both := func(s *stage.Stage, first ...string) {
 		boots := len(s.Console().Boots)
 		for _, n := range s.Lab.Nodes() {
@@ -258,7 +258,7 @@ func power() []scenario {
 						return err
 					}
 					if now, state, epoch := st.Owner(); now == owner || state != "online" || epoch <= before {
-						return fmt.Errorf("it is %s at %s, epoch %d", state, now, epoch)
+						return fmt.Errorf("the VM is %s on %s, epoch %d", state, now, epoch)
 					}
 					return nil
 				})
@@ -269,8 +269,8 @@ func power() []scenario {
 	}
 }
 
-// loneliness covers the operations that an isolated node allows and refuses.
-func loneliness() []scenario {
+// isolationScenarios covers the operations that an isolated node allows and refuses.
+func isolationScenarios() []scenario {
 	return []scenario{
 		{
 			name: "partition-in-time", story: "with s2 off something is changed on s1; s1 loses power and s2 starts alone: it has the change, through the witness",
@@ -305,10 +305,10 @@ func loneliness() []scenario {
 				s.Create()
 				s.Kill("s2")
 				s.Cut("s1", lab.Storage)
-				s.Eventually("s1 knows that it is without quorum", func() error {
+				s.Eventually("s1 reports that it has no quorum", func() error {
 					st, err := s.StatusOf("s1")
 					if err == nil && !st.Stale {
-						err = fmt.Errorf("it claims to have quorum")
+						err = fmt.Errorf("s1 claims to have quorum")
 					}
 					return err
 				})

@@ -85,7 +85,7 @@ func activePortal(s *stage.Stage, node string, witness bool) []string {
 // eachPath cuts the links of some boxes, first on the network that the VM's node uses and then on the other,
 // so that the node must fail over both times.
 func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes ...string) {
-	stays(s, node, func() {
+	checkVMUnaffected(s, node, func() {
 		if showVolume(s, node).Coordinator != coordinator {
 			s.Must(node, "csv", "move", volume, "--to", coordinator)
 		}
@@ -150,7 +150,7 @@ func countEvents(s *stage.Stage) func() map[string]int {
 }
 
 func slowOnBothPaths(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		awaitPaths(s, s.Lab.Nodes(), "")
 		before, since := activePortal(s, "s1", false), countEvents(s)
 		s.WhileSANIsSlow(time.Second, func() { s.Pass(15 * time.Second) })
@@ -175,7 +175,7 @@ func allPathsLost(s *stage.Stage) {
 		})
 		s.Counts()
 	}
-	stays(s, "s2", func() {
+	checkVMUnaffected(s, "s2", func() {
 		for _, coordinator := range []string{"s1", "s2"} {
 			if showVolume(s, "s1").Coordinator != coordinator {
 				s.Must("s1", "csv", "move", volume, "--to", coordinator)
@@ -192,7 +192,7 @@ func allPathsLost(s *stage.Stage) {
 }
 
 func startWithoutPortal(s *stage.Stage) {
-	stays(s, "s2", func() {
+	checkVMUnaffected(s, "s2", func() {
 		s.Cut(lab.SANBox, lab.Storage)
 		awaitPaths(s, s.Lab.Nodes(), lab.Portal, "s1", "s2")
 		s.Signal("s2", "noded", syscall.SIGKILL)
@@ -212,7 +212,7 @@ func startWithoutPortal(s *stage.Stage) {
 }
 
 func witnessOnOtherPath(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		s.Kill("s2")
 		alone := []string{"s1"}
 		awaitPaths(s, alone, "")
@@ -235,7 +235,7 @@ func groupOnOtherPath(s *stage.Stage) {
 	s.Must("s1", "resource", "add", "db", "disk", "--type", "disk", "lun=LABR0003", "mount=/srv/db", "format=ext4")
 	s.Must("s1", "resource", "add", "db", "server", "--type", "service", "--needs", "disk", "--looks-alive", "1s", "start="+journalWriter)
 	s.Must("s1", "group", "start", "db")
-	journal(s, "s1", 0)
+	checkJournal(s, "s1", 0)
 	since := countEvents(s)
 	lostOf := func(n int) { // of the paths to witness, volume and this LUN
 		s.Eventually(fmt.Sprint(n, " paths are lost"), func() error {
@@ -250,7 +250,7 @@ func groupOnOtherPath(s *stage.Stage) {
 		lostOf(0)
 		s.Cut("s1", network)
 		lostOf(3)
-		journal(s, "s1", saidOn(s, "s1"))
+		checkJournal(s, "s1", lastAcknowledgedOn(s, "s1"))
 		s.Heal("s1", network)
 	}
 	lostOf(0)

@@ -75,7 +75,7 @@ func force(s *stage.Stage) {
 	out := s.Must("s1", "quorum", "force", "--cluster-name", stage.Cluster)
 	for _, want := range []string{"s2 does not answer", "s3 does not answer", stage.Machine + " may still run on s2"} {
 		if !strings.Contains(out, want) {
-			s.Fatalf("it does not say %q:\n%s", want, out)
+			s.Fatalf("the output lacks %q:\n%s", want, out)
 		}
 	}
 	s.Tell("quorum is forced on s1")

@@ -10,8 +10,8 @@ import (
 	"quorate/test/stage"
 )
 
-// recovery restores a lost cluster from its backup.
-func recovery() []scenario {
+// recoveryScenarios restores a lost cluster from its backup.
+func recoveryScenarios() []scenario {
 	return []scenario{{
 		name: "nodes-lost", story: "the disks of all servers are erased; the SAN survives, and a backup restores every VM, group and policy", nodes: 2, fresh: true,
 		play: nodesLost,
@@ -72,7 +72,7 @@ func clusterDestroyed(s *stage.Stage) {
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "disk", "list", "-o", "json")), &disks))
 	s.Must("s2", "cluster", "rename", "old")
 	if _, errs, code := s.Ctl("s2", "cluster", "destroy", "--cluster-name", "old"); code == 0 || !strings.Contains(errs, "not off: "+stage.Machine) {
-		s.Fatalf("while a machine runs: exit status %d, %s", code, errs)
+		s.Fatalf("while a VM runs: exit status %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s2", "cluster", "destroy", "--cluster-name", "OLD")

@@ -14,12 +14,12 @@ import (
 	"quorate/test/stage"
 )
 
-func replicas() []scenario {
+func replicaScenarios() []scenario {
 	return []scenario{{
 		name: "replica-planned", story: "a writing VM is failed over to a second site and back, without data loss", nodes: 2, fresh: true, quick: true,
 		play: plannedFailover,
 	}, {
-		name: "replica-test", story: "a replica is tried at the second site while it is replicated, also after its node has lost power with the line cut", nodes: 2, fresh: true,
+		name: "replica-test", story: "a replica is test-started at the second site during replication, also after its node has lost power with the link cut", nodes: 2, fresh: true,
 		play: testFailover,
 	}, {
 		name: "replica-unplanned", story: "a site is lost, its VM is started from an earlier restore point, and the site learns of that when it returns", nodes: 2, fresh: true,
@@ -117,7 +117,7 @@ func plannedFailover(a *stage.Stage) {
 	b, line := twoSites(a, 1, "1h")
 	carried := newMeter(line)
 	if carried.read <= smallIncrement {
-		a.Fatalf("the whole machine took only %d bytes, so it cannot be told from an increment", carried.read)
+		a.Fatalf("the whole VM took only %d bytes, so a full transfer cannot be distinguished from an increment", carried.read)
 	}
 	a.Tell("for the whole VM, the link carried %d bytes", carried.read)
 	syncReplica(a, "s1")
@@ -133,7 +133,7 @@ func plannedFailover(a *stage.Stage) {
 
 	a.Tell("%s", a.Must("s2", "replica", "failover", stage.Machine, "--yes"))
 	if n := b.Processes("s1"); n != 0 {
-		b.Fatalf("the machine still has %d processes at the second site", n)
+		b.Fatalf("the VM still has %d processes at the second site", n)
 	}
 	syncReplica(a, "s1")
 	carried.increment(a, "for the return")
@@ -174,7 +174,7 @@ func testFailover(a *stage.Stage) {
 		return errors.New("its console has no record")
 	})
 	if first <= earlier.before || first > earlier.after+1 {
-		b.Fatalf("the point was made between the records %d and %d, and the copy goes on with %d", earlier.before, earlier.after, first)
+		b.Fatalf("the restore point was made between records %d and %d, but the replica continues with %d", earlier.before, earlier.after, first)
 	}
 	syncReplica(a, "s1")
 	carried.increment(a, "while the copy ran")
@@ -195,7 +195,7 @@ func testFailover(a *stage.Stage) {
 		return nil
 	})
 	a.Start("s1")
-	b.Kill("s1") // the node that received so far
+	b.Kill("s1") // the node that has been receiving the replica
 	line.Mend()
 	a.Eventually("a point arrives", func() error {
 		if _, errs, code := a.Ctl("s2", "replica", "sync", stage.Machine); code != 0 {
@@ -246,7 +246,7 @@ func unplannedFailover(a *stage.Stage) {
 		return nil
 	})
 	if n := len(a.Console().Boots); n != boots || a.Processes("s1")+a.Processes("s2") != 0 {
-		a.Fatalf("the machine has started at the first site too")
+		a.Fatalf("the VM has started at the first site too")
 	}
 	a.Eventually("the first site has its volume", func() error {
 		if !a.Mounted("s1", "/ClusterStorage/"+volume) || !a.Mounted("s2", "/ClusterStorage/"+volume) {

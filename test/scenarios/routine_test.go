@@ -21,7 +21,7 @@ func stopDaemons(s *stage.Stage, node string, daemons ...string) {
 func awaitNodeState(s *stage.Stage, node, want string) {
 	s.Eventually(node+" is "+want, func() error {
 		if state, _ := drainOf(s, s.Other(node), node); state != want {
-			return fmt.Errorf("it is %s", state)
+			return fmt.Errorf("the state is %s", state)
 		}
 		return nil
 	})
@@ -119,7 +119,7 @@ func systemDisk(s *stage.Stage) {
 	})
 	owner, _, epoch := s.MustStatus("s2").Owner()
 	if owner != "s1" || s.Processes("s1") != 1 {
-		s.Fatalf("the machine did not outlive the reload of noded: its owner is %s", owner)
+		s.Fatalf("the VM did not survive the reload of noded: its owner is %s", owner)
 	}
 	stopDaemons(s, "s1", "noded")
 	s.StartDaemon("s1", "noded")

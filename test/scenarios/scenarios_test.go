@@ -49,7 +49,7 @@ type scenario struct {
 
 // scenarios returns all scenarios in the order in which they run.
 func scenarios() []scenario {
-	return slices.Concat(faults(), splits(), daemons(), moves(), storage(), luns(), sanPaths(), volumes(), writers(), operations(), power(), loneliness(), votes(), witnesses(), membership(), storageMoves(), maintenance(), balances(), groups(), databases(), guests(), hardware(), checkpoints(), replicas(), backups(), recovery())
+	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(), sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(), witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(), databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(), recoveryScenarios())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.
@@ -63,7 +63,7 @@ func TestScenarios(t *testing.T) {
 		}
 		if sc.fresh {
 			t.Run(sc.name, func(t *testing.T) {
-				if !*all { // many of the others measure times, or load the CPUs on purpose
+				if !*all { // many other scenarios measure times, or load the CPUs on purpose
 					t.Parallel()
 				}
 				s := stage.Raise(t, sc.nodes)
@@ -122,7 +122,7 @@ func TestScenariosHaveNamesOfTheirOwn(t *testing.T) {
 	seen := map[string]bool{}
 	for _, sc := range scenarios() {
 		if seen[sc.name] || strings.ContainsAny(sc.name, " /") || sc.story == "" || sc.nodes < 1 {
-			t.Errorf("scenario %q: its name is taken or no word, or it tells nothing", sc.name)
+			t.Errorf("scenario %q: its name is a duplicate or invalid, or it has no story", sc.name)
 		}
 		seen[sc.name] = true
 	}

@@ -35,7 +35,7 @@ func TestSoakLoad(t *testing.T) {
 	s.Check(err)
 	stop := busy(t, s)
 	defer stop()
-	busyBefore, allBefore := processors(t)
+	busyBefore, allBefore := hostCPUTimes(t)
 	began := time.Now()
 	s.Tell("%d loops on each of two nodes begin", runtime.NumCPU())
 	slowest := time.Duration(0)
@@ -50,14 +50,14 @@ func TestSoakLoad(t *testing.T) {
 		}
 		s.Pass(time.Second)
 	}
-	busyAfter, allAfter := processors(t)
+	busyAfter, allAfter := hostCPUTimes(t)
 	if now, state, e := s.MustStatus("s2").Owner(); now != owner || e != epoch || state != "online" {
-		s.Fatalf("the machine is %s at %s, epoch %d; it was at %s, epoch %d", state, now, e, owner, epoch)
+		s.Fatalf("the VM is %s on %s, epoch %d; it was on %s, epoch %d", state, now, e, owner, epoch)
 	}
 	for _, line := range strings.Split(s.Must("s1", "events", "-o", "json"), "\n") {
 		var e struct{ Kind, Text string }
 		if json.Unmarshal([]byte(line), &e) == nil && (e.Kind == "node-down" || e.Kind == "group-moved" || e.Kind == "node-unmonitored") {
-			s.Fatalf("it cost: %s", e.Text)
+			s.Fatalf("unexpected events: %s", e.Text)
 		}
 	}
 	s.Tell("%v with the CPUs busy %.0f %% of the time: no node was declared dead, %s led throughout, the slowest clusterctl response took %d ms",
@@ -79,8 +79,8 @@ func busy(t *testing.T, s *stage.Stage) (stop func()) {
 	return func() { cancel(); wg.Wait() }
 }
 
-// processors returns the host's busy and total CPU time, in kernel ticks.
-func processors(t *testing.T) (busy, all uint64) {
+// hostCPUTimes returns the host's busy and total CPU time, in kernel ticks.
+func hostCPUTimes(t *testing.T) (busy, all uint64) {
 	t.Helper()
 	f, err := os.Open("/proc/stat")
 	if err != nil {

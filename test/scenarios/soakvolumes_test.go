@@ -31,7 +31,7 @@ type loss struct {
 
 // losses are played in turn, the second row after the first.
 func losses() [2][]loss {
-	coordinatedElsewhere := func(s *stage.Stage, node string) { coordinated(s, s.Other(node)) }
+	coordinatedElsewhere := func(s *stage.Stage, node string) { awaitCoordinator(s, s.Other(node)) }
 	moved := loss{
 		name: "the volume is moved away",
 		do: func(s *stage.Stage, node string, _ bool) {
@@ -47,7 +47,7 @@ func losses() [2][]loss {
 		}
 	}
 	san := cutOff("it is cut off the SAN", true, coordinatedElsewhere, lab.Storage)
-	split := cutOff("it is cut off the other node", true, decided, lab.Clients, lab.Migration)
+	split := cutOff("it is cut off the other node", true, awaitWinner, lab.Clients, lab.Migration)
 	return [2][]loss{
 		{
 			{
@@ -81,16 +81,16 @@ func losses() [2][]loss {
 func nodedKilled(s *stage.Stage, node string, home bool) {
 	s.Signal(node, "noded", syscall.SIGKILL)
 	if !home {
-		coordinated(s, s.Other(node))
+		awaitCoordinator(s, s.Other(node))
 	}
 	s.StartDaemon(node, "noded")
 	if home {
-		coordinated(s, node)
+		awaitCoordinator(s, node)
 	}
 }
 
-// decided waits until one of two sides has quorum and coordinates the volume.
-func decided(s *stage.Stage, _ string) {
+// awaitWinner waits until one of two sides has quorum and coordinates the volume.
+func awaitWinner(s *stage.Stage, _ string) {
 	s.Eventually("one side has quorum and coordinates the volume", func() error {
 		var ruling []string
 		for _, n := range s.Lab.Nodes() {
@@ -123,7 +123,7 @@ func TestSoakVolumes(t *testing.T) {
 	t.Run("coordinator-lost", func(t *testing.T) {
 		lose(s.In(t), *soakVolumes)
 	})
-	for _, sc := range writers() {
+	for _, sc := range writerScenarios() {
 		t.Run(sc.name, func(t *testing.T) { sc.play(s.In(t)); s.In(t).Healthy() })
 	}
 	if !t.Failed() {
@@ -140,7 +140,7 @@ func lose(s *stage.Stage, times int) {
 	for i := range times {
 		row, space := rows[i/(2*len(rows[0]))%2], "new space"
 		if i >= 2*len(rows[0]) {
-			overwrites(s)
+			awaitRegionWritten(s)
 			space = "overwriting"
 		}
 		l := row[i%len(row)]
@@ -161,8 +161,8 @@ func lose(s *stage.Stage, times int) {
 	s.Tell("%s", s.Must("s1", "csv", "show", volume))
 }
 
-// overwrites waits until the VM has written its whole region.
-func overwrites(s *stage.Stage) {
+// awaitRegionWritten waits until the VM has written its whole region.
+func awaitRegionWritten(s *stage.Stage) {
 	for s.Console().Last() <= guest.Slots {
 		s.Counts()
 	}
@@ -175,7 +175,7 @@ func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (paus
 	if atHome {
 		node = host
 	}
-	coordinate(s, node)
+	makeCoordinator(s, node)
 	s.Counts()
 	boots := len(s.Console().Boots)
 	s.Tell("%d: %s coordinates, the VM runs on %s; %s", n, node, host, l.name)
@@ -191,7 +191,7 @@ func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (paus
 	now, _, _ := s.MustStatus("s1").Owner()
 	began := len(s.Console().Boots) - boots
 	if began > 1 || began == 1 && (now == host || !l.ends) {
-		s.Fatalf("%d: the machine was started %d times; it was on %s and is on %s", n, began, host, now)
+		s.Fatalf("%d: the VM was started %d times; it was on %s and is on %s", n, began, host, now)
 	}
 	s.Acknowledged()
 	found := s.Must(now, "csv", "check", volume)

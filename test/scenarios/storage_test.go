@@ -27,8 +27,8 @@ func showVolume(s *stage.Stage, at string) (v volumeShown) {
 	return v
 }
 
-// volumes covers operations on a volume under a running VM.
-func volumes() []scenario {
+// volumeScenarios covers operations on a volume under a running VM.
+func volumeScenarios() []scenario {
 	return []scenario{
 		{
 			name: "volume-moved", story: "the volume's coordinator is moved back and forth while the VM runs", nodes: 2, quick: true,
@@ -67,7 +67,7 @@ func volumes() []scenario {
 				go func() {
 					defer close(done)
 					out, errs, code := s.Ctl("s1", "csv", "move", volume, "--to", "s2")
-					s.Tell("the move ended with exit status %d: %s%s", code, last(out), last(errs))
+					s.Tell("the move ended with exit status %d: %s%s", code, outputTail(out), outputTail(errs))
 				}()
 				s.Kill("s2")
 				s.Thaw("s1", "noded")

@@ -26,7 +26,7 @@ func storageMoved(s *stage.Stage) {
 	s.Eventually("both nodes have both volumes", func() error { return livesOn(s, volume, secondVolume) })
 	boots := len(s.Console().Boots)
 
-	s.Tell("%s", last(s.Must("s2", "vm", "move-storage", stage.Machine, "--to", secondVolume)))
+	s.Tell("%s", outputTail(s.Must("s2", "vm", "move-storage", stage.Machine, "--to", secondVolume)))
 	s.Check(livesOn(s, secondVolume, volume))
 	s.Counts()
 	s.Home("s2")
@@ -34,7 +34,7 @@ func storageMoved(s *stage.Stage) {
 	s.Check(livesOn(s, volume, secondVolume))
 	s.Healthy()
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("it started %d times on the way", n-boots)
+		s.Fatalf("the VM restarted %d times during the storage move", n-boots)
 	}
 
 	whileCopied(s, func() { s.Must("s1", "vm", "move-storage", stage.Machine, "--cancel") })
@@ -43,7 +43,7 @@ func storageMoved(s *stage.Stage) {
 		s.StartDaemon("s2", "clusterd")
 	})
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("it started %d times on the way", n-boots)
+		s.Fatalf("the VM restarted %d times during the storage move", n-boots)
 	}
 	whileCopied(s, func() { s.Crash("s2") })
 	whileCopied(s, func() {
@@ -55,7 +55,7 @@ func storageMoved(s *stage.Stage) {
 	s.Healthy()
 
 	s.Must("s1", "vm", "stop", stage.Machine)
-	s.Tell("%s", last(s.Must("s2", "vm", "move-storage", stage.Machine, "--to", secondVolume)))
+	s.Tell("%s", outputTail(s.Must("s2", "vm", "move-storage", stage.Machine, "--to", secondVolume)))
 	s.Check(livesOn(s, secondVolume, volume))
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Must("s1", "vm", "move-storage", stage.Machine, "--to", volume)
@@ -74,7 +74,7 @@ func livesOn(s *stage.Stage, on, not string) error {
 			}
 		}
 		if out, code := s.Sh(n, "cat /ClusterStorage/"+on+"/"+stage.Machine+"/"+stage.Machine+".yaml"); code != 0 {
-			return fmt.Errorf("%s does not see it on %s: %s", n, on, out)
+			return fmt.Errorf("%s does not see the VM on %s: %s", n, on, out)
 		}
 		if out, code := s.Sh(n, "ls -A /ClusterStorage/"+not); code != 0 || strings.Contains(out, stage.Machine) {
 			return fmt.Errorf("%s sees on %s: %s", n, not, out)
@@ -89,9 +89,9 @@ func whileCopied(s *stage.Stage, do func()) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		out, errs, code := s.Ctl("s1", "vm", "move-storage", stage.Machine, "--to", secondVolume, "--bandwidth", "2MiB")
-		s.Tell("the storage move ended with exit status %d: %s%s", code, last(out), last(errs))
+		s.Tell("the storage move ended with exit status %d: %s%s", code, outputTail(out), outputTail(errs))
 		if code == 0 {
-			s.Fatalf("it went to %s", secondVolume)
+			s.Fatalf("the VM moved to %s", secondVolume)
 		}
 	})
 	s.Eventually("the VM's disks are being copied", func() error {

@@ -16,15 +16,15 @@ const (
 	secondWitness = "LABS0004"
 )
 
-// witnesses covers a witness that is lost, is replaced, belongs to another cluster, or is the only voter.
-func witnesses() []scenario {
+// witnessScenarios covers a witness that is lost, is replaced, belongs to another cluster, or is the only voter.
+func witnessScenarios() []scenario {
 	return []scenario{
 		{
 			name: "modes", story: "the quorum mode is changed between every pair of modes while the VM writes", nodes: 2,
 			play: modes,
 		},
 		{
-			name: "disk-only-host-dies", story: "the witness alone votes, and the node that hosts it dies: the other takes it and has quorum",
+			name: "disk-only-host-dies", story: "only the witness votes, and its host dies: the other node takes over the witness and has quorum",
 			nodes: 2, fresh: true,
 			play: diskOnlyHostDies,
 		},
@@ -44,7 +44,7 @@ func witnesses() []scenario {
 }
 
 func modes(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		const disk, node, both = "disk-only", "node-majority", "node-and-disk-majority"
 		for _, mode := range []string{disk, node, disk, both, node, both} {
 			s.Must("s1", "quorum", "set", mode)
@@ -94,7 +94,7 @@ func useSecondWitness(s *stage.Stage) {
 }
 
 func witnessReplaced(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		useSecondWitness(s)
 		s.Tell("the witness is on another LUN")
 		s.Voting("s2", "s1", "s2", "the witness")
@@ -108,7 +108,7 @@ func witnessReplaced(s *stage.Stage) {
 }
 
 func witnessLost(s *stage.Stage) {
-	stays(s, "s2", func() {
+	checkVMUnaffected(s, "s2", func() {
 		s.TakeLUN("Q")
 		s.Eventually("the witness is missed", func() error {
 			q, err := s.QuorumOf("s1")
@@ -128,7 +128,7 @@ func witnessLost(s *stage.Stage) {
 }
 
 func witnessForeign(s *stage.Stage) {
-	stays(s, "s1", func() {
+	checkVMUnaffected(s, "s1", func() {
 		f, err := os.OpenFile(s.Lab.LUNFile("S"), os.O_WRONLY, 0)
 		s.Check(err)
 		_, err = f.WriteAt([]byte("someone's books"), 0) // overwrites any remains of a witness

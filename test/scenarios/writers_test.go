@@ -21,8 +21,8 @@ const onVolume = "/ClusterStorage/" + volume
 // writersEnd is the timeout for two programs that write concurrently.
 const writersEnd = 5 * time.Minute
 
-// writers lets programs on both nodes write to one file on a volume concurrently, next to the running VM.
-func writers() []scenario {
+// writerScenarios lets programs on both nodes write to one file on a volume concurrently, next to the running VM.
+func writerScenarios() []scenario {
 	return []scenario{
 		{
 			name: "two-nodes-write", story: "fio writes to one file from both nodes at once and reads it back, first in halves and then in alternating blocks; then each node verifies the other's data", nodes: 2,
@@ -36,8 +36,8 @@ func writers() []scenario {
 		{
 			name: "two-nodes-append", story: "programs on both nodes append lines to one file, under an OFD lock at the size that they see, and under flock with O_APPEND", nodes: 2,
 			play: func(s *stage.Stage) {
-				appended(s, lockOFD, 3000)
-				appended(s, lockFlock, 2000)
+				appendFromBothNodes(s, lockOFD, 3000)
+				appendFromBothNodes(s, lockFlock, 2000)
 			},
 		},
 	}
@@ -105,7 +105,7 @@ func atOnce(s *stage.Stage, what string, argv func(i int, node string) []string)
 			var out bytes.Buffer
 			code, err := s.Lab.Exec(ctx, node, argv(i, node), box.Stdio{Out: &out, Err: &out})
 			if err == nil && code != 0 {
-				err = fmt.Errorf("%s: %q: exit status %d: %s", node, argv(i, node), code, last(out.String()))
+				err = fmt.Errorf("%s: %q: exit status %d: %s", node, argv(i, node), code, outputTail(out.String()))
 			}
 			errs[i] = err
 		})
@@ -115,7 +115,7 @@ func atOnce(s *stage.Stage, what string, argv func(i int, node string) []string)
 	s.Tell("%s, in %.1f s", what, time.Since(began).Seconds())
 }
 
-// sh is a line of shell that must succeed.
+// sh runs a shell command that must succeed.
 func sh(s *stage.Stage, node, line string) string {
 	out, code := s.Sh(node, line)
 	if code != 0 {
@@ -124,8 +124,8 @@ func sh(s *stage.Stage, node, line string) string {
 	return out
 }
 
-// appended lets both nodes append to a file, and checks the result on both.
-func appended(s *stage.Stage, lock string, lines int) {
+// appendFromBothNodes lets both nodes append to a file, and checks the result on both.
+func appendFromBothNodes(s *stage.Stage, lock string, lines int) {
 	file := onVolume + "/appended-" + lock
 	exe, err := os.Executable()
 	s.Check(err)

@@ -79,7 +79,7 @@ func (b *bed) awaitHealthy(t *testing.T) {
 	t.Helper()
 	b.s1.awaitStatus(t, "both nodes and the witness", func(st status) bool {
 		for _, n := range st.Nodes {
-			if n.State == "quarantined" { // the parts together cause more failures than a node may have in an hour
+			if n.State == "quarantined" { // together, the subtests exceed a node's hourly failure limit
 				b.s1.run(t, "clusterctl node quarantine clear "+n.Name)
 			}
 		}
@@ -95,7 +95,7 @@ func (b *bed) install(t *testing.T, deb string) {
 		"grep -q '^profile' /etc/quorate/clusterd.yaml || { echo 'profile: wan' >>/etc/quorate/clusterd.yaml; systemctl restart clusterd; }\nsync")
 }
 
-// create makes a cluster with a volume of servers that have the package.
+// create creates a cluster with a volume from servers that have the package installed.
 func (b *bed) create(t *testing.T) {
 	line := b.s2.run(t, "clusterctl node enroll")
 	b.s1.run(t, "clusterctl create --name ws08r2-cl01 --ip 192.168.100.200 --node s1 --node '"+line+"' --portal 192.168.0.1:3260")

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// powerCut cuts the power of s1; the first hour does that to s2.
+// powerCut cuts the power of s1; firstHour already covers s2.
 func powerCut(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s1)
 	b.s1.cutPower(t)
@@ -16,7 +16,7 @@ func powerCut(t *testing.T, b *bed) {
 	app.check(t, b.s1, 2)
 }
 
-// watchdog: the device resets a server whose noded hangs.
+// watchdog checks that the watchdog device resets a server whose noded hangs.
 func watchdog(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s2)
 	b.s2.run(t, "echo 'watchdog: /dev/watchdog' >>/etc/quorate/noded.yaml && systemctl reload noded")
@@ -43,7 +43,7 @@ func watchdog(t *testing.T, b *bed) {
 	app.check(t, b.s1, 2)
 }
 
-// systemDisk: the root file system of a server becomes full, and then read-only.
+// systemDisk makes a server's root file system full, and then read-only.
 func systemDisk(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s2)
 	for _, c := range []struct{ fault, repair string }{

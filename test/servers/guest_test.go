@@ -40,7 +40,7 @@ type reply struct {
 // queryInterval is longer than one tick of the guest's timer; the guest responds once per tick.
 const queryInterval = 500 * time.Millisecond
 
-// guest asks a VM over the clients' network, as long as the part runs, which writes its disk has acknowledged.
+// guest polls a VM over the client network for its acknowledged writes, for the duration of the subtest.
 type guest struct {
 	name     string
 	mac      net.HardwareAddr
@@ -130,7 +130,7 @@ func (g *guest) awaitWrites(t *testing.T) (last reply) {
 			last = since[len(since)-1]
 		}
 		if !slices.ContainsFunc(since, func(r reply) bool { return r.Boot == last.Boot && r.Acknowledged < last.Acknowledged }) {
-			return fmt.Errorf("it sent %d replies, the last one %+v", len(since), last)
+			return fmt.Errorf("the guest sent %d replies, the last one %+v", len(since), last)
 		}
 		return nil
 	})

@@ -26,11 +26,12 @@ func migration(t *testing.T, b *bed) {
 	}
 	// The guest sends nothing by itself, so without an announcement the switch would keep its old port for minutes.
 	if silence := app.longestSilence(); silence > 3*time.Second {
-		t.Errorf("the guest did not answer for %v", silence)
+		t.Errorf("the guest did not respond for %v", silence)
 	}
 }
 
-// scopes: a VM has a control group, an environment and limits of its own, and its OOM kill concerns nothing else.
+// scopes checks that a VM has its own control group, environment and limits, and that its OOM kill affects
+// nothing else.
 func scopes(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s1)
 	proc := "/proc/" + b.s1.qemuPID(t, "app")
@@ -102,7 +103,8 @@ func moveWithTPM(t *testing.T, b *bed) {
 	b.s2.run(t, "grep -F 'swtpm (enforce)' /proc/$(pidof -s swtpm)/attr/current && grep machine.slice /proc/$(pidof -s swtpm)/cgroup")
 }
 
-// lateKVM: a node whose clusterd started without KVM gets no VM until it has KVM, and notices that by itself.
+// lateKVM checks that a node whose clusterd started without KVM gets no VM until KVM is available, and
+// detects that automatically.
 func lateKVM(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s1)
 	t.Cleanup(func() { b.s2.try("modprobe kvm_amd") })

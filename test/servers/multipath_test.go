@@ -14,7 +14,7 @@ systemctl enable --now multipathd.service iscsid.service
 for portal in 192.168.0.1:3261 192.168.1.1:3261; do iscsiadm -m discovery -t sendtargets -p $portal; done
 systemctl enable --now open-iscsi.service`
 
-// multipath: a volume on the kernel's iSCSI initiator and dm-multipath.
+// multipath tests a volume on the kernel's iSCSI initiator and dm-multipath.
 func multipath(t *testing.T, b *bed) {
 	b.needCluster(t)
 	if _, err := b.s1.try("clusterctl csv show Multipath"); err != nil {

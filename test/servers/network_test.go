@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// vlanOverBond: a guest reaches a guest of its VLAN on the other server, and no other guest.
+// vlanOverBond checks that a guest reaches a guest in its VLAN on the other server, and no other guest.
 func vlanOverBond(t *testing.T, b *bed) {
 	app := b.needApp(t, b.s2)
 	b.s1.run(t, "clusterctl vnet add DMZ --bridge br0 --vlan 42")

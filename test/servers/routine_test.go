@@ -96,7 +96,7 @@ func removal(t *testing.T, b *bed) {
 	b.s2.run(t, "test -e /var/lib/quorate/identity")
 }
 
-// upgrade: from the previous release, one node after the other, with needrestart.
+// upgrade upgrades from the previous release, node by node, with needrestart.
 func upgrade(t *testing.T, b *bed) {
 	b.reset(t)
 	b.install(t, "previous.deb")

@@ -50,7 +50,7 @@ func (s *server) kernelArguments(t *testing.T) string {
 		t.Fatal("/proc/cpuinfo has no frequency")
 	}
 	mhz, _ := strconv.Atoi(found[1])
-	// The watchdog of q35 would be /dev/watchdog, and resets the server unasked.
+	// The watchdog of q35 would become /dev/watchdog, and reset the server unexpectedly.
 	return fmt.Sprintf("root=/dev/vda rw console=ttyS0 quiet mitigations=off tsc=reliable tsc_early_khz=%d systemd.ssh_auto=no "+
 		"modprobe.blacklist=iTCO_wdt systemd.hostname=%s systemd.machine_id=%032x", mhz*1000*slowdown, s.name, s.number)
 }
@@ -105,7 +105,7 @@ func (s *server) awaitPower(t *testing.T, on bool) {
 	t.Helper()
 	await(t, "the emulator of "+s.name, func() error {
 		if s.powered() != on {
-			return fmt.Errorf("it runs: %v, want %v; its log is %s", !on, on, s.path("emulator"))
+			return fmt.Errorf("running = %v, want %v; the log is %s", !on, on, s.path("emulator"))
 		}
 		return nil
 	})
@@ -179,7 +179,7 @@ func (s *server) try(command string) (string, error) {
 	return stdout.String(), nil
 }
 
-// run is try for a command that must succeed. It logs the command and its output.
+// run is like try, but the command must succeed. It logs the command and its output.
 func (s *server) run(t *testing.T, command string) string {
 	t.Helper()
 	began := time.Now()

@@ -13,7 +13,7 @@ const (
 	insideEnv = "QUORATE_SERVERS_INSIDE"
 )
 
-// parts run in this order. Each continues with the cluster that the one before has left.
+// parts run in this order. Each continues with the cluster that its predecessor left.
 var parts = []struct {
 	name string
 	run  func(*testing.T, *bed)

@@ -310,7 +310,8 @@ func (a *admin) evict(c *clusterd) {
 		return
 	}
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-	// A drained node gets no volume. If all others are, the eviction would wait until one is resumed.
+	// A drained node gets no volume. If all other nodes are drained, the eviction would wait until one is
+	// resumed.
 	if !slices.ContainsFunc(cluster.SortedNodes(c.db.State()), func(o *pb.Node) bool { return o.Id != n.id && o.Drain == nil }) {
 		return
 	}

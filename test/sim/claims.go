@@ -10,7 +10,8 @@ import (
 	pb "quorate/cluster/clusterpb"
 )
 
-// claimsTheme has administrators restore and change VMs under claims, on any node, while others start, move and cancel.
+// claimsTheme makes administrators restore and change VMs under claims, on any node, while others start,
+// migrate and cancel.
 var claimsTheme = theme{"claims", []chance{
 	{"clusterd restarts", 6, ""},
 	{"clusterd hangs", 8, ""},

@@ -132,7 +132,7 @@ type process struct {
 // ending is a callback that runs when a process dies.
 type ending struct{ f func() }
 
-// atEnd has f called when the process is killed, until forget is called.
+// atEnd registers f to be called when the process is killed, until forget is called.
 func (p *process) atEnd(f func()) (forget func()) {
 	e := &ending{f}
 	p.ends = append(p.ends, e)

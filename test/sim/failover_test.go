@@ -57,7 +57,7 @@ func suffer(t *testing.T, b blow) (c cost) {
 func (c *cost) follow(t *testing.T, w *world, b blow) {
 	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.clusterd.v.v.Status().IsLeader })
 	if i < 0 {
-		t.Errorf("nobody leads at %v", w.e.now)
+		t.Errorf("there is no leader at %v", w.e.now)
 		return
 	}
 	began, left := w.e.now, time.Hour
@@ -129,7 +129,7 @@ func TestPowerCutsAreQuick(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			c := suffer(t, b)
 			if median, most := c.fenced[len(c.fenced)/2], c.fenced[len(c.fenced)-1]; median > 2450*time.Millisecond || most > 4*time.Second {
-				t.Errorf("it is fenced after %v at the median, and %v at most", median, most)
+				t.Errorf("the node is fenced after %v at the median, and %v at most", median, most)
 			}
 			if c.left[0] < 400*time.Millisecond {
 				t.Errorf("a node had %v of its lease left", c.left[0])

@@ -273,7 +273,7 @@ func (f *faults) do(n *node, x fault) (string, func()) {
 	case "disk is slow", "disk is full", "disk fails":
 		return localDiskFault(n, x)
 	case "machines start slowly":
-		n.slowStart = time.Duration(x.b%25000) * time.Millisecond // some outlast the lease, and that the node is fenced
+		n.slowStart = time.Duration(x.b%25000) * time.Millisecond // some last longer than the lease and the node's fencing
 		return fmt.Sprintf("machines start slowly on %s, by %v", n.name, n.slowStart), func() { n.slowStart = 0 }
 	case "machines do not start":
 		n.broken = true

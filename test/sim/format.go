@@ -43,7 +43,7 @@ func (c *clusterd) describe() bool {
 	return true
 }
 
-// upgrade asks for the newest format, whether all nodes support it or not.
+// upgrade requests the newest format, whether or not all nodes support it.
 func (a *admin) upgrade(c *clusterd) {
 	if cluster.FormatOf(c.db.State()) < cluster.Format {
 		a.proposeAndLog(c, "upgrades the cluster", &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: cluster.Format}}})

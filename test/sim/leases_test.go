@@ -39,8 +39,9 @@ func link(w *world, a, b *node, cut bool) {
 	}
 }
 
-// unevenSilence has one node hear the leader for longer than the other, which is then elected with
-// its vote. In some runs that node restarts meanwhile. The leader lives on, cut off, with its lease.
+// unevenSilence lets one node hear the leader for longer than the other, which is then elected with the first
+// node's vote. In some runs that node restarts meanwhile. The old leader keeps running, partitioned, with its
+// lease.
 func unevenSilence(w *world) {
 	w.e.after(20*time.Second, nil, func() {
 		leader, deaf, voter := roles(w)
@@ -92,7 +93,7 @@ func TestPartitionedNodeLeaseIsAwaited(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(scripts)) {
 		for seed := range uint64(10) {
 			if r := check(t, scripts[name](seed+1)); r.Done.Fences == 0 {
-				t.Errorf("%s, seed %d: nobody was fenced: %+v", name, r.Seed, r.Done)
+				t.Errorf("%s, seed %d: no node was fenced: %+v", name, r.Seed, r.Done)
 			}
 		}
 	}

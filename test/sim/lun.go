@@ -34,7 +34,7 @@ type lun struct {
 	incarnation int
 	// forgets means that a restart of the target loses the keys.
 	forgets bool
-	// landed is called at each write's landing.
+	// landed is called whenever a write takes effect.
 	landed []func(from *nexus, off int64, p []byte)
 }
 
@@ -78,7 +78,7 @@ type nexus struct {
 	on      *login
 	key     disk.Key // for the checkers: the key with which a volume's attachment writes
 	closed  bool
-	// broken: the session was lost; the next command that arrives makes another.
+	// broken means that the session was lost; the next command creates a new one.
 	broken bool
 	// commands tracks outstanding commands, if the target drops commands at a reset.
 	commands *commands

@@ -6,7 +6,7 @@ import "time"
 // that point.
 type moment string
 
-// The moments, worded for the story.
+// The moments, worded for the event log.
 const (
 	whileFlushing      moment = "while its log is flushed"
 	whileCompacting    moment = "while its log turns to the other area"

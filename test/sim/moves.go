@@ -251,7 +251,7 @@ type targetEnd struct {
 	c       *clusterd
 	t       *migration.Target
 	k       *control
-	name    string // the migration's
+	name    string // the migration's ID
 	offer   *migrationpb.Offer
 	m       *machine
 	inbox   []migration.TargetInput

@@ -233,7 +233,7 @@ func (n *node) described() *pb.Node {
 	}
 }
 
-// found makes the cluster's first snapshot.
+// found creates the cluster's first snapshot.
 func (w *world) found() *raftpb.Snapshot {
 	at := epoch.UnixMilli()
 	if w.folder != "" || w.opt.Theme == "saves" || w.opt.Theme == "balance" || w.hasBackups() { // these clusters start with the newest binaries

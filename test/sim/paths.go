@@ -87,8 +87,8 @@ func (n *node) firstPath() int {
 	return n.w.e.rand.IntN(2)
 }
 
-// send lets a command arrive over the path of a session: at once, or when the path no longer
-// hangs. lost is called if the nexus changes its path meanwhile.
+// send delivers a command over a session's path, immediately or when the path no longer hangs. lost is called
+// if the nexus changes its path meanwhile.
 func (x *nexus) send(on *login, arrive func(on *login), lost func()) {
 	e := x.l.w.e
 	c := &x.n.cables[on.path]
@@ -149,7 +149,7 @@ type orderCheck struct {
 	newest map[written]uint64
 }
 
-// written is a place on a volume, and the node that writes there.
+// written identifies a location on a volume and the node that writes there.
 type written struct {
 	l   *lun
 	n   *node

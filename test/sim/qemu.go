@@ -91,8 +91,7 @@ func inFlight(t migration.Transfer) bool {
 	return t == migration.TransferActive || t == migration.TransferWaiting || t == migration.TransferDevice
 }
 
-// cut breaks the stream: both QEMUs find out when they run, and the source resumes
-// by itself.
+// cut breaks the stream. Both QEMUs detect that when they next run, and the source resumes by itself.
 func (r *relay) cut() {
 	if !r.open {
 		return

@@ -11,9 +11,9 @@ import (
 // that a removed node has no vote, which would raise the majority without ever being cast.
 type quorumCheck struct {
 	w       *world
-	votes   map[[2]uint64]uint64 // by voter and term: for whom
+	votes   map[[2]uint64]uint64 // by voter and term: the candidate that got the vote
 	elected map[uint64]elected   // by term
-	lived   map[place]uint64     // by place: the latest witness that lived there
+	lived   map[place]uint64     // by place: the latest witness that was stored there
 	removed map[uint64]uint64    // by node: the entry of the log that removed it
 	logs    map[place]uint64     // by place: the incarnation of the cluster that began the witness's log there
 }

@@ -36,7 +36,7 @@ var replicasTheme = theme{"replicas", []chance{
 const (
 	// ownSite and peerName are the names that the two clusters have for each other.
 	ownSite, peerName = "sim", "far"
-	// askPeerEvery is how often the leader exchanges the standings with the peer, as site.Watch does.
+	// askPeerEvery is how often the leader exchanges replication status with the peer, as site.Watch does.
 	askPeerEvery = 3 * time.Second
 )
 

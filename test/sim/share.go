@@ -225,7 +225,7 @@ func (f shareFiles) call(ctx context.Context, early bool, do func() error) error
 	return result
 }
 
-// Errors as the kernel words them.
+// Errors with the kernel's wording.
 var (
 	errNoFile = fmt.Errorf("no such file or directory")
 	errExists = fmt.Errorf("file exists")

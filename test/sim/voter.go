@@ -22,7 +22,7 @@ type replica struct {
 	w    *world
 	by   string // for the checkers
 	term uint64 // of the last command
-	// incarnation is the cluster's.
+	// incarnation is the cluster's incarnation.
 	incarnation uint64
 	db          *cluster.Database
 	*database.Database
@@ -137,7 +137,7 @@ func (v *voter) step(m *raftpb.Message, generation uint64) {
 	})
 }
 
-// run is the loop.
+// run is the voter's main loop.
 func (v *voter) run() {
 	defer v.finish()
 	for {

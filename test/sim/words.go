@@ -15,7 +15,7 @@ func (n *node) storyLogger() *zap.Logger {
 	return zap.New(storyCore{n})
 }
 
-// storyCore is a zapcore.Core over a story.
+// storyCore is a zapcore.Core that writes to the event log.
 type storyCore struct{ n *node }
 
 var _ zapcore.Core = storyCore{}

@@ -20,7 +20,7 @@ import (
 type Options struct {
 	// Seed determines the run: the same seed gives the same run.
 	Seed uint64
-	// Length is of the run, in simulated time.
+	// Length is the simulated duration of the run.
 	Length time.Duration
 	// Until ends the run early without changing what happens before that time. 0 means the full length.
 	Until time.Duration
@@ -109,7 +109,7 @@ type Done struct {
 	Checkpoints, Reverts, Merges int
 	// StorageMoves counts completed storage moves.
 	StorageMoves int
-	// Replaced are the restores that replaced the disks of a VM.
+	// Replaced counts the restores that replaced a VM's disks.
 	Replaced int
 	// Forced counts how often quorum was forced, Superseded how often a node then discarded its state, and
 	// Lost the committed entries that were lost.
@@ -186,7 +186,7 @@ type world struct {
 	server  *fileServer
 	folder  string // the initial directory of a share witness
 	folders int    // number of witness directories created
-	// incarnation is the cluster's newest.
+	// incarnation is the cluster's newest incarnation.
 	incarnation  uint64
 	incarnations map[uint64]uint64 // each has a number
 	volumes      []*lun            // in the order of their names

@@ -91,8 +91,8 @@ func (s *Stage) StatusOf(node string) (st Status, err error) {
 	return st, json.Unmarshal([]byte(out), &st)
 }
 
-// reached is an error unless every node has every volume mounted and a path of its own to
-// it, seen from a node.
+// reached returns an error unless a node reports that every node has every volume mounted, with a direct
+// path.
 func (s *Stage) reached(from string) error {
 	s.t.Helper()
 	out, errs, code := s.Ctl(from, "csv", "show", "--by-node", "-o", "json")
@@ -167,7 +167,7 @@ func (st Status) Well() error {
 	return nil
 }
 
-// Create founds the cluster of all nodes, as an administrator does.
+// Create creates a cluster of all nodes, as an administrator does.
 func (s *Stage) Create(more ...string) {
 	s.t.Helper()
 	args := append([]string{"create", "--name", Cluster, "--ip", Address, "--portal", lab.Portal}, more...)
@@ -259,7 +259,7 @@ func (s *Stage) MovedTo(node string, before uint64) {
 			return err
 		}
 		if owner, state, epoch := st.Owner(); owner != node || state != "online" || epoch <= before {
-			return fmt.Errorf("it is %s at %s, epoch %d", state, owner, epoch)
+			return fmt.Errorf("the VM is %s on %s, epoch %d", state, owner, epoch)
 		}
 		return nil
 	})
@@ -306,13 +306,13 @@ func (s *Stage) Healthy() {
 			running += s.Processes(n)
 		}
 		if running != 1 {
-			return fmt.Errorf("%d processes of the machine", running)
+			return fmt.Errorf("%d processes of the VM", running)
 		}
 		return nil
 	})
 	s.Counts()
 	if faults := s.Console().Faults; len(faults) > 0 {
-		s.t.Fatalf("the machine complains: %v", faults)
+		s.t.Fatalf("the guest reports faults: %v", faults)
 	}
 	s.Tell("the cluster is healthy")
 }

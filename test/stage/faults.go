@@ -181,7 +181,7 @@ func (s *Stage) StartSAN() {
 	s.Check(s.Lab.StartSAN(context.Background()))
 }
 
-// serveFor is for how long a slow SAN serves between two pauses.
+// serveFor is how long a slow SAN serves requests between two pauses.
 const serveFor = 20 * time.Millisecond
 
 // WhileSANIsSlow runs a function while the SAN is frozen repeatedly for the given pause, so that a response

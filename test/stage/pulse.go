@@ -49,7 +49,7 @@ func (p *Pulse) look(read map[string]int64) {
 	for _, name := range files {
 		f, err := os.Open(name)
 		if err != nil {
-			continue // a node that is being switched on has none yet
+			continue // a booting node has no console log yet
 		}
 		more, err := io.ReadAll(io.NewSectionReader(f, read[name], 1<<20))
 		_ = f.Close()

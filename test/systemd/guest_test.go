@@ -87,7 +87,7 @@ func files(ctx context.Context, t *testing.T, root string) map[string][]byte {
 	return m.All
 }
 
-// generator has db.service want its instance, as those of Debian's postgresql.service and its like do.
+// generator makes db.service want its instance, like the generator for Debian's postgresql.service.
 const generator = `#!/bin/busybox sh
 /bin/busybox mkdir "$1/db.service.wants" && exec /bin/busybox ln -s /lib/systemd/system/db@.service "$1/db.service.wants/db@15-main.service"
 `
@@ -103,7 +103,7 @@ var units = map[string]string{
 	"web.service": "[Service]\nExecStart=/bin/sleep 100000\nRestart=always\nRestartSec=50ms\n[Install]\nWantedBy=multi-user.target\n",
 	"web.timer":   "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n",
 	"pg@.service": "[Service]\nType=forking\nExecStart=/bin/busybox sh -c 'echo %i >/run/pg; sleep 100000 &'\n",
-	// As Debian's for PostgreSQL: the first one is there to start, reload and stop all others.
+	// As in Debian's PostgreSQL units, the first unit only starts, reloads and stops the others.
 	"db.service": "[Service]\nType=oneshot\nExecStart=/bin/true\nExecReload=/bin/true\nRemainAfterExit=on\n[Install]\nWantedBy=multi-user.target\n",
 	"db@.service": "[Unit]\nPartOf=db.service\nReloadPropagatedFrom=db.service\nBefore=db.service\n" +
 		"[Service]\nType=forking\nExecStart=-/bin/busybox sh -c 'sleep 100000 &'\n[Install]\nWantedBy=multi-user.target\n",

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// address is the node's.
+	// address is the node's address.
 	address = "10.0.0.1"
 	// patience is the timeout for every wait.
 	patience = 90 * time.Second
@@ -36,8 +36,8 @@ func run(name string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// does is like run, but fails the test on error.
-func does(t *testing.T, name string, args ...string) string {
+// mustRun is like run, but fails the test on error.
+func mustRun(t *testing.T, name string, args ...string) string {
 	t.Helper()
 	out, err := run(name, args...)
 	if err != nil {
@@ -48,7 +48,7 @@ func does(t *testing.T, name string, args ...string) string {
 
 func ctl(t *testing.T, args ...string) string {
 	t.Helper()
-	return does(t, "/usr/bin/clusterctl", args...)
+	return mustRun(t, "/usr/bin/clusterctl", args...)
 }
 
 // until polls a condition, and returns how long that took.
@@ -66,7 +66,7 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 // property returns a unit's property as systemd reports it.
 func property(t *testing.T, unit, name string) string {
 	t.Helper()
-	return does(t, "systemctl", "show", "--property="+name, "--value", unit)
+	return mustRun(t, "systemctl", "show", "--property="+name, "--value", unit)
 }
 
 // processes returns a unit's actual processes, regardless of systemd's view.
@@ -90,7 +90,7 @@ func refused(t *testing.T, unit, when string) {
 	}
 }
 
-// states are those of the shop's resources.
+// states returns the states of the shop's resources.
 func states() map[string]string {
 	out, _ := run("/usr/bin/clusterctl", "resource", "list", "shop", "-o", "json")
 	var all []struct{ Name, State string }
@@ -102,8 +102,8 @@ func states() map[string]string {
 	return by
 }
 
-// serves waits until the shop runs.
-func serves(t *testing.T) time.Duration {
+// awaitShopRunning waits until the shop runs.
+func awaitShopRunning(t *testing.T) time.Duration {
 	t.Helper()
 	return until(t, "all of the shop runs", func() bool {
 		all := states()
@@ -129,7 +129,7 @@ func hang(t *testing.T, daemon string) (goOn func()) {
 
 // inside runs all cases in the VM, in sequence.
 func inside(t *testing.T) {
-	does(t, "systemctl", "start", "noded", "clusterd", "quorate-drain")
+	mustRun(t, "systemctl", "start", "noded", "clusterd", "quorate-drain")
 	until(t, "clusterd is there", func() bool { _, err := run("/usr/bin/clusterctl", "node", "enroll"); return err == nil })
 	t.Log(ctl(t, "create", "--name", "units", "--node", address))
 	ctl(t, "group", "create", "shop")
@@ -144,10 +144,10 @@ func inside(t *testing.T) {
 }
 
 func unfit(t *testing.T) {
-	defer does(t, "systemctl", "disable", "--now", "web.service")
-	does(t, "systemctl", "enable", "--now", "web.service")
-	defer does(t, "systemctl", "unmask", "ready.service")
-	does(t, "systemctl", "mask", "ready.service")
+	defer mustRun(t, "systemctl", "disable", "--now", "web.service")
+	mustRun(t, "systemctl", "enable", "--now", "web.service")
+	defer mustRun(t, "systemctl", "unmask", "ready.service")
+	mustRun(t, "systemctl", "mask", "ready.service")
 	for unit, want := range map[string]string{
 		"web.service":   "on s1: web.service runs and starts at boot, but only the cluster may start it: run `systemctl disable --now web.service`",
 		"ready.service": "ready.service is masked: run `systemctl unmask ready.service`",
@@ -173,12 +173,12 @@ func startAndStop(t *testing.T) {
 	})
 	refused(t, "web.service", "before the group was started")
 	t.Log("what a generator has systemd start is ", property(t, "db@15-main.service", "UnitFileState"))
-	does(t, "systemctl", "start", "db.service")
+	mustRun(t, "systemctl", "start", "db.service")
 	if p := processes("db@15-main.service"); len(p) > 0 {
 		t.Errorf("db.service started its instance: %v", p)
 	}
 	ctl(t, "group", "start", "shop")
-	t.Log("they run after ", serves(t))
+	t.Log("they run after ", awaitShopRunning(t))
 	for _, unit := range []string{"web.service", "pg@main.service", "ready.service", "table.service", "db@15-main.service"} {
 		if state, at := property(t, unit, "ActiveState"), property(t, unit, "ControlGroup"); state != "active" || unit != "table.service" && at != "/quorate.slice/"+unit {
 			t.Errorf("%s is %s in %q", unit, state, at)
@@ -194,7 +194,7 @@ func startAndStop(t *testing.T) {
 		t.Error("its stop command did not run")
 	}
 	refused(t, "web.service", "after the group was stopped")
-	does(t, "systemctl", "start", "web.timer")
+	mustRun(t, "systemctl", "start", "web.timer")
 	until(t, "the timer has tried", func() bool { return strings.Contains(property(t, "web.timer", "LastTriggerUSec"), ":") })
 	refused(t, "web.service", "after its timer")
 
@@ -212,20 +212,20 @@ func startAndStop(t *testing.T) {
 // endsAndStarts checks that the cluster, not systemd, restarts a unit with Restart=always.
 func endsAndStarts(t *testing.T) {
 	ctl(t, "group", "start", "shop")
-	serves(t)
+	awaitShopRunning(t)
 	was := property(t, "web.service", "MainPID")
-	does(t, "kill", "-9", was)
+	mustRun(t, "kill", "-9", was)
 	t.Log("it runs again after ", until(t, "it runs again", func() bool {
 		now := property(t, "web.service", "MainPID")
 		return now != "0" && now != was && states()["web"] == "online"
 	}))
 	if n := property(t, "web.service", "NRestarts"); n != "0" {
-		t.Errorf("systemd started it %s times", n)
+		t.Errorf("systemd started the unit %s times", n)
 	}
 }
 
-// gone waits until the shop has no process any more.
-func gone(t *testing.T) time.Duration {
+// awaitShopStopped waits until the shop has no process any more.
+func awaitShopStopped(t *testing.T) time.Duration {
 	t.Helper()
 	return until(t, "nothing of the shop runs", func() bool {
 		return len(processes("web.service"))+len(processes("pg@main.service"))+len(processes("ready.service")) == 0
@@ -235,29 +235,29 @@ func gone(t *testing.T) time.Duration {
 // leaseEnds lets the node's lease expire because a daemon hangs: either clusterd, the leader that grants it,
 // or noded.
 func leaseEnds(t *testing.T, hangs string) {
-	serves(t)
+	awaitShopRunning(t)
 	goOn := hang(t, hangs)
-	t.Log("ended after ", gone(t))
+	t.Log("ended after ", awaitShopStopped(t))
 	refused(t, "web.service", "without a lease")
 	goOn()
-	t.Log("serves again after ", serves(t))
+	t.Log("serves again after ", awaitShopRunning(t))
 }
 
 // systemdHangs checks that lease expiry does not depend on systemd, and that systemd cannot restart the unit
 // when it wakes.
 func systemdHangs(t *testing.T) {
-	serves(t)
+	awaitShopRunning(t)
 	goOn := hang(t, "clusterd")
 	freeze := func(is int) {
 		must(t, os.WriteFile("/sys/fs/cgroup/init.scope/cgroup.freeze", []byte(fmt.Sprint(is)), 0))
 	}
 	defer freeze(0)
 	freeze(1)
-	t.Log("ended after ", gone(t))
+	t.Log("ended after ", awaitShopStopped(t))
 	freeze(0)
 	refused(t, "web.service", "after systemd woke")
 	goOn()
-	t.Log("serves again after ", serves(t))
+	t.Log("serves again after ", awaitShopRunning(t))
 }
 
 // lateStart lets the lease expire while systemd is starting a unit. The rest of the start must never run.
@@ -272,25 +272,26 @@ func lateStart(t *testing.T) {
 	begins := func() bool { _, err := os.Stat("/run/begins"); return err == nil }
 	until(t, "it begins to start", begins)
 	goOn := hang(t, "clusterd")
-	gone(t)
+	awaitShopStopped(t)
 	must(t, os.WriteFile("/run/go", nil, 0o600))
 	until(t, "systemd has given the start up", func() bool { return property(t, "slow.service", "ActiveState") == "failed" })
 	refused(t, "slow.service", "late")
 	if _, err := os.Stat("/run/ran"); err == nil {
-		t.Error("it ran without a lease")
+		t.Error("the unit ran without a lease")
 	}
 	goOn()
 	<-began
 	until(t, "it runs by the next lease", func() bool { _, err := os.Stat("/run/ran"); return err == nil })
-	serves(t)
+	awaitShopRunning(t)
 }
 
-// shutdown: systemd stops all units at once, and those of groups only when the node was drained.
+// shutdown checks that, although systemd stops all units at once, the groups' units stop only after the node
+// was drained.
 func shutdown(t *testing.T) {
-	serves(t)
+	awaitShopRunning(t)
 	must(t, os.RemoveAll("/run/stopped-in-good-order"))
 	began := time.Now()
-	does(t, "systemctl", "stop", "quorate-drain", "web.service", "ready.service", "pg@main.service", "table.service")
+	mustRun(t, "systemctl", "stop", "quorate-drain", "web.service", "ready.service", "pg@main.service", "table.service")
 	t.Log("stopped after ", time.Since(began))
 	if _, err := os.Stat("/run/stopped-in-good-order"); err != nil {
 		t.Error("its stop command did not run")

@@ -202,7 +202,8 @@ func TestBareMountPointDoesNotPassForTheTarget(t *testing.T) {
 	b.Until("an event says that the target has not learned the new name", func() bool { return b.hasEvent("job-failed", "only as web") })
 }
 
-// TestOldEncryptedPointsStayWithTheirVM has points as earlier versions wrote them, which reveal no UUID.
+// TestOldEncryptedPointsStayWithTheirVM uses restore points in the format of earlier versions, which do not
+// reveal the UUID.
 func TestOldEncryptedPointsStayWithTheirVM(t *testing.T) {
 	t.Parallel()
 	b := newBackupBench(t)

@@ -104,7 +104,7 @@ func TestNameOfAStandbyReplicaIsTaken(t *testing.T) {
 func TestStaleCopyIsAddedAgainBeforeAPointHasArrived(t *testing.T) {
 	t.Parallel()
 	a, b := twoSites(t)
-	// The second site cannot send its first point while this file is in the place of the directory for it.
+	// The second site cannot send its first restore point while this file blocks the path of the directory.
 	replicas := filepath.Join(a.dir, Volume, ".replicas")
 	a.must(nil, os.MkdirAll(filepath.Join(replicas, "far"), 0o700))
 	a.must(nil, os.WriteFile(filepath.Join(replicas, "far", "m"), nil, 0o600))

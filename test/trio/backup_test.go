@@ -66,9 +66,9 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	}
 }
 
-// TestMachineComesBackFromAnArchive checks that a VM can be restored from the bucket after the VM and the
+// TestVMIsRestoredFromAnArchive checks that a VM can be restored from the bucket after the VM and the
 // target are lost.
-func TestMachineComesBackFromAnArchive(t *testing.T) {
+func TestVMIsRestoredFromAnArchive(t *testing.T) {
 	if _, err := exec.LookPath("rclone"); err != nil || os.Geteuid() != 0 {
 		t.Skip("it needs rclone, and root to read a machine that is off")
 	}

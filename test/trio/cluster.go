@@ -23,13 +23,13 @@ const Volume = "Volume1"
 // patience is the timeout for a condition. It allows for a heavily loaded host.
 const patience = time.Minute
 
-// Cluster is three nodes with a directory that they share.
+// Cluster consists of three nodes and a shared directory.
 type Cluster struct {
 	Nodes [3]*Node
 
 	t   testing.TB
 	dir string // that the nodes share: their storage directory
-	// number is part of the nodes' addresses. Clusters with the same ones could take each other's ports
+	// number is part of the nodes' addresses. Clusters with the same addresses could take each other's ports
 	// between the choice of a port and its use.
 	number uint32
 	// qemu is the path of the nodes' QEMU program. Their VMs are always fakes.
@@ -157,7 +157,7 @@ func (c *Cluster) Machine(by *Node, name string) {
 		_, err = api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true}))
 	}
 	if err != nil {
-		c.t.Fatalf("machine %s: %v", name, err)
+		c.t.Fatalf("VM %s: %v", name, err)
 	}
 }
 

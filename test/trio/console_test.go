@@ -25,11 +25,11 @@ func consoleIsReachedFromElsewhere(t *testing.T, c *Cluster, machine string) {
 		t.Log("qemu-system-x86_64 is not here, so no console is tested; install Debian's qemu-system-x86")
 		return
 	}
-	owner := on(t, c, machine)
+	owner := runningNode(t, c, machine)
 	start(t, filepath.Join(owner.opt.RunDir, "machines"), machine)
 	for _, n := range c.Nodes {
 		api := c.Administrator(n).Cluster
-		// A VNC server offers its security types when it has heard which version its client has (RFC 6143, 7.1).
+		// A VNC server offers its security types after it has received the client's version (RFC 6143, 7.1).
 		const version = "RFB 003.008\n"
 		for want, open := range map[string]func(context.Context) *connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]{version + "\x01\x01": api.VmVnc, "xxx": api.VmConsole} {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)

@@ -29,14 +29,14 @@ func examplesRun(t *testing.T, n *Node, machine string) {
 	if out, err := run(examples, nil, "python3", "machines.py", socket); err != nil || !regexp.MustCompile(`(?m)^`+machine+`,online,s\d$`).MatchString(out) {
 		t.Errorf("machines.py: %v: %s", err, out)
 	}
-	out, err := run(outside(t, examples+"/note"), []string{"GOFLAGS=-mod=mod"}, "go", "run", ".", "-socket", socket, "an example's note")
+	out, err := run(copyOutOfCheckout(t, examples+"/note"), []string{"GOFLAGS=-mod=mod"}, "go", "run", ".", "-socket", socket, "an example's note")
 	if err != nil || !strings.Contains(out, "info: an example's note") {
 		t.Errorf("note: %v: %s", err, out)
 	}
 }
 
-// outside copies the Go program out of the checkout, as docs/scripting.md says.
-func outside(t *testing.T, program string) string {
+// copyOutOfCheckout copies the Go program out of the checkout, as docs/scripting.md says.
+func copyOutOfCheckout(t *testing.T, program string) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {

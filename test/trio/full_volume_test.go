@@ -54,7 +54,7 @@ func (t fullTest) move(name, to string) {
 		last = updates.Msg()
 	}
 	if updates.Err() != nil || !last.GetMoved() {
-		t.Fatalf("the move of %s to %s ends with %v, %v", name, to, last, updates.Err())
+		t.Fatalf("the storage move of %s to %s ended with %v, %v", name, to, last, updates.Err())
 	}
 }
 

@@ -13,7 +13,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// TestNewNodeDoesNotTakeABareMountPointForTheShare has two nodes that have seen the share of media, and one that never has.
+// TestNewNodeDoesNotTakeABareMountPointForTheShare uses two nodes that have seen the ISO image share, and one
+// that never has.
 func TestNewNodeDoesNotTakeABareMountPointForTheShare(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "iso")

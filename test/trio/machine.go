@@ -171,7 +171,7 @@ func (m *machine) Wait(ctx context.Context) error {
 // EndedByGuest reports whether shutDown has stopped the VM.
 func (m *machine) EndedByGuest() bool { return m.byGuest.Load() }
 
-// shutDown has the guest shut down by itself.
+// shutDown makes the guest shut itself down.
 func (m *machine) shutDown() {
 	m.byGuest.Store(true)
 	m.end()

@@ -165,11 +165,11 @@ func logsComeFromEveryNode(t *testing.T, c *Cluster) {
 		}
 		return slices.Compact(files), stream.Err()
 	}
-	// There is a journal or a reason why there is none.
+	// The response has either a journal or the reason why there is none.
 	if files, err := ask(c.Nodes[0].Root()); err != nil || !slices.Contains(files, "clusterd.log") || !slices.Contains(files, "noded.log") {
 		t.Errorf("logs of s2: %v, %v", files, err)
 	}
 	if _, err := ask(c.Administrator(c.Nodes[0])); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "log collect") {
-		t.Errorf("somebody who is not root: %v", err)
+		t.Errorf("as a user other than root: %v", err)
 	}
 }

@@ -37,7 +37,7 @@ type Node struct {
 	opt      node.Options
 	clusterd *node.Node         // nil while clusterd is stopped
 	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
-	cut      atomic.Bool        // noded reaches no node
+	cut      atomic.Bool        // noded cannot reach any node
 	root     *client.Client
 
 	mu sync.Mutex
@@ -172,8 +172,8 @@ func (n *Node) Terminate() {
 	n.Stop()
 }
 
-// Disconnect leaves the server without a network: the others do not hear its clusterd, and noded gets
-// no lease.
+// Disconnect cuts the server off the network: the other nodes do not hear its clusterd, and noded gets no
+// lease.
 func (n *Node) Disconnect() {
 	n.cut.Store(true)
 	n.Stop()

@@ -13,7 +13,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// A refusal by the cluster came only after the directory had been renamed, and the VM no longer started.
+// Regression: the cluster refused the rename only after the directory had been renamed, so the VM no longer
+// started.
 func TestRefusedRenameLeavesTheDirectory(t *testing.T) {
 	c := Start(t)
 	api, ctx := c.Nodes[0].Root().Cluster, t.Context()
@@ -35,7 +36,7 @@ func TestRefusedRenameLeavesTheDirectory(t *testing.T) {
 	}
 }
 
-func TestTasksAreListedWithWhoBeganThem(t *testing.T) {
+func TestTasksAreListedWithTheirInitiator(t *testing.T) {
 	c := Start(t)
 	c.Machine(c.Nodes[1], "web")
 	api := c.Nodes[0].Root().Cluster

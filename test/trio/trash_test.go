@@ -109,7 +109,7 @@ func namesakeStays(t trashTest) {
 	t.must(err, os.WriteFile(t.path("db/db.yaml"), settings, 0o600))
 	res, err = t.restore(&apipb.TrashRestoreRequest{Entry: res.Msg.Trash, NewName: "db2"})
 	if t.must(res, err); !res.Msg.NewIdentity || len(res.Msg.Warnings) > 0 {
-		t.Errorf("restored beside a machine with its UUID: %v, want a new identity and no warning", res.Msg)
+		t.Errorf("restored beside a VM with its UUID: %v, want a new identity and no warning", res.Msg)
 	}
 	t.holds("db2/disk0.raw", "second")
 }
@@ -127,7 +127,7 @@ func diskComesBack(t trashTest) {
 	t.must(t.restore(&apipb.TrashRestoreRequest{Entry: "app"}))
 	t.holds("shop/disk1-restored1.raw", "removed")
 	if settings, _ := os.ReadFile(t.path("shop/shop.yaml")); !strings.Contains(string(settings), "disk1-restored1.raw") {
-		t.Errorf("the renamed machine has not got its disk back:\n%s", settings)
+		t.Errorf("the renamed VM did not get its disk back:\n%s", settings)
 	}
 }
 

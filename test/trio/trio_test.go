@@ -41,7 +41,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 		return res.Msg, nil
 	}
 	if _, err := clone(machine, "clone"); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "vm stop") {
-		t.Errorf("a machine that runs: %v", err)
+		t.Errorf("with a running VM: %v", err)
 	}
 	if _, err := api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{
 		Name: "debian", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n"), Hostname: "first"},
@@ -63,7 +63,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	}
 	seed, err := os.ReadFile(filepath.Join(made.Folder, "cloud-init.iso"))
 	if err != nil || !bytes.Contains(seed, []byte("packages: [nginx]")) || !bytes.Contains(seed, []byte("local-hostname: clone")) {
-		t.Errorf("the medium for its first boot: %v", err)
+		t.Errorf("the ISO image for the first boot: %v", err)
 	}
 	if _, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: "clone"})); err != nil {
 		t.Error(err)
@@ -78,7 +78,7 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 		return err
 	}
 	if err := rename(running, "other"); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "vm stop") {
-		t.Errorf("a machine that runs: %v", err)
+		t.Errorf("with a running VM: %v", err)
 	}
 	if err := rename(machine, running); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "choose another name") {
 		t.Errorf("a name that is in use: %v", err)
@@ -91,7 +91,7 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 		t.Fatal(err)
 	}
 	if err := rename("copy", "shop"); err != nil {
-		t.Fatalf("the folder was renamed before: %v", err)
+		t.Fatalf("after the directory was already renamed: %v", err)
 	}
 	if settings, err := vm.Load(filepath.Join(volume, "shop")); err != nil || settings.Name != "shop" || vm.IsRenamed(filepath.Join(volume, "shop"), "copy") {
 		t.Errorf("settings after the rename = %+v, %v, want the name shop and no pending rename", settings, err)
@@ -104,7 +104,7 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 // machineShutsItselfDown checks that a VM whose guest shuts down restarts or stays off according to its
 // current settings, without an error.
 func machineShutsItselfDown(t *testing.T, c *Cluster, machine string) {
-	n := on(t, c, machine)
+	n := runningNode(t, c, machine)
 	state := func() *apipb.GroupInfo {
 		all := c.Status(n).Groups
 		return all[slices.IndexFunc(all, func(g *apipb.GroupInfo) bool { return g.Name == machine })]
@@ -145,7 +145,7 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 		return res.Msg, nil
 	}
 	if _, err := remove(false); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "clusterctl vm stop "+machine) {
-		t.Fatalf("a machine that runs: %v", err)
+		t.Fatalf("with a running VM: %v", err)
 	}
 	if _, err := api.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: machine, Hard: true, Wait: true})); err != nil {
 		t.Fatal(err)
@@ -158,7 +158,7 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 			t.Fatalf("check %v: %v, %v", check, res, err)
 		}
 		if _, err := os.Stat(folder); (err == nil) != check {
-			t.Errorf("check %v: its folder: %v", check, err)
+			t.Errorf("check %v: its directory: %v", check, err)
 		}
 	}
 	if all := c.Status(c.Nodes[2]).Groups; slices.ContainsFunc(all, func(g *apipb.GroupInfo) bool { return g.Name == machine }) {
@@ -209,8 +209,8 @@ func events(t *testing.T, n *Node) (texts []string) {
 	return texts
 }
 
-// has waits until the cluster reports a node in the given state.
-func has(c *Cluster, n *Node, state string) {
+// awaitNodeState waits until the cluster reports a node in the given state.
+func awaitNodeState(c *Cluster, n *Node, state string) {
 	c.t.Helper()
 	other := c.Nodes[slices.IndexFunc(c.Nodes[:], func(o *Node) bool { return o != n })]
 	c.Until(n.Name+" is "+state, func() bool {
@@ -218,8 +218,8 @@ func has(c *Cluster, n *Node, state string) {
 	})
 }
 
-// on returns the only node on which a VM runs.
-func on(t *testing.T, c *Cluster, machine string) *Node {
+// runningNode returns the only node on which a VM runs.
+func runningNode(t *testing.T, c *Cluster, machine string) *Node {
 	t.Helper()
 	all := c.Running(machine)
 	if len(all) != 1 {
@@ -231,13 +231,13 @@ func on(t *testing.T, c *Cluster, machine string) *Node {
 // machineOutlivesClusterd restarts clusterd on a VM's node. The new clusterd must adopt the process, and no
 // other node may start the VM meanwhile.
 func machineOutlivesClusterd(t *testing.T, c *Cluster, machine string) {
-	n := on(t, c, machine)
+	n := runningNode(t, c, machine)
 	process := n.process(machine)
 	n.Stop()
-	has(c, n, "unmonitored")
+	awaitNodeState(c, n, "unmonitored")
 	n.Start()
-	has(c, n, "up")
-	if on(t, c, machine) != n || n.process(machine) != process {
+	awaitNodeState(c, n, "up")
+	if runningNode(t, c, machine) != n || n.process(machine) != process {
 		t.Errorf("%s has another process after clusterd was restarted", machine)
 	}
 }
@@ -246,7 +246,7 @@ func machineOutlivesClusterd(t *testing.T, c *Cluster, machine string) {
 // If the lost node is still running, noded must kill the VM first: Cluster checks that no two nodes with a
 // lease run it at once.
 func machineFailsOver(t *testing.T, c *Cluster, machine string, lose func(*Node)) {
-	lost := on(t, c, machine)
+	lost := runningNode(t, c, machine)
 	lose(lost)
 	c.Until(machine+" runs on another node, and the cluster says so", func() bool {
 		now := c.Running(machine)
@@ -255,10 +255,10 @@ func machineFailsOver(t *testing.T, c *Cluster, machine string, lose func(*Node)
 		})
 	})
 	lost.Start()
-	has(c, lost, "up")
+	awaitNodeState(c, lost, "up")
 	// A busy computer may have lost another node meanwhile.
 	c.Until(machine+" runs on one node", func() bool { return len(c.Running(machine)) == 1 })
-	if on(t, c, machine) == lost {
-		t.Errorf("%s runs on %s again, though nobody has moved it", machine, lost.Name)
+	if runningNode(t, c, machine) == lost {
+		t.Errorf("%s runs on %s again, although no move was requested", machine, lost.Name)
 	}
 }

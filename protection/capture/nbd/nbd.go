@@ -271,8 +271,8 @@ func (c *Client) readAll(buffers [][]byte, offset int64) error {
 	return err
 }
 
-// Status passes on the flags of the parts of a range, from its beginning, and returns where they end.
-// That is after offset, but may be before the end of the range.
+// Status reports the flags of consecutive extents from the start of a range, and returns the offset at which
+// they end. That is after offset, but may be before the end of the range.
 func (c *Client) Status(ctx context.Context, offset, length int64, take func(offset, length int64, flags uint32)) (end int64, err error) {
 	end = offset
 	err = c.within(ctx, func() error {

@@ -176,7 +176,7 @@ func (c *commit) put(n int64, i int, top *Image, e Entry) (err error) {
 	return err
 }
 
-// flush makes a batch durable. Nothing points to a cluster before its content and its refcount are.
+// flush makes a batch durable. No table points to a cluster until its content and its refcount are durable.
 func (c *commit) flush() error {
 	var err error
 	write := func(b []byte, at int64) {

@@ -45,7 +45,7 @@ var ErrFormat = errors.New("not a valid image of a backup")
 
 var be = binary.BigEndian
 
-// Entry says where a block is: Absent, Zero, or the offset of its cluster in the file.
+// Entry is the location of a block: Absent, Zero, or the offset of its cluster in the file.
 type Entry int64
 
 // Entries without a cluster.

@@ -47,7 +47,7 @@ func (c content) image(t testing.TB) []byte {
 	return append(head, body.Bytes()...)
 }
 
-// contentOf leaves out zeros, and gives 255 for a block that is not of one byte.
+// contentOf omits zero blocks, and returns 255 for a block whose bytes are not all equal.
 func contentOf(image []byte) (content, error) {
 	m, err := qcow2.Open(bytes.NewReader(image))
 	if err != nil {
@@ -131,7 +131,7 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
 			if got, err := contentOf(f.durable); err != nil || !maps.Equal(got, want) || check(t, f.durable) != 0 {
-				t.Fatalf("seed %d: it has %v, want %v: %v; qemu-img check ends with %d", seed, got, want, err, check(t, f.durable))
+				t.Fatalf("seed %d: the image has %v, want %v: %v; qemu-img check exited with %d", seed, got, want, err, check(t, f.durable))
 			}
 		}
 		f := &crashing{now: lower.image(t), durable: lower.image(t)}
@@ -140,7 +140,7 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 		for i, left := range cuts {
 			got, err := contentOf(left)
 			if status := check(t, left); err != nil || status != 0 && status != 3 {
-				t.Fatalf("seed %d, cut %d: %v; qemu-img check ends with %d", seed, i, err, status)
+				t.Fatalf("seed %d, cut %d: %v; qemu-img check exited with %d", seed, i, err, status)
 			}
 			for block, b := range lower {
 				if _, hidden := upper[block]; !hidden && got[block] != b {

@@ -48,8 +48,8 @@ type row struct {
 	busy   time.Duration
 	space  int64
 	writes []time.Duration
-	// rest is the index of the next rest. The load of the host changes, so a row is compared with that
-	// one and the one before.
+	// rest is the index of the next idle period. The host's load varies, so a row is compared with the idle
+	// periods before and after it.
 	rest int
 }
 
@@ -198,7 +198,7 @@ func mean(all []time.Duration) (sum time.Duration) {
 	return sum / time.Duration(max(1, len(all)))
 }
 
-// without is the mean time of a write in the rests before and after a row.
+// without returns the mean write latency in the idle periods before and after a row.
 func (b *bench) without(r row) time.Duration {
 	return mean(slices.Concat(b.rests[r.rest-1 : min(r.rest+1, len(b.rests))]...))
 }

@@ -50,7 +50,7 @@ func etcdClient() *http.Client {
 
 const etcdURL = "http://127.0.0.1:2379"
 
-// committer makes a client of a system.
+// committer creates a client for one of the systems.
 func committer(system string, n, value int) (commit, error) {
 	switch system {
 	case "quorate":

@@ -27,13 +27,13 @@ type bench struct {
 // timing is one setting of both systems' timers.
 type timing struct {
 	name string
-	// sensitivity is Quorate's, beat and election are etcd's, in milliseconds.
+	// sensitivity is Quorate's setting; beat and election are etcd's, in milliseconds.
 	sensitivity    string
 	beat, election int
 }
 
-// timings are those whose failovers are compared: Quorate's two, etcd's own and
-// etcd set to the same.
+// timings are the settings whose failovers are compared: two of Quorate's, etcd's default, and etcd tuned to
+// match Quorate.
 func timings() []timing {
 	return []timing{
 		{name: "normal; etcd by default", sensitivity: "normal", beat: 100, election: 1000},
@@ -81,7 +81,7 @@ func one(ctx context.Context, s settings, self string, t timing, commits bool) (
 	return b.failovers(ctx, t)
 }
 
-// begin founds the cluster and starts etcd.
+// begin creates the cluster and starts etcd.
 func (b *bench) begin(ctx context.Context, t timing) error {
 	if err := b.Found(ctx, t.sensitivity); err != nil {
 		return err
@@ -153,10 +153,10 @@ func (b *bench) leader(ctx context.Context, system string) (string, error) {
 			return n, nil
 		}
 	}
-	return "", errors.New("no etcd says that it leads")
+	return "", errors.New("no etcd member reports itself as the leader")
 }
 
-// quorateLeader is the cluster's, once all its nodes are up.
+// quorateLeader returns the cluster's leader, once all nodes are up.
 func (b *bench) quorateLeader(ctx context.Context) (string, error) {
 	var status struct {
 		Stale bool
@@ -172,7 +172,7 @@ func (b *bench) quorateLeader(ctx context.Context) (string, error) {
 		}
 	}
 	if status.Stale || quorum.Leader == "" {
-		return "", errors.New("nobody leads")
+		return "", errors.New("there is no leader")
 	}
 	return quorum.Leader, nil
 }

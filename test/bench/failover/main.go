@@ -129,7 +129,7 @@ func report(name, kind string, took []time.Duration) {
 		took[len(took)/2].Seconds(), took[0].Seconds(), took[len(took)-1].Seconds())
 }
 
-// one measures a system on a lab of its own, and returns the times by the kind of the lost node.
+// one measures a system on its own lab, and returns the times by the role of the failed node.
 func one(ctx context.Context, name, image string, o options) (took map[string][]time.Duration, err error) {
 	bed, err := testbed.Raise(ctx, o.nodes)
 	if err != nil {

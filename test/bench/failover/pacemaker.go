@@ -173,7 +173,7 @@ func (p *pacemaker) owner(ctx context.Context, _ bool) (victim, error) {
 			return victim{node, kindOf(node == m.DC.Name, false)}, nil
 		}
 	}
-	return victim{}, errors.New("the machine does not run")
+	return victim{}, errors.New("the VM is not running")
 }
 
 func (p *pacemaker) parts(context.Context) (string, error) { return "", nil }

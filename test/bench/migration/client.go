@@ -12,7 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// The network of the guests of pauses and of their client, which is this process.
+// The network of the guests in the downtime benchmark, and of their client, which is this process.
 const (
 	bridgeName    = "qb0"
 	clientAddress = "10.77.0.1/24"

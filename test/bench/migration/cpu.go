@@ -17,7 +17,7 @@ const tick = time.Second / 100
 // used returns the CPU time of a QEMU process without its vCPU threads, which it identifies by name.
 func used(pid string) (time.Duration, error) {
 	total, err := cpuTime("/proc/" + pid + "/stat")
-	names, _ := filepath.Glob("/proc/" + pid + "/task/*/comm") // the pattern is sound
+	names, _ := filepath.Glob("/proc/" + pid + "/task/*/comm") // the pattern is valid
 	for _, name := range names {
 		if b, e := os.ReadFile(name); e != nil || !strings.HasPrefix(string(b), "CPU ") {
 			continue

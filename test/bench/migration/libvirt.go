@@ -62,7 +62,7 @@ const domain = `<domain type='%s'><name>guest</name><uuid>6c1b7b52-0000-4000-800
 <serial type='unix'><source mode='bind' path='/run/console'/><target port='0'/></serial>
 <memballoon model='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng></devices></domain>`
 
-// libvirtMoves measures libvirt's two ways to encrypt, as often as the others.
+// libvirtMoves measures libvirt's two encrypted migration methods, as often as the other methods.
 func libvirtMoves(ctx context.Context, b *bench, rounds int, memory int64, trust bool, image string) (moves []move, all [][]figures, err error) {
 	v, err := startLibvirt(ctx, b, memory, image)
 	if err != nil {

@@ -91,7 +91,7 @@ type figures struct {
 var loads = []struct {
 	name         string
 	dirtyMiB     int
-	hotMiB, fill int // the second in hundredths of the memory
+	hotMiB, fill int // the second value is in percent of the memory
 }{
 	{"at rest", 0, 0, 60},
 	{"dirty 50 MiB/s", 50, 32, 60},
@@ -170,7 +170,7 @@ func run(ctx context.Context, rounds int, memory int64, trust bool, o guest.Opti
 			all[i] = append(all[i], f)
 		}
 	}
-	if err := b.machine.Kill(ctx); err != nil { // libvirt's has the memory
+	if err := b.machine.Kill(ctx); err != nil { // frees the memory for libvirt's guest
 		return err
 	}
 	others, theirs, err := libvirtMoves(ctx, b, rounds, memory, trust, image.Path)

@@ -11,10 +11,10 @@ import (
 	"quorate/test/lab/guest"
 )
 
-// small is the memory of the guests of pauses, in MiB.
+// small is the memory of the guests in the downtime benchmark, in MiB.
 const small = 256
 
-// mixed are the guests of pauses.
+// mixed lists the guests of the downtime benchmark.
 var mixed = []struct {
 	name string
 	o    guest.Options

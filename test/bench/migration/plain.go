@@ -109,8 +109,8 @@ func connect(ctx context.Context, from, to *qmp.Monitor) error {
 	return give(to, in, err)
 }
 
-// encrypt makes the credentials in both QEMUs. A QEMU that came by such a move has
-// those of a server only.
+// encrypt creates the TLS credentials in both QEMUs. A QEMU that was the target of such a migration has only
+// server credentials.
 func encrypt(ctx context.Context, b *bench, params map[string]any, from, to *qmp.Monitor) error {
 	creds := func(id, end string) map[string]any {
 		return map[string]any{"qom-type": "tls-creds-x509", "id": id, "dir": b.dir, "endpoint": end, "verify-peer": true}

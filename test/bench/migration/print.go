@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// print shows medians, and their ratio to the first way.
+// print prints the medians, and their ratios to the first method.
 func print(moves []move, all [][]figures) {
 	fmt.Printf("%-15s %8s %6s %8s %6s %8s %8s %7s\n", "", "total", "ratio", "cpu", "ratio", "pause", "shown", "MiB")
 	var base figures

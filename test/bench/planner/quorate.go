@@ -27,7 +27,7 @@ func (l layout) String() string {
 // lost is the node that is lost in a round.
 func (l layout) lost(round int) uint64 { return uint64(round%l.nodes + 1) }
 
-// apart is how many rules there are.
+// apart returns the number of anti-affinity rules.
 func (l layout) apart() int { return l.groups / 20 }
 
 func (l layout) owner(group int) uint64 { return uint64(group%l.nodes + 1) }

@@ -49,7 +49,7 @@ func (b *Bed) Close() error {
 	return errors.Join(err, os.RemoveAll(b.dir))
 }
 
-// Found makes a cluster of all nodes, of a sensitivity.
+// Found creates a cluster of all nodes, with the given sensitivity.
 func (b *Bed) Found(ctx context.Context, sensitivity string) error {
 	args := []string{"clusterctl", "create", "--name", "bench", "--portal", lab.Portal}
 	for _, n := range b.Lab.Nodes() {

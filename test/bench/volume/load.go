@@ -45,7 +45,7 @@ var loads = []load{
 // growLimit is the maximum size of a new file. A fast method reaches it before the time is up.
 const growLimit = 1 << 30
 
-// fio loads a file and returns bytes per second.
+// fio runs a workload on a file and returns bytes per second.
 func fio(ctx context.Context, l load, path string, each time.Duration) (float64, error) {
 	rw := map[bool]string{false: "read", true: "write"}[l.Write]
 	mode := rw
@@ -78,8 +78,8 @@ func fio(ctx context.Context, l load, path string, each time.Duration) (float64,
 	return said.Jobs[0].Read.Rate + said.Jobs[0].Write.Rate, nil
 }
 
-// bare loads a device from a byte on as fio does a file, and returns how much it read or
-// wrote, in bytes.
+// bare runs a workload on a device from a byte offset, as fio does on a file, and returns the number of bytes
+// read or written.
 func bare(ctx context.Context, l load, d disk.Device, from int64, each time.Duration) (rate float64, done int64, err error) {
 	var (
 		mu   sync.Mutex

@@ -78,7 +78,7 @@ func exit(err error) {
 // exited.
 func enter(ctx context.Context) error {
 	if os.Geteuid() != 0 {
-		return errors.New("the bench of volumes mounts and makes namespaces: it has to be run by root")
+		return errors.New("the volume benchmark creates mounts and namespaces: run it as root")
 	}
 	dir, err := os.MkdirTemp("", "qv-")
 	if err != nil {

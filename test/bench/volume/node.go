@@ -177,7 +177,7 @@ func coordinate(ctx context.Context, d disk.Device, sock string) (*coordinator.C
 	}
 	c, err := coordinator.New(ctx, coordinator.Options{
 		Device: d, Epoch: 1, Now: time.Now, Log: zap.NewNop(), Settle: func(context.Context) error { return nil },
-		Supplant: func(context.Context, []byte) error { return errors.New("nobody is supplanted here") },
+		Supplant: func(context.Context, []byte) error { return errors.New("the benchmark never replaces a coordinator") },
 	})
 	if err != nil {
 		return nil, nil, err

@@ -65,9 +65,9 @@ type bench struct {
 	nodes         []*process
 	alone         way // the bare LUN
 	ways          []way
-	missing       []string             // why a way is not there
+	missing       []string             // why an access method is unavailable
 	bare          map[string][]float64 // bytes per second of the bare LUN, by load
-	rates, ratios map[string][]float64 // of a way, by load and way
+	rates, ratios map[string][]float64 // results by workload and access method
 	costs         map[string][]float64 // CPU cost relative to the bare LUN, by load and method
 }
 
@@ -111,7 +111,7 @@ func busy() time.Duration {
 		if err != nil {
 			continue // the process has just exited
 		}
-		_, after, _ := strings.Cut(string(b), ") ") // a name may hold anything but that
+		_, after, _ := strings.Cut(string(b), ") ") // a process name may contain any other character
 		fields := strings.Fields(after)
 		if len(fields) < 15 {
 			continue
@@ -124,7 +124,7 @@ func busy() time.Duration {
 	return time.Duration(sum) * time.Second / ticks
 }
 
-// start brings up all nodes and the others' ways. blank is the file of QEMU's LUN.
+// start brings up all nodes and the other access methods. blank is the file of QEMU's LUN.
 func (b *bench) start(ctx context.Context, blank string) error {
 	v, raw := iscsi.URL("127.0.0.1:3260", iqn, lunVolume), iscsi.URL("127.0.0.1:3260", iqn, lunBare)
 	path := func(name string) string { return filepath.Join(b.dir, name) }

@@ -31,7 +31,7 @@ type way struct {
 
 var errNot = errors.New("not measured")
 
-// mounted is a way through files, all loaded at once.
+// mounted is an access method that runs the workload on several files concurrently.
 func mounted(name string, grows bool, dirs ...string) way {
 	return way{name: name, files: len(dirs), do: func(ctx context.Context, l load, each time.Duration) (float64, error) {
 		if l.Grow && !grows {

@@ -15,7 +15,7 @@ import (
 const (
 	blockSize = 64 << 10
 	ringSlots = 64
-	// blocksField is where the boot sector has the number of the disk's blocks, in 16 bits.
+	// blocksField is the offset in the boot sector of the disk's 16-bit block count.
 	blocksField = 508
 )
 
@@ -80,9 +80,10 @@ func ParseReports(text []byte) []Report {
 	return reports
 }
 
-// writeDomain describes the guest with a virtio disk. The guest never flushes, so its writes are durable only there: QEMU
-// turns the write cache off for a virtio driver that does not negotiate flushes, as that of SeaBIOS (virtio_blk_set_status in QEMU).
-// The import of a bare image would put the disk on SATA, with a write cache.
+// writeDomain writes a libvirt definition of the guest with a virtio disk. The guest never flushes, so its
+// writes are durable only on virtio: QEMU turns the write cache off for a driver that does not negotiate
+// flushes, such as SeaBIOS's (virtio_blk_set_status in QEMU). Importing a bare image would put the disk on
+// SATA, with a write cache.
 func writeDomain(path, image string) error {
 	const domain = `<domain type="kvm">
   <name>guest</name>

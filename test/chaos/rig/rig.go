@@ -45,7 +45,7 @@ type Options struct {
 	Bin string
 	// Nodes is the number of nodes; the default is 2.
 	Nodes int
-	// Spare is how many of the nodes, the last ones, stay outside the cluster.
+	// Spare is the number of nodes, counted from the last, that do not join the cluster.
 	Spare int
 	// Ballast is the data on a guest's disk besides its records, in bytes; the default is 4 MiB.
 	Ballast int64
@@ -88,7 +88,8 @@ func (r *Rig) raiseLab(ctx context.Context, o Options) (err error) {
 	if err != nil {
 		return err
 	}
-	// A file system of its own can be filled. It is mounted before the nodes boot, so that they inherit it.
+	// The target has its own file system so that it can be filled. It is mounted before the nodes boot, so
+	// that they inherit it.
 	if err := unix.Mount("backup", r.TargetDir, "tmpfs", 0, "size=384m,mode=0700"); err != nil {
 		return fmt.Errorf("mount the backup target: %w", err)
 	}

@@ -44,7 +44,7 @@ func (r *Rig) FillTarget() (free func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// tmpfs undoes a request that does not fit, so the requests become smaller.
+	// tmpfs rolls back an allocation that does not fit, so retry with smaller sizes.
 	for at, size := int64(0), int64(16<<20); size >= 4096; {
 		switch err := unix.Fallocate(int(filler.Fd()), 0, at, size); {
 		case err == nil:

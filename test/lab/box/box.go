@@ -45,7 +45,7 @@ type Spec struct {
 	Env []string `json:"env"`
 }
 
-// Box is a box that runs, or ran.
+// Box is a handle to a running or stopped box.
 type Box struct{ dir string }
 
 // At returns the box whose directory is dir.
@@ -61,7 +61,7 @@ func (b Box) socket() string { return filepath.Join(b.dir, "init.sock") }
 func Start(ctx context.Context, s Spec, prepare func(pid int) error) (Box, error) {
 	b := At(s.Dir)
 	if len(s.Dir) > maxDir || !filepath.IsAbs(s.Dir) {
-		return b, fmt.Errorf("box in %s: the path must be absolute and have at most %d bytes, because sockets lie in it", s.Dir, maxDir)
+		return b, fmt.Errorf("box in %s: the path must be absolute and have at most %d bytes, because it will contain sockets", s.Dir, maxDir)
 	}
 	if pid, _ := b.PID(); pid != 0 {
 		return b, fmt.Errorf("box in %s runs already, as process %d", s.Dir, pid)
@@ -136,7 +136,7 @@ func (b Box) await(ctx context.Context, pid int) error {
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("process 1 does not answer: %w", err)
+			return fmt.Errorf("process 1 does not respond: %w", err)
 		case <-time.After(5 * time.Millisecond):
 		}
 	}

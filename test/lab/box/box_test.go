@@ -121,7 +121,7 @@ func TestDaemonsHangAndKill(t *testing.T) {
 		}
 	}
 	if !b.Hung() {
-		t.Error("it is not hung")
+		t.Error("the box is not frozen")
 	}
 	must(t, b.Wake(ctx))
 	must(t, b.StopDaemon(ctx, "d", syscall.SIGKILL))

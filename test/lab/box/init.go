@@ -41,7 +41,7 @@ type daemon struct {
 
 func runInit(dir string) error {
 	if os.Getpid() != 1 {
-		return fmt.Errorf("it has the id %d", os.Getpid())
+		return fmt.Errorf("this process has PID %d", os.Getpid())
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "box.json"))
 	if err != nil {

@@ -55,7 +55,7 @@ func Find(dir string) (map[string]int, error) {
 	return found, nil
 }
 
-// PID is process 1's id on the host, or 0 where the box does not run.
+// PID returns the host PID of the box's process 1, or 0 if the box is not running.
 func (b Box) PID() (int, error) {
 	found, err := Find(b.dir)
 	return found[b.dir], err
@@ -89,7 +89,7 @@ func members(ns string) ([]int, error) {
 	return out, nil
 }
 
-// state is a process's state letter, or 0 where there is none.
+// state returns a process's state letter, or 0 if the process does not exist.
 func state(pid int) byte {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 type rootfs struct {
 	root  string
 	binds map[string]string
-	// cgroup is the box's on the host; bound is whether it is in the new root.
+	// cgroup is the box's cgroup on the host; bound reports whether it is mounted in the new root.
 	cgroup string
 	bound  bool
 }

@@ -59,7 +59,7 @@ func (p *proc1) exec(c *net.UnixConn, q request, files []*os.File) (reply, error
 		return reply{}, err
 	}
 	for i := range files {
-		files[i].Close() // the program has them; ours would keep pipes open
+		files[i].Close() // the program has its own copies; ours would keep the pipes open
 	}
 	left := make(chan struct{})
 	go func() {

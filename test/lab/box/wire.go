@@ -35,7 +35,7 @@ type reply struct {
 	Daemons []Daemon `json:"daemons,omitempty"`
 }
 
-// Daemon is a process that process 1 keeps by name.
+// Daemon is a named process that process 1 supervises.
 type Daemon struct {
 	Name string `json:"name"`
 	// PID is the daemon's process ID inside the box, or 0 if it is not running.

@@ -33,9 +33,8 @@ type Boot struct {
 type Console struct {
 	Ticks []Tick
 	Boots []Boot
-	// Faults are complaints of the guest, kernel oopses among them, and
-	// numbers that were acknowledged twice, as they would be if the guest ran
-	// in two places.
+	// Faults lists errors that the guest reported, including kernel oopses, and numbers that were
+	// acknowledged twice, as they would be if the guest ran in two places.
 	Faults []string
 }
 

@@ -34,14 +34,14 @@ type Options struct {
 	Dir string
 	// The guest dirties DirtyMiB per second of a working set of HotMiB. Both are 0 for an idle guest.
 	DirtyMiB, HotMiB int
-	// FillMiB of memory are filled at the start with lines of text that differ,
-	// which compress well, before it begins to count.
+	// FillMiB is how much memory the guest fills with distinct, compressible lines of text before it begins
+	// to count.
 	FillMiB int
 	// EveryMS is how many milliseconds pass between two writes; 0 for 20.
 	EveryMS int
 	// Busy keeps the guest's vCPUs busy at the lowest priority.
 	Busy bool
-	// Pulse has the guest write an empty line to its console each millisecond.
+	// Pulse makes the guest write an empty line to its console every millisecond.
 	Pulse bool
 	// Program is an additional program for the guest's /bin. It must be statically linked.
 	Program string
@@ -95,8 +95,8 @@ type Image struct {
 	Kernel, Initrd, Append string
 }
 
-// Build makes an image, or finds the one that was made before. It needs network
-// access the first time. An error names the package that is missing.
+// Build creates an image, or returns the cached one. It needs network access the first time. If a package is
+// missing, the error names it.
 func Build(ctx context.Context, o Options) (Image, error) {
 	if err := o.Validate(); err != nil {
 		return Image{}, err

@@ -79,7 +79,7 @@ func kernelPackage(ctx context.Context) (string, error) {
 
 // locate finds the required files in the unpacked packages.
 func locate(root string) (parts, error) {
-	kernels, _ := filepath.Glob(filepath.Join(root, "boot", "vmlinuz-*")) // the pattern is sound
+	kernels, _ := filepath.Glob(filepath.Join(root, "boot", "vmlinuz-*")) // the pattern is valid
 	modules, _ := filepath.Glob(filepath.Join(root, "lib", "modules", "*"))
 	if len(kernels) != 1 || len(modules) != 1 {
 		return parts{}, fmt.Errorf("guest: %s holds %d kernels and %d sets of modules; one of each is needed", root, len(kernels), len(modules))

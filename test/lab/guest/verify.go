@@ -99,7 +99,7 @@ func Lost(c Console, r Report) []string {
 			continue
 		}
 		if t.Seq < r.oldest {
-			continue // written over since
+			continue // overwritten since
 		}
 		if sum, ok := r.sums[t.Seq]; !ok || sum != t.Sum {
 			faults = append(faults, fmt.Sprintf("number %d was acknowledged with checksum %08x; the disk has %08x", t.Seq, t.Sum, sum))

@@ -69,7 +69,7 @@ func Start(ctx context.Context, o tgt.Options) (*Target, error) {
 func (t *Target) Run(ctx context.Context) error {
 	from := t.said()
 	if err := t.Start(t.argv, nil, t.Log()); err != nil {
-		return fmt.Errorf("boot the target's machine: %w", err)
+		return fmt.Errorf("boot the target's VM: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, bootLimit)
 	defer cancel()
@@ -94,7 +94,7 @@ func (t *Target) Do(ctx context.Context, line string) error {
 func (t *Target) said() int64 {
 	st, err := os.Stat(t.Log())
 	if err != nil {
-		return 0 // there is none yet
+		return 0 // the log does not exist yet
 	}
 	return st.Size()
 }
@@ -113,9 +113,9 @@ func (t *Target) await(ctx context.Context, from int64, word string) ([]byte, er
 		}
 		select {
 		case <-t.Ended():
-			return nil, fmt.Errorf("the target's machine ended: %s", log[from:])
+			return nil, fmt.Errorf("the target's VM exited: %s", log[from:])
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the target's machine does not say %q: %w: %s", word, ctx.Err(), log[from:])
+			return nil, fmt.Errorf("the target's VM did not print %q: %w: %s", word, ctx.Err(), log[from:])
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

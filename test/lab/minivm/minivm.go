@@ -49,8 +49,7 @@ func Fetch(ctx context.Context, cache string) (Kernel, error) {
 	return locate(root)
 }
 
-// Unpack downloads Debian packages and unpacks them below root. A root that is
-// there is taken as it is.
+// Unpack downloads Debian packages and unpacks them below root. An existing root is reused unchanged.
 func Unpack(ctx context.Context, root string, packages ...string) error {
 	if err := os.MkdirAll(filepath.Dir(root), 0o755); err != nil {
 		return err
@@ -100,7 +99,7 @@ func UnpackPrograms(ctx context.Context, root string, packages ...string) error 
 	return Unpack(ctx, root, append(packages, all...)...)
 }
 
-// libraryPackages are those that packages depend on.
+// libraryPackages returns the library packages that the given packages depend on.
 func libraryPackages(ctx context.Context, args ...string) (names []string, err error) {
 	out, err := run(ctx, "", "apt-cache", append([]string{"depends", "--important"}, args...)...)
 	for line := range strings.Lines(out) {

@@ -9,8 +9,7 @@ import (
 	"strings"
 )
 
-// resolve finds modules and all that they depend on, in the order in which they
-// can be loaded. A name that is no module is taken to be built in.
+// resolve returns modules and their dependencies in load order. An unknown name is assumed to be built in.
 func (k Kernel) resolve(names []string) ([]string, error) {
 	files := map[string]string{}
 	err := filepath.WalkDir(k.Modules, func(path string, d fs.DirEntry, err error) error {

@@ -51,7 +51,7 @@ func unpackRecent(ctx context.Context, root string) error {
 	if err := Unpack(ctx, packed, with("linux-binary-"+version, "linux-modules-"+version)...); err != nil {
 		return err
 	}
-	// The modules are compressed, and busybox loads them only as they are.
+	// The modules are compressed, but busybox loads only uncompressed modules.
 	var modules []string
 	err = filepath.WalkDir(packed, func(path string, _ fs.DirEntry, err error) error {
 		if strings.HasSuffix(path, ".ko.xz") {

@@ -67,12 +67,12 @@ func relay(t *testing.T, out io.Reader) {
 			_, name, _ := strings.Cut(f[2], "/")
 			t.Run(name, func(t *testing.T) {
 				if f[1] != "PASS:" {
-					t.Errorf("it is %s in the machine; see there", strings.TrimSuffix(f[1], ":"))
+					t.Errorf("the test is %s in the VM; see its output", strings.TrimSuffix(f[1], ":"))
 				}
 			})
 		}
 	}
 	if status != "0" {
-		t.Errorf("the tests in the machine ended with status %q", status)
+		t.Errorf("the tests in the VM exited with status %q", status)
 	}
 }

@@ -13,8 +13,8 @@ import (
 // signed, and GRUB, which Debian signed as it did the kernel.
 var signedPackages = []string{"shim-signed", "grub-efi-amd64-signed", "mtools"}
 
-// FetchUsual is Fetch for the kernel that Debian has for real computers: it also has the drivers for
-// hardware that is older than virtio.
+// FetchUsual is like Fetch for Debian's standard kernel, which also has the drivers for hardware older than
+// virtio.
 func FetchUsual(ctx context.Context, cache string) (Kernel, error) {
 	root := filepath.Join(cache, "kernel-usual")
 	if k, err := locate(root); err == nil {

@@ -42,14 +42,14 @@ type Options struct {
 	Paths int
 	// Size of the LUN in bytes.
 	Size int64
-	// Modules are loaded besides those for the disks, Programs of the host put into /bin,
-	// with their libraries.
+	// Modules are loaded in addition to the disk modules. Programs are copied from the host into /bin, with
+	// their libraries.
 	Modules, Programs []string
 	MemoryMiB         int
 	Limit             time.Duration
 }
 
-// Inside skips a test that is not run inside.
+// Inside skips the test unless it runs in the VM.
 func Inside(t *testing.T) {
 	t.Helper()
 	if os.Getenv(insideEnv) == "" {
@@ -162,7 +162,7 @@ func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire,
 	return cmd, wires, nil
 }
 
-// initrd has the program of the calling test, built without C.
+// initrd builds a RAM disk with the calling test's binary, compiled without cgo.
 func (o Options) initrd(ctx context.Context, kernel minivm.Kernel, path string) error {
 	program := path + ".test"
 	build := exec.CommandContext(ctx, "go", "test", "-c", "-o", program, ".")

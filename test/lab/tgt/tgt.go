@@ -35,7 +35,7 @@ type LUN struct {
 
 // Options configures a target.
 type Options struct {
-	// Dir is for the files, the control socket and the log. It must be there.
+	// Dir holds the LUN files, the control socket and the log. It must exist.
 	Dir string
 	// Portal is address:port to listen on.
 	Portal string
@@ -54,7 +54,7 @@ type Options struct {
 	Drops bool
 }
 
-// Target is a tgtd that runs.
+// Target is a running tgtd.
 type Target struct {
 	Process
 	o Options
@@ -88,7 +88,7 @@ func find(name string) string {
 	return ""
 }
 
-// Start makes the files that are not there and runs tgtd.
+// Start creates any missing LUN files and runs tgtd.
 func Start(ctx context.Context, o Options) (*Target, error) {
 	if err := Missing(); err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func Start(ctx context.Context, o Options) (*Target, error) {
 	return t, nil
 }
 
-// Prepare makes the files that are not there.
+// Prepare creates any missing LUN files.
 func (o Options) Prepare() error {
 	for _, l := range o.LUNs {
 		if err := sparse(o.file(l), l.Size); err != nil {
@@ -205,7 +205,7 @@ func (t *Target) await(ctx context.Context) error {
 		case <-t.Ended():
 			return fmt.Errorf("tgtd ended at once; see %s", t.Log())
 		case <-ctx.Done():
-			return fmt.Errorf("tgtd does not answer: %w", err)
+			return fmt.Errorf("tgtd does not respond: %w", err)
 		case <-time.After(20 * time.Millisecond):
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"quorate/internal/mutant"
 )
 
-// With the build tag `mutants` the product can be broken: see test/sim.
+// The build tag `mutants` enables bugs injected into the product; see test/sim.
 func init() {
 	flag.StringVar(&mutant.Alive, "mutant", "", "name of the bug to inject")
 }

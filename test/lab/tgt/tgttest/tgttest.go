@@ -19,7 +19,7 @@ import (
 
 // Target controls a test's iSCSI target.
 type Target interface {
-	// Restart is a loss of power; Kill and Run are its halves.
+	// Restart simulates a power loss. It is Kill followed by Run.
 	Restart(ctx context.Context) error
 	Kill()
 	Run(ctx context.Context) error
@@ -92,7 +92,7 @@ func Start(t testing.TB, o tgt.Options, change ...func(*tgt.Options)) (target Ta
 	return target, o.Portal
 }
 
-// SecondPortal is a change for Start that gives the target a second portal, and stores it.
+// SecondPortal returns an option for Start that adds a second portal to the target, and stores its address.
 func SecondPortal(t testing.TB, portal *string) func(*tgt.Options) {
 	t.Helper()
 	*portal = freePortal(t)
