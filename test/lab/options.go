@@ -128,7 +128,7 @@ func (o *Options) Validate() error {
 		fault("two paths need the SAN %s", SANTgt)
 	}
 	if len(o.Dir) > maxDir {
-		fault("the folder %s has more than %d bytes, and sockets have to lie in it", o.Dir, maxDir)
+		fault("the directory path %s has more than %d bytes, which is too long for the sockets in it", o.Dir, maxDir)
 	}
 	if strings.ContainsAny(o.Name, "/ \x00") {
 		fault("the name %q contains a slash, a space or a zero byte", o.Name)
