@@ -69,6 +69,8 @@ func query(ctx context.Context, binary string, kvm bool, path string) (Support, 
 	defer func() { cancel(); <-ended }()
 	mon, err := dialNew(ctx, path, ended)
 	if err != nil {
+		cancel()
+		<-ended // until then, a goroutine of exec.Cmd writes to the buffer
 		return Support{}, fmt.Errorf("%w: %s", err, bytes.TrimSpace(said.Bytes()))
 	}
 	defer mon.Close()
