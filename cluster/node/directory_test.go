@@ -4,19 +4,29 @@ import (
 	"errors"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/options"
 	"quorate/quorum/witness"
 )
 
 // TestDirectoryIsTestedBeforeItIsAVolume checks that a directory that cannot be shared is refused by name and
 // left unchanged, and that a single node accepts a directory that the operator vouches for.
 func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
-	n := startUnjoinedNode(t, t.TempDir())
+	var shared atomic.Bool
+	n := startUnjoinedNode(t, t.TempDir(), func(o *options.Node) {
+		o.DirectoryGuard = func(dir string) (string, error) {
+			if shared.Load() {
+				return "nfs4", nil
+			}
+			return witness.Shared(dir)
+		}
+	})
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +55,7 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 	if _, err := adopt(dir); connect.CodeOf(err) != connect.CodeFailedPrecondition || !errors.Is(err, witness.ErrUnshared) || left() > 0 {
 		t.Fatalf("a local directory: %v, %d names are left", err, left())
 	}
-	n.server.Opt.DirectoryGuard = func(string) (string, error) { return "nfs4", nil }
+	shared.Store(true)
 	end, err := adopt(dir)
 	if err != nil || left() != 1 {
 		t.Fatalf("%v, %d names are left", err, left())

@@ -18,8 +18,8 @@ import (
 	"quorate/resources/vm"
 )
 
-// startUnjoinedNode starts a clusterd without a noded, with its own directories and ports.
-func startUnjoinedNode(t *testing.T, dir string) *Node {
+// startUnjoinedNode starts a clusterd without a noded, with its own directories and ports. The functions change its options.
+func startUnjoinedNode(t *testing.T, dir string, changes ...func(*options.Node)) *Node {
 	t.Helper()
 	port := func() int {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -29,12 +29,16 @@ func startUnjoinedNode(t *testing.T, dir string) *Node {
 		defer l.Close()
 		return l.Addr().(*net.TCPAddr).Port
 	}
-	n, err := New(options.Node{
+	opt := options.Node{
 		Name: "s1", StateDir: filepath.Join(dir, "state"), RunDir: filepath.Join(dir, "run"), EtcDir: dir, StorageDir: dir,
 		Listen: fmt.Sprintf("127.0.0.1:%d", port()), KeeperPort: port(), GossipPort: port(), Profile: "fast",
 		Accel:      vm.AccelTCG, // the probe takes seconds if /dev/kvm cannot run guests
 		ShareGuard: func(string) error { return nil },
-	})
+	}
+	for _, change := range changes {
+		change(&opt)
+	}
+	n, err := New(opt)
 	if err != nil {
 		t.Fatal(err)
 	}

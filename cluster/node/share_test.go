@@ -5,12 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/options"
 	"quorate/internal/testkit/wait"
 	"quorate/quorum/witness"
 )
@@ -20,7 +22,8 @@ import (
 // for its directory.
 func TestWitnessOnAShare(t *testing.T) {
 	dir, share := t.TempDir(), t.TempDir()
-	n := startUnjoinedNode(t, dir)
+	var strict atomic.Bool
+	n := startUnjoinedNode(t, dir, realGuardWhile(&strict))
 	if err := n.Found(t.Context(), "c", cluster.Format); err != nil {
 		t.Fatal(err)
 	}
@@ -36,12 +39,11 @@ func TestWitnessOnAShare(t *testing.T) {
 			t.Fatalf("setting share %q = %v, want InvalidArgument", bad, err)
 		}
 	}
-	guard := n.server.Opt.ShareGuard
-	n.server.Opt.ShareGuard = nil
+	strict.Store(true)
 	if err := set("node-and-share-majority", share); !errors.Is(err, witness.ErrUnguarded) {
 		t.Fatalf("setting an unguarded share = %v, want ErrUnguarded", err)
 	}
-	n.server.Opt.ShareGuard = guard
+	strict.Store(false)
 	if left, err := os.ReadDir(share); err != nil || len(left) > 0 {
 		t.Fatalf("refused share contains %v (error %v), want it empty", left, err)
 	}
@@ -83,7 +85,8 @@ func TestWitnessOnAShare(t *testing.T) {
 // request creates no cluster.
 func TestCreateWithAShare(t *testing.T) {
 	share := t.TempDir()
-	n := startUnjoinedNode(t, t.TempDir())
+	var strict atomic.Bool
+	n := startUnjoinedNode(t, t.TempDir(), realGuardWhile(&strict))
 	create := func(r *apipb.CreateRequest) error {
 		return n.api.CreateCluster(t.Context(), r, func(*apipb.Progress) error { return nil })
 	}
@@ -97,12 +100,11 @@ func TestCreateWithAShare(t *testing.T) {
 			t.Errorf("create(%v) = %v, want InvalidArgument with %q", r, err, want)
 		}
 	}
-	guard := n.server.Opt.ShareGuard
-	n.server.Opt.ShareGuard = nil
+	strict.Store(true)
 	if err := create(&apipb.CreateRequest{Name: "c", Share: share}); !errors.Is(err, witness.ErrUnguarded) {
 		t.Errorf("create with an unguarded share = %v, want ErrUnguarded", err)
 	}
-	n.server.Opt.ShareGuard = guard
+	strict.Store(false)
 	if n.current() != nil {
 		t.Fatal("a cluster was founded")
 	}
@@ -112,5 +114,17 @@ func TestCreateWithAShare(t *testing.T) {
 	}
 	if q := n.current().admin.Status().Quorum; q.Mode != "node-and-share-majority" || filepath.Dir(q.Witness.Share) != share {
 		t.Fatalf("quorum = %v, want node-and-share-majority in %s", q, share)
+	}
+}
+
+// realGuardWhile makes a node check the file system of a share only while strict is true.
+func realGuardWhile(strict *atomic.Bool) func(*options.Node) {
+	return func(o *options.Node) {
+		o.ShareGuard = func(dir string) error {
+			if strict.Load() {
+				return witness.Guarded(dir)
+			}
+			return nil
+		}
 	}
 }
