@@ -40,7 +40,7 @@ func Forced(s State, m Machine, voter uint64, renew func()) (*raftpb.Snapshot, e
 // Incarnations decides how to treat a message by its sender's incarnation. Only messages from the same
 // incarnation are delivered. If the sender's is later, the receiver is superseded and discards its state.
 func Incarnations(own, sender uint64) (deliver, superseded bool) {
-	if mutant.On("node of before is believed") {
+	if mutant.On("node of the previous incarnation is believed") {
 		return true, false
 	}
 	return sender == own, sender > own
