@@ -12,6 +12,7 @@ linters:
     - godot
     - govet
     - ineffassign
+    - lll
     - misspell
     - revive
     - staticcheck
@@ -35,11 +36,11 @@ linters:
             - "!**/*_test.go"
             - "!**/test/**"
           deny:
-            - { pkg: "os$", desc: "what decides does no I/O" }
-            - { pkg: "net$", desc: "what decides does no I/O" }
-            - { pkg: "math/rand", desc: "what decides draws no lots" }
-            - { pkg: "crypto/rand", desc: "what decides draws no lots" }
-            - { pkg: "go.uber.org/zap", desc: "what decides returns what should be logged" }
+            - { pkg: "os$", desc: "a pure package does no I/O" }
+            - { pkg: "net$", desc: "a pure package does no I/O" }
+            - { pkg: "math/rand", desc: "a pure package uses no randomness" }
+            - { pkg: "crypto/rand", desc: "a pure package uses no randomness" }
+            - { pkg: "go.uber.org/zap", desc: "a pure package returns its events instead of logging them" }
     errcheck:
       exclude-functions:
         - (*os.File).Close
@@ -52,14 +53,16 @@ linters:
         - (*net.conn).Close
         - (*debug/elf.File).Close
         - (*github.com/vishvananda/netns.NsHandle).Close
-        # A program that cannot print has nowhere to say so.
+        # A program cannot report that printing has failed.
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+    lll:
+      line-length: 140
     funlen:
-      # A function has at most 70 lines: a longer one is hard to review. The linter does not count
-      # the first and the last one.
-      lines: 68
+      # A function has at most 90 lines: a longer one is hard to review. The linter does not count
+      # the first and the last line.
+      lines: 88
       statements: -1
       ignore-comments: false
     usetesting:
@@ -76,12 +79,15 @@ linters:
         - name: indent-error-flow
   exclusions:
     rules:
+      # These fixtures are files of other programs, with their own line breaks.
+      - path: resources/vm/appliance/appliance_test\.go
+        linters: [lll]
       - path: _test\.go
         linters: [errcheck, unparam, revive]
-      # A deferred Close has nobody to tell.
+      # The error of a deferred Close cannot be returned.
       - source: '^\s*defer \w+(\.\w+)*\.Close\(\)'
         linters: [errcheck]
-      # What Validate says of an option begins with the option's name.
+      # An error of Validate begins with the option's name.
       - text: "ST1005:"
         source: '(errors\.New|fmt\.Errorf)\("[A-Z]\w+(:| and [A-Z]\w+ must be )'
         linters: [staticcheck]

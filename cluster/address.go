@@ -76,7 +76,8 @@ func (d *Database) setAddress(c *pb.Command, address string) *pb.Result {
 	if g.Status == nil {
 		g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: g.Epoch, AtMs: c.AtMs}
 	}
-	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "the address of the cluster is now %s, on %s; %s owns it", address, network.Name, d.nodeName(g.Owner))
+	d.event(c, Info, "cluster-set", d.s.Cluster.Name, "the address of the cluster is now %s, on %s; %s owns it",
+		address, network.Name, d.nodeName(g.Owner))
 	return ok()
 }
 
@@ -104,7 +105,8 @@ func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 			continue
 		}
 		if n.Role == pb.NetworkRole_NETWORK_ROLE_NONE {
-			return nil, refuse(pb.Code_CODE_REFUSED, "%s is on %s, which the cluster does not use (its role is none): choose an address on another network, or set the role with `clusterctl network set`", address, n.Name)
+			return nil, refuse(pb.Code_CODE_REFUSED, "%s is on %s, which the cluster does not use (its role is none): "+
+				"choose an address on another network, or set the role with `clusterctl network set`", address, n.Name)
 		}
 		return n, nil
 	}
@@ -115,7 +117,8 @@ func (d *Database) networkFor(address string) (*pb.Network, *pb.Result) {
 // eligible node. The owner of a previously removed address has priority, because it may still hold that
 // address, and can lose the group only by its own report or by fencing.
 func (d *Database) firstOwner(c *pb.Command, n *pb.Network) uint64 {
-	if last := d.s.Nodes[d.s.Cluster.LastAddressOwner]; last != nil && (last.State == pb.NodeState_NODE_STATE_UP || last.Fence.GetDoneMs() == 0) {
+	if last := d.s.Nodes[d.s.Cluster.LastAddressOwner]; last != nil &&
+		(last.State == pb.NodeState_NODE_STATE_UP || last.Fence.GetDoneMs() == 0) {
 		return last.Id
 	}
 	for _, id := range append([]uint64{c.By}, slices.Sorted(maps.Keys(d.s.Nodes))...) {
@@ -223,7 +226,11 @@ func addressActions(s *pb.State, h *Holdings, l Local) []Action {
 	case !l.Lease || inRestartDelay(l, g):
 		return nil
 	}
-	return []Action{HoldAddress{Group: g.Name, Address: g.Address, Subnet: subnetOf(s, g), Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Tolerated: SilencedMACs(s)}}
+	return []Action{
+		HoldAddress{
+			Group: g.Name, Address: g.Address, Subnet: subnetOf(s, g), Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Tolerated: SilencedMACs(s),
+		},
+	}
 }
 
 // SilencedMACs returns the MAC addresses of nodes that are down: a node that hangs still answers

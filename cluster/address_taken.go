@@ -16,9 +16,11 @@ func AddressTaken(s *pb.State, address string, node uint64, times uint64, lost s
 	on := nodeNamed(s, node)
 	switch {
 	case lost != "":
-		note.Text = fmt.Sprintf("something other than the cluster removed the address %s from %s, and it cannot be restored: %s", address, on, lost)
+		note.Text = fmt.Sprintf("something other than the cluster removed the address %s from %s, and it cannot be restored: %s",
+			address, on, lost)
 	case times > 1:
-		note.Text = fmt.Sprintf("something other than the cluster removed the address %s from %s another %d times; it was restored each time", address, on, times)
+		note.Text = fmt.Sprintf("something other than the cluster removed the address %s from %s another %d times; it was restored each time",
+			address, on, times)
 	default:
 		note.Text = fmt.Sprintf("something other than the cluster removed the address %s from %s; it was restored", address, on)
 	}

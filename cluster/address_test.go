@@ -27,14 +27,17 @@ func addressed(t *testing.T) *db {
 }
 
 func move(d *db, to uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: ClusterGroup, Epoch: d.State().Groups[ClusterGroup].Epoch, To: to}}}
+	return &pb.Command{
+		Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: ClusterGroup, Epoch: d.State().Groups[ClusterGroup].Epoch, To: to}},
+	}
 }
 
 func TestClusterAddressIsOnANetworkOfItsOwn(t *testing.T) {
 	d := networked(t)
 	d.State().Cluster.Address = ""
 	for ip, want := range map[string]string{
-		"nonsense": "not an IP address", "192.168.100.0200": "not an IP address", "192.168.100.12": "is an address of node s2", "10.0.0.1": "none of the networks of the cluster", "192.168.0.9": "role is none",
+		"nonsense": "not an IP address", "192.168.100.0200": "not an IP address", "192.168.100.12": "is an address of node s2",
+		"10.0.0.1": "none of the networks of the cluster", "192.168.0.9": "role is none",
 	} {
 		d.refused(address(ip), want)
 	}
@@ -111,7 +114,8 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 		t.Fatalf("actions without a lease = %v", acts)
 	}
 	acts := addressActions(d.State(), d.Holdings(), local(1, true))
-	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" || !slices.Equal(h.Tolerated, []string{"52:54:00:00:00:03"}) {
+	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" ||
+		!slices.Equal(h.Tolerated, []string{"52:54:00:00:00:03"}) {
 		t.Fatalf("actions = %v, want HoldAddress that tolerates node 3's MAC", acts)
 	}
 	if acts := addressActions(d.State(), d.Holdings(), local(1, true, "192.168.100.200")); len(acts) != 0 {

@@ -21,7 +21,8 @@ const (
 // a LUN which no node reaches.
 func startsAfter(s *pb.State, g *pb.Group) string {
 	for _, name := range g.Policy.GetAfter() {
-		if o := s.Groups[name]; o.GetDesire() == pb.Desire_DESIRE_STARTED && o.Restarts <= maxRestarts && !runs(s, o) && !LostToAll(s, s.Volumes[o.Volume]) {
+		if o := s.Groups[name]; o.GetDesire() == pb.Desire_DESIRE_STARTED && o.Restarts <= maxRestarts && !runs(s, o) &&
+			!LostToAll(s, s.Volumes[o.Volume]) {
 			return fmt.Sprintf("it starts after %s, which is not running yet", name)
 		}
 	}
@@ -31,7 +32,8 @@ func startsAfter(s *pb.State, g *pb.Group) string {
 // runs reports whether a group is online on its owner.
 func runs(s *pb.State, g *pb.Group) bool {
 	st := g.Status
-	return st.GetState() == pb.GroupState_GROUP_STATE_ONLINE && st.Epoch == g.Epoch && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+	return st.GetState() == pb.GroupState_GROUP_STATE_ONLINE && st.Epoch == g.Epoch &&
+		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 
 // inStartDelay reports whether a group's delay after the start of its predecessors is still running. Their
@@ -52,7 +54,8 @@ func (d *Database) checkAfter(g *pb.Group, p *pb.GroupPolicy) error {
 	case len(p.After) > maxAfter:
 		return fmt.Errorf("%s can start after at most %d other groups, not after %d", g.Name, maxAfter, len(p.After))
 	case p.AfterDelayMs < 0 || p.AfterDelayMs > maxAfterDelay.Milliseconds():
-		return fmt.Errorf("the delay after the other groups have started is at most %v, not %v", maxAfterDelay, time.Duration(p.AfterDelayMs)*time.Millisecond)
+		return fmt.Errorf("the delay after the other groups have started is at most %v, not %v",
+			maxAfterDelay, time.Duration(p.AfterDelayMs)*time.Millisecond)
 	case p.AfterDelayMs > 0 && len(p.After) == 0:
 		return fmt.Errorf("%s starts after no other group, so a delay has no effect: name the groups with --after", g.Name)
 	}

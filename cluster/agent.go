@@ -474,10 +474,13 @@ func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {
 	}
 	switch {
 	case v.Coordinator == l.Node && v.MoveTo != 0 && have.Released == v.Epoch && !have.Coordinating:
-		out = append(out, Report{What: "release/" + v.Name, Command: &pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{
-			Name: v.Name, Epoch: v.Epoch, Node: l.Node, NodeEpoch: me.Epoch, Session: have.Session,
-		}}}})
-	case v.Coordinator == l.Node && v.MoveTo != 0 && have.Epoch == v.Epoch && v.ReadyEpoch == v.Epoch && (have.Coordinating || have.State == PathLost):
+		out = append(out, Report{
+			What: "release/" + v.Name, Command: &pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{
+				Name: v.Name, Epoch: v.Epoch, Node: l.Node, NodeEpoch: me.Epoch, Session: have.Session,
+			}}},
+		})
+	case v.Coordinator == l.Node && v.MoveTo != 0 && have.Epoch == v.Epoch && v.ReadyEpoch == v.Epoch &&
+		(have.Coordinating || have.State == PathLost):
 		out = append(out, Relinquish{Volume: v.Name, Epoch: v.Epoch})
 	case v.Coordinator == l.Node && (!have.Coordinating || v.ReadyEpoch < v.Epoch && have.Epoch != v.Epoch) && l.Lease:
 		out = append(out, Coordinate{Volume: v.Name, Epoch: v.Epoch, Evicted: evictedFrom(s, v), Supplant: unsettledSession(s, v)})
@@ -507,7 +510,8 @@ func reportVolume(s *pb.State, me *pb.Node, l Local, v *pb.Volume, have LocalVol
 	rep := &pb.VolumeReport{Name: v.Name, Node: l.Node, NodeEpoch: me.Epoch}
 	worth := false
 	held := nodesBlocking(s, v, l, have)
-	if st.GetState() != have.State || st.GetReason() != have.Reason || st.GetNodeEpoch() != me.Epoch || st.GetUnopened() || !proto.Equal(st.GetPauses(), have.Pauses) || !sameHeldUp(st.GetHeldUp(), held) {
+	if st.GetState() != have.State || st.GetReason() != have.Reason || st.GetNodeEpoch() != me.Epoch || st.GetUnopened() ||
+		!proto.Equal(st.GetPauses(), have.Pauses) || !sameHeldUp(st.GetHeldUp(), held) {
 		rep.Status, worth = &pb.VolumeStatus{State: have.State, Reason: have.Reason, Pauses: have.Pauses, HeldUp: held}, true
 	}
 	if reportsSpace(s, v, l, have) {
@@ -575,7 +579,8 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	if g.Desire != pb.Desire_DESIRE_STARTED || g.Saved.GetTo() != 0 {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "")...)
 	}
-	if mine && g.Saved == nil && g.Type != TypeRole && (g.Status.State == pb.GroupState_GROUP_STATE_ONLINE || g.Status.State == pb.GroupState_GROUP_STATE_PAUSED) {
+	if mine && g.Saved == nil && g.Type != TypeRole &&
+		(g.Status.State == pb.GroupState_GROUP_STATE_ONLINE || g.Status.State == pb.GroupState_GROUP_STATE_PAUSED) {
 		if l.ShutDown[g.Name] && Has(s, MachineFormat) == nil {
 			return append(out, ReportShutdown{Group: g.Name, Epoch: g.Epoch})
 		}
@@ -644,7 +649,8 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	}
 	if v := s.Volumes[g.Volume]; NobodyReaches(s, v) {
 		// The vCPUs run until the guest needs its disk. The VM continues when the LUN is back.
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fmt.Sprintf("it waits for %s: no node reaches the LUN%s", v.Name, withReason(v.Status[l.Node].GetReason())))
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
+			fmt.Sprintf("it waits for %s: no node reaches the LUN%s", v.Name, withReason(v.Status[l.Node].GetReason())))
 	}
 	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, "")
 	if g.Migration != nil && len(out) == 0 {
@@ -704,11 +710,21 @@ func (v *migrationPlanner) turn(g *pb.Group) []Action {
 	if v.begin[g.Name] == nil {
 		return nil
 	}
-	return []Action{Report{What: "move/" + g.Name, Command: &pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: g.Name, Id: g.Migration.Id}}}}}
+	return []Action{
+		Report{
+			What: "move/" + g.Name, Command: &pb.Command{
+				Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: g.Name, Id: g.Migration.Id}},
+			},
+		},
+	}
 }
 
 func endMove(g *pb.Group, reason string) Action {
-	return Report{What: "move/" + g.Name, Command: &pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: reason}}}}
+	return Report{
+		What: "move/" + g.Name, Command: &pb.Command{
+			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: reason}},
+		},
+	}
 }
 
 func report(l Local, g *pb.Group, state pb.GroupState, detail string) []Action {
@@ -721,12 +737,19 @@ func report(l Local, g *pb.Group, state pb.GroupState, detail string) []Action {
 		now.Resources = m.Role.Resources
 	}
 	now.Size, now.Next = localSize(l, g)
-	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail == "" && was.GetState() == state && was.Node == l.Node && was.Epoch == g.Epoch && was.Ending != pb.Ending_ENDING_UNKNOWN {
+	if was := g.Status; !here && state == pb.GroupState_GROUP_STATE_OFFLINE && detail == "" && was.GetState() == state &&
+		was.Node == l.Node && was.Epoch == g.Epoch && was.Ending != pb.Ending_ENDING_UNKNOWN {
 		now.Ending, now.Detail = was.Ending, was.Detail // this is still the previous exit
 	}
-	if was := g.Status; (m.Role == nil || sameResources(was.GetResources(), now.Resources)) && was.GetState() == state && was.GetNode() == l.Node && was.GetEpoch() == g.Epoch && was.GetDetail() == now.Detail &&
-		was.GetCpuModel() == m.CPUModel && was.GetCpuFrom() == m.CPUFrom && proto.Equal(was.GetCards(), now.Cards) && proto.Equal(was.GetSize(), now.Size) && proto.Equal(was.GetNext(), now.Next) {
+	if was := g.Status; (m.Role == nil || sameResources(was.GetResources(), now.Resources)) && was.GetState() == state &&
+		was.GetNode() == l.Node && was.GetEpoch() == g.Epoch && was.GetDetail() == now.Detail &&
+		was.GetCpuModel() == m.CPUModel && was.GetCpuFrom() == m.CPUFrom && proto.Equal(was.GetCards(), now.Cards) &&
+		proto.Equal(was.GetSize(), now.Size) && proto.Equal(was.GetNext(), now.Next) {
 		return nil
 	}
-	return []Action{Report{What: "group/" + g.Name, Command: &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Status: now}}}}}
+	return []Action{
+		Report{
+			What: "group/" + g.Name, Command: &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Status: now}}},
+		},
+	}
 }

@@ -70,7 +70,8 @@ func (d *Database) refuseViolatedApart(a *pb.Affinity) *pb.Result {
 	for _, name := range a.Groups {
 		for _, node := range d.nodesOf(d.s.Groups[name]) {
 			if other := there[node]; other != "" {
-				return refuse(pb.Code_CODE_REFUSED, "%s and %s both run on %s, or are moving there: move one of them first with `clusterctl live-migrate`", other, name, d.nodeName(node))
+				return refuse(pb.Code_CODE_REFUSED,
+					"%s and %s both run on %s, or are moving there: move one of them first with `clusterctl live-migrate`", other, name, d.nodeName(node))
 			}
 			there[node] = name
 		}

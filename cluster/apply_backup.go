@@ -135,7 +135,8 @@ func (d *Database) backupSlot(c *pb.Command, k *pb.BackupSlot) *pb.Result {
 	switch {
 	case k.SlotMs == k.AfterMs || len(machines) == 0:
 	case k.UntilMs == 0:
-		d.event(c, Error, "backup-missed", b.Name, "the schedule %s missed its backup of %s, because the cluster was not running at that time: %s",
+		d.event(c, Error, "backup-missed", b.Name,
+			"the schedule %s missed its backup of %s, because the cluster was not running at that time: %s",
 			b.Name, time.UnixMilli(k.SlotMs).UTC().Format("2006-01-02 15:04 MST"), someNames(machines))
 	default:
 		for _, g := range machines {
@@ -323,7 +324,8 @@ func (d *Database) backupDone(c *pb.Command, g *pb.Group, j *pb.BackupJob, p *pb
 	if p.Note != "" {
 		level = Warning
 	}
-	d.event(c, level, "backup-done", g.Name, "%s was backed up to %s as %s, with %s in %s%s", g.Name, j.Target, p.Id, kind, quantity.Text(p.Stored), withReason(p.Note))
+	d.event(c, level, "backup-done", g.Name, "%s was backed up to %s as %s, with %s in %s%s",
+		g.Name, j.Target, p.Id, kind, quantity.Text(p.Stored), withReason(p.Note))
 }
 
 // repeatBackup schedules a job's next attempt, or fails the job if it has no attempts left.
@@ -338,7 +340,8 @@ func (d *Database) repeatBackup(c *pb.Command, g *pb.Group, j *pb.BackupJob, why
 		d.event(c, Error, "backup-failed", g.Name, "the backup of %s to %s has failed, after %d attempts: %s", g.Name, j.Target, j.Attempts, why)
 	case failed:
 		j.NotBeforeMs = c.AtMs + delays[j.Failures-1].Milliseconds()
-		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is retried in %s: %s", g.Name, j.Target, seconds(delays[j.Failures-1]), why)
+		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is retried in %s: %s",
+			g.Name, j.Target, seconds(delays[j.Failures-1]), why)
 	default:
 		d.event(c, Info, "backup-interrupted", g.Name, "the backup of %s to %s is interrupted, and will be repeated: %s", g.Name, j.Target, why)
 	}
@@ -368,7 +371,8 @@ func (d *Database) backupRead(c *pb.Command, k *pb.BackupRead) *pb.Result {
 		d.event(c, Info, "backup-verified", k.Machine, "the restore point %s of %s in %s is intact", k.Point, k.Machine, k.Target)
 		return ok()
 	}
-	d.event(c, Error, "backup-damaged", k.Machine, "the restore point %s of %s in %s cannot be restored: %s", k.Point, k.Machine, k.Target, k.Damage)
+	d.event(c, Error, "backup-damaged", k.Machine, "the restore point %s of %s in %s cannot be restored: %s",
+		k.Point, k.Machine, k.Target, k.Damage)
 	g := d.s.Groups[k.Machine]
 	if g == nil {
 		return ok()

@@ -58,7 +58,8 @@ func (d *Database) backupTargetAdd(c *pb.Command, t *pb.BackupTarget) *pb.Result
 		}
 	}
 	if len(d.s.BackupTargets) >= maxBackupTargets {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d backup targets, which is the limit: remove one with `clusterctl backup target remove`", len(d.s.BackupTargets))
+		return refuse(pb.Code_CODE_REFUSED, "there are %d backup targets, which is the limit: remove one with `clusterctl backup target remove`",
+			len(d.s.BackupTargets))
 	}
 	if d.s.BackupTargets == nil {
 		d.s.BackupTargets = map[string]*pb.BackupTarget{}
@@ -74,7 +75,8 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 	}
 	for _, name := range slices.Sorted(maps.Keys(d.s.BackupSchedules)) {
 		if d.s.BackupSchedules[name].Target == k.Name {
-			return refuse(pb.Code_CODE_REFUSED, "the schedule %s backs up to %s: remove it first with `clusterctl backup schedule remove %s`", name, k.Name, shell.Quote(name))
+			return refuse(pb.Code_CODE_REFUSED, "the schedule %s backs up to %s: remove it first with `clusterctl backup schedule remove %s`",
+				name, k.Name, shell.Quote(name))
 		}
 	}
 	for _, g := range d.withBackups() {
@@ -105,11 +107,13 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 	case d.s.BackupTargets[b.Target] == nil:
 		return notFound("backup target", b.Target)
 	case old == nil && len(d.s.BackupSchedules) >= maxBackupSchedules:
-		return refuse(pb.Code_CODE_REFUSED, "there are %d backup schedules, which is the limit: remove one with `clusterctl backup schedule remove`", len(d.s.BackupSchedules))
+		return refuse(pb.Code_CODE_REFUSED,
+			"there are %d backup schedules, which is the limit: remove one with `clusterctl backup schedule remove`", len(d.s.BackupSchedules))
 	}
 	maps.DeleteFunc(b.Removed, func(name, _ string) bool { return !namesVM(b, name) || d.s.Groups[name].GetType() == TypeVM })
 	b.SinceMs, b.SlotMs, b.UntilMs = c.AtMs, 0, 0
-	if old != nil && old.EveryMs == b.EveryMs && old.WindowFrom == b.WindowFrom && old.WindowUntil == b.WindowUntil && old.Zone == b.Zone && old.Target == b.Target {
+	if old != nil && old.EveryMs == b.EveryMs && old.WindowFrom == b.WindowFrom && old.WindowUntil == b.WindowUntil && old.Zone == b.Zone &&
+		old.Target == b.Target {
 		b.SinceMs, b.SlotMs, b.UntilMs = old.SinceMs, old.SlotMs, old.UntilMs
 	} else if old != nil {
 		d.dropScheduled(c, b.Name, "its schedule was changed")
@@ -118,7 +122,8 @@ func (d *Database) backupScheduleSet(c *pb.Command, k *pb.BackupScheduleSet) *pb
 		d.s.BackupSchedules = map[string]*pb.BackupSchedule{}
 	}
 	d.s.BackupSchedules[b.Name] = b
-	d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s backs up to %s every %s, and keeps %s", b.Name, b.Target, schedule.EveryText(PlanOf(b, nil).Every), KeepOf(b))
+	d.event(c, Info, "backup-schedule-set", b.Name, "the schedule %s backs up to %s every %s, and keeps %s",
+		b.Name, b.Target, schedule.EveryText(PlanOf(b, nil).Every), KeepOf(b))
 	return ok()
 }
 

@@ -75,14 +75,16 @@ func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *p
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
-		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
+		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`",
+			g.Name, g.Volume, shell.Quote(g.Volume))
 	}
 	return nil
 }
 
 // isOnline reports whether a VM is running and is meant to run.
 func isOnline(g *pb.Group) bool {
-	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch && g.Saved == nil
+	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
+		g.Saved == nil
 }
 
 func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.Result {
@@ -100,7 +102,8 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	case !isOnline(g) && !isStopped(g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is %s: a checkpoint can be made only while it runs or is off", g.Name, state)
 	case len(g.Checkpoints.GetList()) >= MaxCheckpoints:
-		return refuse(pb.Code_CODE_REFUSED, "%s has %d checkpoints, which is the limit: delete one with `clusterctl checkpoint delete %s NAME`", g.Name, MaxCheckpoints, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s has %d checkpoints, which is the limit: delete one with `clusterctl checkpoint delete %s NAME`",
+			g.Name, MaxCheckpoints, shell.Quote(g.Name))
 	}
 	var names []string
 	for _, have := range UsableCheckpoints(g.Checkpoints) {
@@ -228,10 +231,12 @@ func (d *Database) checkpointsWarn(c *pb.Command, k *pb.CheckpointsWarn) *pb.Res
 	case g.Checkpoints == nil:
 	case old != nil && !old.Warned:
 		old.Warned = true
-		d.event(c, Warning, "checkpoint-old", g.Name, "the checkpoint %s of %s is more than a week old. Checkpoints take space and slow the disks down: %s", old.Name, g.Name, remedy)
+		d.event(c, Warning, "checkpoint-old", g.Name,
+			"the checkpoint %s of %s is more than a week old. Checkpoints take space and slow the disks down: %s", old.Name, g.Name, remedy)
 	case k.Old == 0:
 		if g.Checkpoints.Large == 0 && k.Large != 0 {
-			d.event(c, Warning, "checkpoints-large", g.Name, "the checkpoints of %s take %d MiB on %s, more than half the size of its disks: %s", g.Name, k.Large>>20, g.Volume, remedy)
+			d.event(c, Warning, "checkpoints-large", g.Name, "the checkpoints of %s take %d MiB on %s, more than half the size of its disks: %s",
+				g.Name, k.Large>>20, g.Volume, remedy)
 		}
 		g.Checkpoints.Large = k.Large
 	}

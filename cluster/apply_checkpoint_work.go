@@ -15,7 +15,8 @@ import (
 
 // mayBeginWork reports whether no other operation is using a VM's disks.
 func mayBeginWork(g *pb.Group) bool {
-	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) && (isOnline(g) || isStopped(g))
+	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) &&
+		(isOnline(g) || isStopped(g))
 }
 
 // workClaimed reports whether a claim blocks the next checkpoint operation on a VM.
@@ -154,7 +155,8 @@ func (d *Database) reverted(c *pb.Command, g *pb.Group, r *pb.CheckpointRequest)
 		return ok()
 	}
 	if res := d.groupDesire(asked, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED}); res.Code != pb.Code_CODE_OK {
-		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after it was reverted to the checkpoint %s: %s", g.Name, to.Name, res.Message)
+		d.event(asked, Warning, "checkpoint-failed", g.Name, "%s stays off after it was reverted to the checkpoint %s: %s",
+			g.Name, to.Name, res.Message)
 	}
 	return ok()
 }
@@ -170,7 +172,8 @@ func (d *Database) checkpointTaken(c *pb.Command, g *pb.Group, k *pb.CheckpointT
 	if k.Memory != nil {
 		with = ", with its memory"
 	}
-	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, Info, "checkpoint-made", g.Name, "the checkpoint %s of %s is made%s", made.Name, g.Name, with)
+	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, Info, "checkpoint-made", g.Name, "the checkpoint %s of %s is made%s",
+		made.Name, g.Name, with)
 	return ok()
 }
 
@@ -207,7 +210,8 @@ func (d *Database) checkpointsEnd(c *pb.Command, k *pb.CheckpointsEnd) *pb.Resul
 		d.failRequest(c, g, k.Fault)
 	case k.Request == 0 && k.Fault != "":
 		if cp.Fault == "" {
-			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is retried every minute: %s", g.Name, k.Fault)
+			d.event(c, Warning, "checkpoint-failed", g.Name, "deleted checkpoints of %s cannot be merged, which is retried every minute: %s",
+				g.Name, k.Fault)
 		}
 		cp.Fault, cp.FaultMs = k.Fault, c.AtMs
 	}

@@ -40,7 +40,8 @@ func otherAccepting(s *pb.State, but uint64) bool {
 // refuseDraining refuses a node as a target if it is drained or being drained.
 func (d *Database) refuseDraining(node uint64) *pb.Result {
 	if n := d.s.Nodes[node]; draining(n) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is being drained and accepts no VMs or volumes: end the drain with `clusterctl node resume %s`", n.Name, shell.Quote(n.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is being drained and accepts no VMs or volumes: end the drain with `clusterctl node resume %s`",
+			n.Name, shell.Quote(n.Name))
 	}
 	return nil
 }
@@ -100,7 +101,8 @@ func (d *Database) nodeDrained(c *pb.Command, k *pb.NodeDrained) *pb.Result {
 		return refuse(pb.Code_CODE_STALE, "%s still has %s", n.Name, strings.Join(left, ", "))
 	}
 	n.Drain.DoneMs, n.Drain.Waits, n.Drain.Setbacks = max(c.AtMs, 1), "", nil
-	d.event(c, Info, "node-drained", n.Name, "%s is drained: nothing runs on it%s%s", n.Name, withNames("moved away: ", slices.Concat(n.Drain.Away, n.Drain.AwayVolumes)), withNames("stopped for the drain: ", n.Drain.Held))
+	d.event(c, Info, "node-drained", n.Name, "%s is drained: nothing runs on it%s%s",
+		n.Name, withNames("moved away: ", slices.Concat(n.Drain.Away, n.Drain.AwayVolumes)), withNames("stopped for the drain: ", n.Drain.Held))
 	return ok()
 }
 
@@ -303,7 +305,8 @@ func (d *Database) startHeldOn(c *pb.Command, n *pb.Node, g *pb.Group, k *pb.Dra
 	d.forgetHeld(g.Name)
 	d.recordStart(g)
 	g.Desire = pb.Desire_DESIRE_STARTED
-	d.event(c, Info, "group-wanted", g.Name, "%s will be started on %s: it was stopped for the drain of %s", g.Name, d.nodeName(k.StartOn), n.Name)
+	d.event(c, Info, "group-wanted", g.Name, "%s will be started on %s: it was stopped for the drain of %s",
+		g.Name, d.nodeName(k.StartOn), n.Name)
 	return ok()
 }
 

@@ -64,12 +64,14 @@ func (d *Database) groupRemove(c *pb.Command, k *pb.GroupRemove) *pb.Result {
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.State != pb.GroupState_GROUP_STATE_OFFLINE:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not off: stop it first", g.Name)
 	case g.Saved != nil && !k.DiscardState:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state", g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it and shut it down first, or discard its saved state with --discard-state",
+			g.Name)
 	}
 	if res := cmp.Or(d.admitAtOnce(c, g.Name, opDelete), refuseReplicated(d.s, g.Name, true)); res != nil {
 		return res
 	}
-	if CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]) { // the checkpoint list must be written to the VM's directory first
+	// the checkpoint list must be written to the VM's directory first
+	if CheckpointsUnsettled(g) && !NobodyReaches(d.s, d.s.Volumes[g.Volume]) {
 		return refuseCheckpointsBusy(d.s, g)
 	}
 	d.freeLUNs(g.Resources...)
@@ -101,12 +103,14 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 	case k.Desire == pb.Desire_DESIRE_STARTED && g.Type == TypeRole && len(g.Resources) == 0:
 		return refuse(pb.Code_CODE_REFUSED, "%s has no resources yet: add some with `clusterctl resource add %s`", g.Name, shell.Quote(g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
-		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`", g.Name, g.Volume, shell.Quote(g.Volume))
+		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`",
+			g.Name, g.Volume, shell.Quote(g.Volume))
 	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && replicaHolds(d.s, g.Name) != "":
 		return refuse(pb.Code_CODE_REFUSED, "%s cannot start: %s", g.Name, replicaHolds(d.s, g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
 		owner := d.nodeName(g.Owner)
-		return refuse(pb.Code_CODE_REFUSED, "%s, the owner of %s, is drained, and no other node can run it: end the drain with `clusterctl node resume %s`", owner, g.Name, shell.Quote(owner))
+		return refuse(pb.Code_CODE_REFUSED, "%s, the owner of %s, is drained, and no other node can run it: "+
+			"end the drain with `clusterctl node resume %s`", owner, g.Name, shell.Quote(owner))
 	}
 	op := opStop
 	if k.Desire == pb.Desire_DESIRE_STARTED {
@@ -298,7 +302,8 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 		if k.Status.Ending == pb.Ending_ENDING_LATE && FormatOf(d.s) >= SizeFormat {
 			level = Warning
 		}
-		d.event(c, level, "group-state", g.Name, "%s is %s on %s%s", g.Name, GroupStateOf(k.Status.State), d.nodeName(g.Owner), withReason(k.Status.Detail))
+		d.event(c, level, "group-state", g.Name, "%s is %s on %s%s", g.Name, GroupStateOf(k.Status.State), d.nodeName(g.Owner),
+			withReason(k.Status.Detail))
 	}
 	switch {
 	case g.Saved == nil:
@@ -324,7 +329,8 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 		return refuse(pb.Code_CODE_STALE, "%s has the saved state %d, not %d", g.Name, g.Saved.GetId(), k.Saved)
 	case k.ShutDown && g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetState() != pb.GroupState_GROUP_STATE_PAUSED:
 		return refuse(pb.Code_CODE_STALE, "%s is %s, and its guest cannot have shut down", g.Name, GroupStateOf(g.Status.GetState()))
-	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
+	case hasProcess(k.Status.State) && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE &&
+		g.Status.Ending != pb.Ending_ENDING_UNKNOWN && FormatOf(d.s) >= MachineFormat:
 		// This report predates the exit of the process. A new process first reports that it is starting.
 		return refuse(pb.Code_CODE_STALE, "%s has ended", g.Name)
 	case k.Status.State == pb.GroupState_GROUP_STATE_STARTING && (g.Checkpoints.GetWork() != 0 || reverting(g)):
@@ -341,7 +347,8 @@ func (d *Database) refuseReport(g *pb.Group, k *pb.GroupReport) *pb.Result {
 
 // hasProcess reports whether a VM in this state has a QEMU process that has finished starting.
 func hasProcess(state pb.GroupState) bool {
-	return state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED || state == pb.GroupState_GROUP_STATE_STOPPING
+	return state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED ||
+		state == pb.GroupState_GROUP_STATE_STOPPING
 }
 
 // pausedForNewReason reports whether a paused VM is now paused for another reason.

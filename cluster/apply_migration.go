@@ -17,7 +17,8 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	}
 	switch {
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: continue it with `clusterctl vm start`, or give it to another node first with `clusterctl vm move`", g.Name)
+		return refuse(pb.Code_CODE_REFUSED,
+			"%s is saved: continue it with `clusterctl vm start`, or give it to another node first with `clusterctl vm move`", g.Name)
 	case migrationOptions(k.Options) != nil:
 		return refuse(pb.Code_CODE_INVALID, "%v", migrationOptions(k.Options))
 	case d.s.Nodes[k.To] == nil:
@@ -29,7 +30,8 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.State != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be live-migrated", g.Name, GroupStateOf(g.Status.State))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be live-migrated",
+			g.Name, GroupStateOf(g.Status.State))
 	}
 	if res := d.refuseDraining(k.To); res != nil {
 		return res
@@ -61,7 +63,8 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	if k.Follow != "" {
 		why = "rule " + k.Follow + " keeps them on the same node"
 	}
-	d.event(c, Info, "migration-started", g.Name, "%s will migrate from %s to %s%s", g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
+	d.event(c, Info, "migration-started", g.Name, "%s will migrate from %s to %s%s",
+		g.Name, d.nodeName(g.Owner), d.nodeName(k.To), withReason(why))
 	d.recordRuleNode(g, k.To)
 	return &pb.Result{Number: g.Migration.Id}
 }
@@ -87,7 +90,8 @@ func (d *Database) migrationBegin(c *pb.Command, k *pb.MigrationBegin) *pb.Resul
 		g.Migration.BegunMs = c.AtMs
 	}
 	g.Migration.Begun = true
-	d.event(c, Info, "migration-begun", g.Name, "%s is migrating from %s to %s", g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
+	d.event(c, Info, "migration-begun", g.Name, "%s is migrating from %s to %s",
+		g.Name, d.nodeName(g.Migration.From), d.nodeName(g.Migration.To))
 	return ok()
 }
 
@@ -103,7 +107,8 @@ func (d *Database) migrationSet(c *pb.Command, k *pb.MigrationSet) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	d.s.Cluster.Migration = set
-	d.event(c, Info, "migration-set", d.s.Cluster.Name, "the migration settings were changed: at most %d outgoing and %d incoming migrations per node at once", MovesOut(d.s), MovesIn(d.s))
+	d.event(c, Info, "migration-set", d.s.Cluster.Name,
+		"the migration settings were changed: at most %d outgoing and %d incoming migrations per node at once", MovesOut(d.s), MovesIn(d.s))
 	return ok()
 }
 
@@ -144,7 +149,8 @@ func (d *Database) endMigration(c *pb.Command, g *pb.Group, level, reason string
 	if !d.up(g.Owner) {
 		outcome = "its source " + d.nodeName(g.Owner) + " is down"
 	}
-	d.event(c, level, "migration-ended", g.Name, "the migration of %s to %s did not succeed, and %s: %s", g.Name, d.nodeName(g.Migration.To), outcome, reason)
+	d.event(c, level, "migration-ended", g.Name, "the migration of %s to %s did not succeed, and %s: %s",
+		g.Name, d.nodeName(g.Migration.To), outcome, reason)
 	d.recordSetback(g, g.Migration.To, reason)
 	d.failTask(g, opMigration, reason)
 	g.Migration = nil

@@ -25,11 +25,13 @@ func (d *Database) nodeAdd(c *pb.Command, k *pb.NodeAdd) *pb.Result {
 	}
 	for _, have := range d.s.Nodes {
 		if have.Name == n.Name || FormatOf(d.s) >= formatNames && strings.EqualFold(have.Name, n.Name) {
-			return refuse(pb.Code_CODE_REFUSED, "node %s is already in the cluster: if it has lost its disk, evict it with `clusterctl node evict %s`, and add it again", have.Name, shell.Quote(have.Name))
+			return refuse(pb.Code_CODE_REFUSED, "node %s is already in the cluster: if it has lost its disk, "+
+				"evict it with `clusterctl node evict %s`, and add it again", have.Name, shell.Quote(have.Name))
 		}
 	}
 	if can, have := FormatOfNode(n), FormatOf(d.s); can < have {
-		return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, and the cluster's is %d: upgrade it, then add it", n.Name, n.Facts.GetVersion(), can, have)
+		return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, "+
+			"and the cluster's is %d: upgrade it, then add it", n.Name, n.Facts.GetVersion(), can, have)
 	}
 	n.Id = d.s.NextNode
 	d.s.NextNode++
@@ -97,7 +99,8 @@ func (d *Database) nodeLeave(c *pb.Command, k *pb.NodeLeave) *pb.Result {
 		n.Leaving = false
 		return ok()
 	case len(d.s.Nodes) == 1:
-		return refuse(pb.Code_CODE_REFUSED, "%s is the last node of the cluster: to dissolve the cluster, stop clusterd and delete its state", n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is the last node of the cluster: to dissolve the cluster, stop clusterd and delete its state",
+			n.Name)
 	case !d.otherRemains(n.Id):
 		return refuse(pb.Code_CODE_REFUSED, "no other node would be up, so %s cannot be removed", n.Name)
 	}
@@ -130,7 +133,8 @@ func CheckHandOver(s *pb.State, node uint64) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Volumes)) {
 		if n := s.Nodes[node]; drained != nil && s.Volumes[name].Coordinator == node && n.GetState() == pb.NodeState_NODE_STATE_UP {
-			return fmt.Errorf("%s cannot be removed, because it coordinates %s and all other nodes are drained: run `clusterctl node resume %s` first", n.Name, name, shell.Quote(drained.Name))
+			return fmt.Errorf("%s cannot be removed, because it coordinates %s and all other nodes are drained: "+
+				"run `clusterctl node resume %s` first", n.Name, name, shell.Quote(drained.Name))
 		}
 	}
 	return nil

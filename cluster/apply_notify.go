@@ -20,7 +20,8 @@ func (d *Database) notifyAdd(c *pb.Command, k *pb.NotifyAdd) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	if len(d.s.Notify) >= maxNotifyTargets {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d notification targets, which is the limit: remove one with `clusterctl notify remove`", len(d.s.Notify))
+		return refuse(pb.Code_CODE_REFUSED, "there are %d notification targets, which is the limit: remove one with `clusterctl notify remove`",
+			len(d.s.Notify))
 	}
 	if d.s.Notify == nil {
 		d.s.Notify = map[string]*pb.NotifyTarget{}

@@ -50,10 +50,12 @@ func (d *Database) peerAdd(c *pb.Command, k *pb.PeerAdd) *pb.Result {
 	case p.Name == d.s.Cluster.Name:
 		return refuse(pb.Code_CODE_REFUSED, "both clusters are named %s: rename one with `clusterctl cluster rename`", p.Name)
 	case was == nil && len(d.s.Peers) >= maxPeers:
-		return refuse(pb.Code_CODE_REFUSED, "the cluster has %d peers, which is the limit: remove one with `clusterctl replica peer remove`", maxPeers)
+		return refuse(pb.Code_CODE_REFUSED, "the cluster has %d peers, which is the limit: remove one with `clusterctl replica peer remove`",
+			maxPeers)
 	case k.Secret == nil:
 	case invited.GetPeer().GetId() != p.Id || !bytes.Equal(invited.GetSecret(), k.Secret) || c.AtMs > invited.GetUntilMs():
-		return refuse(pb.Code_CODE_REFUSED, "the enrolment line was already used, or has expired: get a new one with `clusterctl replica peer enroll`")
+		return refuse(pb.Code_CODE_REFUSED,
+			"the enrolment line was already used, or has expired: get a new one with `clusterctl replica peer enroll`")
 	default:
 		p.OwnKey, p.Volume, d.s.Invitation = invited.Peer.OwnKey, invited.Peer.Volume, nil
 	}
@@ -78,7 +80,8 @@ func (d *Database) peerSet(c *pb.Command, k *pb.PeerSet) *pb.Result {
 	case p == nil:
 		return noPeer(k.Name)
 	case k.GetBandwidth() > maxRate || k.GetBandwidth() != 0 && k.GetBandwidth() < MinPeerBandwidth:
-		return refuse(pb.Code_CODE_INVALID, "the bandwidth must be between %d and %d bytes a second, or 0 for no limit", MinPeerBandwidth, uint64(maxRate))
+		return refuse(pb.Code_CODE_INVALID, "the bandwidth must be between %d and %d bytes a second, or 0 for no limit",
+			MinPeerBandwidth, uint64(maxRate))
 	}
 	if len(k.Addresses) > 0 {
 		p.Addresses = k.Addresses
@@ -100,7 +103,8 @@ func (d *Database) peerRemove(c *pb.Command, k *pb.PeerRemove) *pb.Result {
 	}
 	for _, st := range Standings(d.s, k.Name) {
 		if st.Role != ended {
-			return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`", st.Machine, k.Name, shell.Quote(st.Machine))
+			return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`",
+				st.Machine, k.Name, shell.Quote(st.Machine))
 		}
 	}
 	maps.DeleteFunc(d.s.Replicas, func(_ string, r *pb.Replica) bool { return r.Peer == k.Name })
@@ -194,7 +198,8 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 		return noPeer(k.Peer)
 	case k.ByPerson:
 		p.Unconfirmed = 0
-		d.event(c, Warning, "peer-confirmed", p.Name, "VMs that are replicated to %s may start, although it was not asked whether it runs them", p.Name)
+		d.event(c, Warning, "peer-confirmed", p.Name, "VMs that are replicated to %s may start, although it was not asked whether it runs them",
+			p.Name)
 		return ok()
 	case k.Silent != "" && p.Silent == "":
 		p.Silent, p.SilentMs = k.Silent, c.AtMs
@@ -227,11 +232,13 @@ func (d *Database) applyPeerStatus(c *pb.Command, r *pb.Replica, theirs *pb.Repl
 	}
 	d.s.Replicas[r.Machine] = next
 	if next.Conflict && !r.Conflict {
-		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the cluster whose data you want to discard, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
+		d.event(c, Error, "replica-conflict", r.Machine, "%s was failed over in both clusters. Stop it in the cluster whose data you want to "+
+			"discard, and run `clusterctl replica failover %s --force` in the other", r.Machine, shell.Quote(r.Machine))
 	}
 	if next.Role == standby && r.Role != standby {
 		next.SinceMs, next.Late = c.AtMs, false
-		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. Its disks here keep the unreplicated data until the VM is failed back", r.Machine, r.Peer)
+		d.event(c, Error, "replica-taken", r.Machine, "%s was failed over to the cluster %s, so it stays off here. "+
+			"Its disks here keep the unreplicated data until the VM is failed back", r.Machine, r.Peer)
 		d.backupsFollowFailover(c, r.Machine)
 		d.standDown(c, r)
 	}

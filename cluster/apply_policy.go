@@ -66,7 +66,8 @@ func (d *Database) groupPolicySet(c *pb.Command, k *pb.GroupPolicySet) *pb.Resul
 	}
 	for _, node := range d.nodesOf(g) {
 		if len(next.Possible) > 0 && !slices.Contains(next.Possible, node) {
-			return refuse(pb.Code_CODE_REFUSED, "%s runs on %s, or is moving there, which would no longer be a possible owner: move it first", g.Name, d.nodeName(node))
+			return refuse(pb.Code_CODE_REFUSED, "%s runs on %s, or is moving there, which would no longer be a possible owner: move it first",
+				g.Name, d.nodeName(node))
 		}
 	}
 	if res := d.refuseUnsatisfiable(g, next.Possible); res != nil {

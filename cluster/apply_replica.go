@@ -52,7 +52,8 @@ func (d *Database) withReplica(machine string, do func(*pb.Replica) *pb.Result) 
 // at the other site may be removed.
 func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 	if r := s.Replicas[name]; Sends(r) || r.GetRole() == standby && !removes {
-		return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`", name, r.Peer, shell.Quote(name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is replicated with %s: end that first with `clusterctl replica disable %s`",
+			name, r.Peer, shell.Quote(name))
 	}
 	return nil
 }
@@ -60,9 +61,11 @@ func refuseReplicated(s *pb.State, name string, removes bool) *pb.Result {
 func refuseTimes(everyMS, keepMS int64) *pb.Result {
 	switch {
 	case everyMS < MinReplicaEvery.Milliseconds() || everyMS > MaxReplicaEvery.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "a VM cannot be replicated every %d s: choose a time from %v to %v", everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
+		return refuse(pb.Code_CODE_INVALID, "a VM cannot be replicated every %d s: choose a time from %v to %v",
+			everyMS/1000, MinReplicaEvery, MaxReplicaEvery)
 	case keepMS < 0 || keepMS > MaxReplicaKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "the restore points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
+		return refuse(pb.Code_CODE_INVALID,
+			"the restore points of a replica cannot be kept for %d h: choose up to 7 days, and use backups for more", keepMS/3600_000)
 	}
 	return nil
 }
@@ -148,7 +151,8 @@ func (d *Database) replicaDue(c *pb.Command, r *pb.Replica) *pb.Result {
 func (d *Database) replicaLate(c *pb.Command, r *pb.Replica) *pb.Result {
 	if lag, limit := ReplicaLag(r, c.AtMs); lag > limit && !r.Late {
 		r.Late = true
-		d.event(c, Error, "replica-late", r.Machine, "the replica of %s is %v behind%s", r.Machine, lag.Round(time.Second), withReason(cmp.Or(r.Fault, d.s.Peers[r.Peer].GetSilent())))
+		d.event(c, Error, "replica-late", r.Machine, "the replica of %s is %v behind%s",
+			r.Machine, lag.Round(time.Second), withReason(cmp.Or(r.Fault, d.s.Peers[r.Peer].GetSilent())))
 	}
 	return ok()
 }
@@ -227,7 +231,8 @@ func (d *Database) replicaLeave(c *pb.Command, r *pb.Replica, k *pb.ReplicaLeave
 	case k.Cancel != "":
 		if r.Role == leaving {
 			r.Role, r.Final = primary, false
-			d.event(c, Warning, "replica-stays", r.Machine, "%s stays in this cluster, because its failover to %s has failed: %s", r.Machine, r.Peer, k.Cancel)
+			d.event(c, Warning, "replica-stays", r.Machine, "%s stays in this cluster, because its failover to %s has failed: %s",
+				r.Machine, r.Peer, k.Cancel)
 			if r.Ran {
 				d.groupDesire(c, &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED})
 			}
@@ -261,7 +266,8 @@ func (d *Database) replicaTake(c *pb.Command, r *pb.Replica, k *pb.ReplicaTake) 
 	}
 	d.aliveNow(c)
 	d.s.Replicas[r.Machine] = &pb.Replica{
-		Machine: r.Machine, Peer: r.Peer, Role: primary, Generation: r.Generation + 1, EveryMs: r.EveryMs, KeepMs: r.KeepMs, SinceMs: c.AtMs, Decided: d.s.Peers[r.Peer].GetUnconfirmed(),
+		Machine: r.Machine, Peer: r.Peer, Role: primary, Generation: r.Generation + 1, EveryMs: r.EveryMs, KeepMs: r.KeepMs, SinceMs: c.AtMs,
+		Decided:       d.s.Peers[r.Peer].GetUnconfirmed(),
 		PeerScheduled: r.PeerScheduled,
 	}
 	level, how := Info, "without loss"

@@ -82,13 +82,15 @@ func (d *Database) resourceSet(c *pb.Command, k *pb.ResourceSet) *pb.Result {
 	}
 	if !k.Add {
 		if fixed := changesFixed(g.Resources[i], next); fixed != "" {
-			return refuse(pb.Code_CODE_REFUSED, "%s of %s cannot be changed after it was added: add another resource with `clusterctl resource add %s`, and copy the data to it", fixed, next.Name, shell.Quote(g.Name))
+			return refuse(pb.Code_CODE_REFUSED, "%s of %s cannot be changed after it was added: "+
+				"add another resource with `clusterctl resource add %s`, and copy the data to it", fixed, next.Name, shell.Quote(g.Name))
 		}
 	}
 	// A resource's policy may change at any time, but its settings and dependencies only while the group is
 	// off.
 	if !k.Add && !isSettledOff(g) && (len(want.Settings) > 0 || slices.Contains(k.Fields, "needs")) {
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`; the check and restart settings of %s can be changed at any time", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name), next.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`; the check and restart settings of %s can "+
+			"be changed at any time", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name), next.Name)
 	}
 	if lun := LUNOf(d.s, next); lun != nil && k.Add {
 		if res := d.checkDiskClaim(lun, k.Claim); res != nil {
@@ -167,7 +169,9 @@ func (d *Database) checkResource(g *pb.Group, r *pb.Resource, all []*pb.Resource
 	}
 	errs = append(errs, resources.CheckNeeds(parts))
 	p := r.GetPolicy()
-	for what, ms := range map[string]int64{"looks-alive": p.GetLooksAliveMs(), "is-alive": p.GetIsAliveMs(), "timeout": p.GetTimeoutMs(), "period": p.GetRestartPeriodMs()} {
+	for what, ms := range map[string]int64{
+		"looks-alive": p.GetLooksAliveMs(), "is-alive": p.GetIsAliveMs(), "timeout": p.GetTimeoutMs(), "period": p.GetRestartPeriodMs(),
+	} {
 		if span := time.Duration(ms) * time.Millisecond; ms != 0 && (span < minCheck || span > maxSpan) {
 			errs = append(errs, fmt.Errorf("%s is %v at least and %v at most, not %v", what, minCheck, maxSpan, span))
 		}
@@ -196,7 +200,8 @@ func (d *Database) checkUses(g *pb.Group, r *pb.Resource, all []*pb.Resource, ty
 			continue
 		}
 		if group, other := d.conflicting(g, r, s); other != "" {
-			return fmt.Errorf("%s=%s belongs to the resource %s of %s: change that one with `clusterctl resource set %s %s`, or choose another %s", s.Name, value, other, group, shell.Quote(group), shell.Quote(other), s.Name)
+			return fmt.Errorf("%s=%s belongs to the resource %s of %s: change that one with `clusterctl resource set %s %s`, or choose another %s",
+				s.Name, value, other, group, shell.Quote(group), shell.Quote(other), s.Name)
 		}
 		var err error
 		switch s.Use {
@@ -365,11 +370,13 @@ func (d *Database) resourceRemove(c *pb.Command, k *pb.ResourceRemove) *pb.Resul
 	case i < 0:
 		return notFound("resource of "+g.Name, k.Name)
 	case !isSettledOff(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is %s: stop it first with `clusterctl group stop %s`",
+			g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
 	}
 	for _, r := range g.Resources {
 		if needs(r, k.Name) {
-			return refuse(pb.Code_CODE_REFUSED, "%s needs %s: change that first with `clusterctl resource set %s %s --needs`", r.Name, k.Name, shell.Quote(g.Name), shell.Quote(r.Name))
+			return refuse(pb.Code_CODE_REFUSED, "%s needs %s: change that first with `clusterctl resource set %s %s --needs`",
+				r.Name, k.Name, shell.Quote(g.Name), shell.Quote(r.Name))
 		}
 	}
 	d.freeLUNs(g.Resources[i])

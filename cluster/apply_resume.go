@@ -27,7 +27,9 @@ func (d *Database) nodeResume(c *pb.Command, k *pb.NodeResume) *pb.Result {
 		d.startAfterDrain(c, n, name)
 	}
 	away := slices.DeleteFunc(was.Away, func(name string) bool { return d.s.Groups[name] == nil || d.s.Groups[name].Owner == n.Id })
-	volumes := slices.DeleteFunc(was.AwayVolumes, func(name string) bool { return d.s.Volumes[name] == nil || d.s.Volumes[name].Coordinator == n.Id })
+	volumes := slices.DeleteFunc(was.AwayVolumes, func(name string) bool {
+		return d.s.Volumes[name] == nil || d.s.Volumes[name].Coordinator == n.Id
+	})
 	all := slices.Concat(away, volumes)
 	if k.Failback && len(all) > 0 {
 		n.Returning = &pb.Returning{SinceMs: max(c.AtMs, 1), Groups: away, Volumes: volumes}
@@ -65,6 +67,7 @@ func (d *Database) nodeReturned(c *pb.Command, k *pb.NodeReturned) *pb.Result {
 	if len(k.Stay) > 0 {
 		level = Warning
 	}
-	d.event(c, level, "node-returned", n.Name, "the return of VMs and volumes to %s has ended%s", n.Name, withNames("these stay on the nodes that have them now: ", k.Stay))
+	d.event(c, level, "node-returned", n.Name, "the return of VMs and volumes to %s has ended%s",
+		n.Name, withNames("these stay on the nodes that have them now: ", k.Stay))
 	return ok()
 }

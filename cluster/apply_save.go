@@ -44,7 +44,8 @@ func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
 	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
-		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be saved", g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be saved",
+			g.Name, GroupStateOf(g.Status.GetState()))
 	}
 	return nil
 }
@@ -192,7 +193,9 @@ func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why s
 		d.changeOwner(c, g, from, g.NotSaved)
 	case useless:
 		g.Saved.Fault, g.Desire, g.HardStop = why, pb.Desire_DESIRE_STOPPED, false
-		d.event(c, Error, "group-state-refused", g.Name, "the saved state of %s cannot be used, and is kept: %s. Try again with `clusterctl vm start %s`, or discard it with `clusterctl vm discard-state %s` to start from the disk", g.Name, why, shell.Quote(g.Name), shell.Quote(g.Name))
+		d.event(c, Error, "group-state-refused", g.Name,
+			"the saved state of %s cannot be used, and is kept: %s. Try again with `clusterctl vm start %s`, "+
+				"or discard it with `clusterctl vm discard-state %s` to start from the disk", g.Name, why, shell.Quote(g.Name), shell.Quote(g.Name))
 	}
 }
 
@@ -200,7 +203,8 @@ func (d *Database) restoreFailed(c *pb.Command, g *pb.Group, useless bool, why s
 // process with its memory ended before it was reported to run.
 func (d *Database) recordColdStart(c *pb.Command, g *pb.Group) {
 	if g.Resumed != 0 {
-		d.event(c, Warning, "group-state-lost", g.Name, "%s starts from its disk, as after a loss of power: its saved state was already used, and the process that used it has ended", g.Name)
+		d.event(c, Warning, "group-state-lost", g.Name,
+			"%s starts from its disk, as after a loss of power: its saved state was already used, and the process that used it has ended", g.Name)
 	}
 	g.Resumed = 0
 }
@@ -253,7 +257,8 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	case g.Type == TypeCluster:
 		return refuseCluster(g)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || !isStopped(g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running VM with `clusterctl live-migrate %s`", g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is not off (it is %s): move a running VM with `clusterctl live-migrate %s`",
+			g.Name, GroupStateOf(g.Status.GetState()), shell.Quote(g.Name))
 	case copyingStorage(g):
 		return d.admit(c, g.Name, opMigration)
 	case k.To == 0:

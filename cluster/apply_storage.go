@@ -63,9 +63,11 @@ func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 		}
 		return ok()
 	case disk.Role != pb.DiskRole_DISK_ROLE_AVAILABLE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)", disk.Name, RoleOf(disk.Role))
+		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)",
+			disk.Name, RoleOf(disk.Role))
 	case old != nil && old.Node != k.Claim.Node && d.up(old.Node):
-		return refuse(pb.Code_CODE_REFUSED, "%s is being prepared by %s, as %s: wait until that has finished", disk.Name, d.nodeName(old.Node), old.Purpose)
+		return refuse(pb.Code_CODE_REFUSED, "%s is being prepared by %s, as %s: wait until that has finished",
+			disk.Name, d.nodeName(old.Node), old.Purpose)
 	}
 	disk.Claim = k.Claim
 	return ok()
@@ -74,7 +76,8 @@ func (d *Database) diskClaim(_ *pb.Command, k *pb.DiskClaim) *pb.Result {
 // checkDiskClaim refuses the use of a claimed disk unless the command has the current claim.
 func (d *Database) checkDiskClaim(disk *pb.Disk, claim uint64) *pb.Result {
 	if have := disk.GetClaim(); have.GetId() != claim {
-		return refuse(pb.Code_CODE_REFUSED, "%s was claimed meanwhile by %s, as %s: see `clusterctl disk list`, and try again", disk.Name, d.nodeName(have.GetNode()), have.GetPurpose())
+		return refuse(pb.Code_CODE_REFUSED, "%s was claimed meanwhile by %s, as %s: see `clusterctl disk list`, and try again",
+			disk.Name, d.nodeName(have.GetNode()), have.GetPurpose())
 	}
 	return nil
 }
@@ -170,7 +173,8 @@ func (d *Database) witnessDropped(c *pb.Command, k *pb.WitnessDropped) *pb.Resul
 
 func (d *Database) csvEnable(c *pb.Command, k *pb.CsvEnable) *pb.Result {
 	if !k.Enabled && len(d.s.Volumes) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "shared volumes cannot be disabled while %d exist: remove them first with `clusterctl csv remove`", len(d.s.Volumes))
+		return refuse(pb.Code_CODE_REFUSED, "shared volumes cannot be disabled while %d exist: remove them first with `clusterctl csv remove`",
+			len(d.s.Volumes))
 	}
 	if d.s.Cluster.CsvEnabled != k.Enabled {
 		d.s.Cluster.CsvEnabled = k.Enabled
@@ -191,7 +195,8 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	case disk == nil:
 		return notFound("disk", k.Disk)
 	case disk.Role != pb.DiskRole_DISK_ROLE_AVAILABLE:
-		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)", disk.Name, RoleOf(disk.Role))
+		return refuse(pb.Code_CODE_REFUSED, "%s is already in use, as %s: choose an available disk (`clusterctl disk list`)",
+			disk.Name, RoleOf(disk.Role))
 	case d.s.Nodes[k.Coordinator] == nil:
 		return refuse(pb.Code_CODE_NOT_FOUND, "there is no node %d", k.Coordinator)
 	}
@@ -207,7 +212,9 @@ func (d *Database) volumeAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	}
 	disk.Role, disk.Claim = pb.DiskRole_DISK_ROLE_VOLUME, nil
 	// The node that adds a volume has formatted its disk.
-	d.s.Volumes[name] = &pb.Volume{Name: name, Disk: k.Disk, Path: "/ClusterStorage/" + name, Coordinator: k.Coordinator, Epoch: max(k.Epoch, 1), Formatted: true}
+	d.s.Volumes[name] = &pb.Volume{
+		Name: name, Disk: k.Disk, Path: "/ClusterStorage/" + name, Coordinator: k.Coordinator, Epoch: max(k.Epoch, 1), Formatted: true,
+	}
 	d.event(c, Info, "volume-added", name, "%s is on %s, coordinated by %s", name, disk.Name, d.nodeName(k.Coordinator))
 	return &pb.Result{Message: name}
 }
@@ -257,7 +264,8 @@ func (d *Database) volumeAssign(c *pb.Command, k *pb.VolumeAssign) *pb.Result {
 		}
 	}
 	if leftKey(v, v.Coordinator) {
-		return refuse(pb.Code_CODE_REFUSED, "%s coordinated %s, and its key has not been removed from the LUN yet", d.nodeName(v.Coordinator), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s coordinated %s, and its key has not been removed from the LUN yet",
+			d.nodeName(v.Coordinator), v.Name)
 	}
 	level := d.warningUnlessPlanned(stoppedAsPlanned(d.s.Nodes[v.Coordinator]))
 	d.recordVolumeMove(v.Name, v.Coordinator, k.To)

@@ -62,7 +62,8 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 	case busy != nil:
 		return busy
 	case g.Saved != nil:
-		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
+		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`",
+			g.Name, shell.Quote(g.Name))
 	case k.To == g.Volume:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, k.To)
 	case wantsClosed(to):
@@ -74,7 +75,8 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 	case to.Status[g.Owner].GetState() != "direct" && to.Status[g.Owner].GetState() != "redirected":
 		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, and it owns %s", d.nodeName(g.Owner), k.To, g.Name)
 	case !isStopped(g) && !hasMovableProcess(d.s, g):
-		return refuse(pb.Code_CODE_REFUSED, "%s is %s: it can be moved to another volume only while it runs or is off", g.Name, GroupStateOf(g.Status.GetState()))
+		return refuse(pb.Code_CODE_REFUSED, "%s is %s: it can be moved to another volume only while it runs or is off",
+			g.Name, GroupStateOf(g.Status.GetState()))
 	}
 	d.s.NextMigration++
 	g.StorageMove = &pb.StorageMove{

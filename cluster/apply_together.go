@@ -27,7 +27,8 @@ func (d *Database) refuseRule(a *pb.Affinity) *pb.Result {
 		return d.refuseViolatedApart(a)
 	}
 	if !d.commonOwner(a, "", nil) {
-		return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none is a possible owner of all of %s", a.Name, strings.Join(a.Groups, ", "))
+		return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none is a possible owner of all of %s",
+			a.Name, strings.Join(a.Groups, ", "))
 	}
 	if where := Broken(d.s, a); where != "" {
 		return refuse(pb.Code_CODE_REFUSED, "they run on different nodes (%s): move them to the same node first", where)
@@ -56,7 +57,8 @@ func (d *Database) commonOwner(a *pb.Affinity, name string, possible []uint64) b
 func (d *Database) refuseUnsatisfiable(g *pb.Group, possible []uint64) *pb.Result {
 	for _, r := range relationsOf(d.s, g.Name) {
 		if together(r.rule) && !d.commonOwner(r.rule, g.Name, possible) {
-			return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none would be a possible owner of all of %s", r.rule.Name, strings.Join(r.rule.Groups, ", "))
+			return refuse(pb.Code_CODE_REFUSED, "no node could satisfy rule %s, because none would be a possible owner of all of %s",
+				r.rule.Name, strings.Join(r.rule.Groups, ", "))
 		}
 	}
 	return nil
@@ -73,7 +75,8 @@ func (d *Database) refuseFollowers(g *pb.Group, to uint64) *pb.Result {
 	p.with.addFollowers(rules, g, &p.nodes[at])
 	if c := p.nodes[at]; len(c.With) > 0 {
 		if place := resources.Place(needOf(g), []resources.Candidate{c}); place.Node == 0 {
-			return refuse(pb.Code_CODE_REFUSED, "%s cannot move to %s, because %s would follow it: %s", g.Name, d.nodeName(to), strings.Join(c.With, ", "), place.Rejected[0].Why)
+			return refuse(pb.Code_CODE_REFUSED, "%s cannot move to %s, because %s would follow it: %s",
+				g.Name, d.nodeName(to), strings.Join(c.With, ", "), place.Rejected[0].Why)
 		}
 	}
 	return nil

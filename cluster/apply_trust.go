@@ -31,7 +31,9 @@ func (d *Database) authorityAdd(c *pb.Command, k *pb.AuthorityAdd) *pb.Result {
 		if len(k.Replaces) == 0 {
 			return refuse(pb.Code_CODE_INVALID, "the command to replace the CA has no CA ID")
 		}
-		t.Authorities, t.NextAuthority = []*pb.Authority{{Id: 1, Certificate: k.Replaces, SinceMs: d.s.Cluster.CreatedMs, Shown: true, Unlisted: true}}, 2
+		t.Authorities, t.NextAuthority = []*pb.Authority{
+			{Id: 1, Certificate: k.Replaces, SinceMs: d.s.Cluster.CreatedMs, Shown: true, Unlisted: true},
+		}, 2
 	case 1:
 	default:
 		newest := t.Authorities[len(t.Authorities)-1]

@@ -35,7 +35,8 @@ func (d *Database) administratorAdd(c *pb.Command, k *pb.AdministratorAdd) *pb.R
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(b *pb.Administrator) bool { return b.RevokedMs != 0 })
 	}
 	if len(t.Administrators) >= maxAdministrators {
-		return refuse(pb.Code_CODE_REFUSED, "%d certificates of users are valid, which is the limit: revoke some with `clusterctl user revoke`", len(t.Administrators))
+		return refuse(pb.Code_CODE_REFUSED, "%d certificates of users are valid, which is the limit: revoke some with `clusterctl user revoke`",
+			len(t.Administrators))
 	}
 	a.SinceMs = c.AtMs
 	t.Administrators = append(t.Administrators, a)
@@ -55,7 +56,8 @@ func (d *Database) checkUserRole(c *pb.Command, a *pb.Administrator) *pb.Result 
 	}
 	for _, b := range d.trust().Administrators {
 		if b.User == a.User && b.Role != a.Role && b.RevokedMs == 0 && b.UntilMs >= c.AtMs {
-			return refuse(pb.Code_CODE_REFUSED, "%s has the role %s: to give the user another one, revoke that first with `clusterctl user revoke`", a.User, UserRoleWord(b.Role))
+			return refuse(pb.Code_CODE_REFUSED, "%s has the role %s: to give the user another one, revoke that first with `clusterctl user revoke`",
+				a.User, UserRoleWord(b.Role))
 		}
 	}
 	return nil

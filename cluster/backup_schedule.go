@@ -27,7 +27,10 @@ func PlanOf(b *pb.BackupSchedule, zones Zones) schedule.Plan {
 // KeepOf returns the retention policy of a backup schedule.
 func KeepOf(b *pb.BackupSchedule) schedule.Keep {
 	k := b.Keep
-	return schedule.Keep{Last: int(k.GetLast()), Hours: int(k.GetHours()), Days: int(k.GetDays()), Weeks: int(k.GetWeeks()), Months: int(k.GetMonths()), Years: int(k.GetYears())}
+	return schedule.Keep{
+		Last: int(k.GetLast()), Hours: int(k.GetHours()), Days: int(k.GetDays()), Weeks: int(k.GetWeeks()), Months: int(k.GetMonths()),
+		Years: int(k.GetYears()),
+	}
 }
 
 // Covers reports whether a schedule backs a group up.

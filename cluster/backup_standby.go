@@ -43,7 +43,8 @@ func (d *Database) getsNoBackups(g *pb.Group) bool {
 
 // outageUnknown reports whether a new leader has yet to record if the cluster was down, so that a VM which is off may be stale.
 func (d *Database) outageUnknown(g *pb.Group, j *pb.BackupJob) bool {
-	return FormatOf(d.s) >= IdentityFormat && !IsReplicaTarget(j.Target) && isStopped(g) && Sends(d.s.Replicas[g.Name]) && d.s.Alive.GetTerm() != d.term
+	return FormatOf(d.s) >= IdentityFormat && !IsReplicaTarget(j.Target) && isStopped(g) && Sends(d.s.Replicas[g.Name]) &&
+		d.s.Alive.GetTerm() != d.term
 }
 
 // isScheduled reports whether a schedule covers the VM of a name, or would if the cluster had it.

@@ -10,7 +10,11 @@ import (
 )
 
 func (s *site) scheduleBackups() {
-	s.must(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/nas"}}}})
+	s.must(&pb.Command{
+		Kind: &pb.Command_BackupTargetSet{
+			BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/nas"}},
+		},
+	})
 	schedule := &pb.BackupSchedule{Name: "hourly", Target: "nas", EveryMs: time.Hour.Milliseconds()}
 	s.must(s.at(&pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: schedule}}}))
 }

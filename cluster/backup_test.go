@@ -11,7 +11,11 @@ import (
 // withTarget returns the database of twoVolumes with the backup target nas.
 func withTarget(t *testing.T) *db {
 	d := twoVolumes(t)
-	d.must(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/mnt/nas"}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_BackupTargetSet{
+			BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: "nas", Directory: "/mnt/nas"}},
+		},
+	})
 	return d
 }
 
@@ -20,7 +24,11 @@ func askBackup(machines ...string) *pb.Command {
 }
 
 func beginBackup(a RunBackup) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{Machine: a.Group, Job: a.Job, Epoch: a.Epoch, Attempts: a.Attempts, Off: a.Off}}}
+	return &pb.Command{
+		Kind: &pb.Command_BackupBegin{
+			BackupBegin: &pb.BackupBegin{Machine: a.Group, Job: a.Job, Epoch: a.Epoch, Attempts: a.Attempts, Off: a.Off},
+		},
+	}
 }
 
 // endAttempt ends the backup attempt of sql.
@@ -86,7 +94,10 @@ func TestBackupResumesAfterFailoverWithTheSameRestorePoint(t *testing.T) {
 	attempt := d.must(beginBackup(first)).Number
 	d.refused(beginBackup(first), "has already advanced")
 	id := d.s.Groups["sql"].Backups.Jobs[0].PointId
-	for _, c := range []*pb.Command{down(2, 1), proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""), proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"), assign(1, 1), status(1, 2, pb.GroupState_GROUP_STATE_ONLINE)} {
+	for _, c := range []*pb.Command{
+		down(2, 1), proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""), proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"), assign(1, 1),
+		status(1, 2, pb.GroupState_GROUP_STATE_ONLINE),
+	} {
 		d.must(c)
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_BackupEnd{BackupEnd: &pb.BackupEnd{Machine: "sql", Attempt: attempt, Epoch: 1}}}, "epoch")
@@ -119,7 +130,9 @@ func TestBackupFailsAfterItsRetries(t *testing.T) {
 func TestFewBackupsRunAtOnce(t *testing.T) {
 	d := withTarget(t)
 	for _, name := range []string{"a", "b", "c"} {
-		d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: 2}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: 2}}},
+		})
 	}
 	d.must(askBackup())
 	acts := d.storageActs(2, running)
@@ -136,7 +149,8 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	if a := d.s.Groups["a"].Backups.Attempt; a.Interrupted != "it is being started" {
 		t.Errorf("attempt = %v, want interrupted by the start", a)
 	}
-	if n := d.must(&pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{}}}).Number; n != 4 || !CaptureOpen(d.s.Groups["b"]) {
+	if n := d.must(&pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{}}}).Number; n != 4 ||
+		!CaptureOpen(d.s.Groups["b"]) {
 		t.Errorf("%d were cancelled; b has %v", n, d.s.Groups["b"].Backups)
 	}
 }
@@ -158,14 +172,17 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 		}
 	}
 	jobs := func() int { return len(d.s.Groups["sql"].GetBackups().GetJobs()) }
-	d.must(&pb.Command{AtMs: at(1, 12).UnixMilli(), Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
-		Name: "nightly", Target: "nas", EveryMs: 86_400_000, WindowFrom: 22 * 60, WindowUntil: 5 * 60,
-	}}}})
+	d.must(&pb.Command{
+		AtMs: at(1, 12).UnixMilli(), Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
+			Name: "nightly", Target: "nas", EveryMs: 86_400_000, WindowFrom: 22 * 60, WindowUntil: 5 * 60,
+		}}},
+	})
 	d.refused(&pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: "nas"}}}, "remove it first")
 	if step(at(1, 21)) != 0 || step(at(1, 22)) != 1 || jobs() != 1 {
 		t.Fatalf("%d jobs in the first night", jobs())
 	}
-	if step(at(2, 5)); jobs() != 0 || !strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
+	if step(at(2, 5)); jobs() != 0 ||
+		!strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
 		t.Fatalf("newest event = %q, want backup-missed and no jobs", d.newestEvent())
 	}
 	if step(at(4, 23)) != 2 || jobs() != 1 || !strings.Contains(d.newestEvent(), "missed its backup of 2026-05-03 22:00 UTC") {
@@ -182,7 +199,9 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
 		t.Errorf("overdue: %v", late)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Target: "nas", Point: "p", Damage: "a checksum"}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Target: "nas", Point: "p", Damage: "a checksum"}},
+	})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 1 {
 		t.Error("a damaged restore point is considered recent")
 	}

@@ -117,7 +117,8 @@ func BalanceAfter(set *pb.BalanceSettings) time.Duration {
 }
 
 var measures = map[pb.BalanceMeasure]resources.Measure{
-	pb.BalanceMeasure_BALANCE_MEASURE_PROCESSOR: resources.Processor, pb.BalanceMeasure_BALANCE_MEASURE_MEMORY: resources.Memory, pb.BalanceMeasure_BALANCE_MEASURE_PRESSURE: resources.Pressure,
+	pb.BalanceMeasure_BALANCE_MEASURE_PROCESSOR: resources.Processor, pb.BalanceMeasure_BALANCE_MEASURE_MEMORY: resources.Memory,
+	pb.BalanceMeasure_BALANCE_MEASURE_PRESSURE: resources.Pressure,
 }
 
 // ParseBalanceRules parses load-balancing rules, one per line (resources.ParseRules).
@@ -137,7 +138,10 @@ func ParseBalanceRules(text string) ([]*pb.BalanceRule, error) {
 }
 
 func ruleOf(r *pb.BalanceRule) resources.Rule {
-	return resources.Rule{Name: r.Name, Machines: r.Machines, Measure: measures[r.Measure], Under: r.Under, Percent: r.Percent, For: time.Duration(r.ForMs) * time.Millisecond, Class: r.Class}
+	return resources.Rule{
+		Name: r.Name, Machines: r.Machines, Measure: measures[r.Measure], Under: r.Under, Percent: r.Percent,
+		For: time.Duration(r.ForMs) * time.Millisecond, Class: r.Class,
+	}
 }
 
 // BalanceRuleOf formats a load-balancing rule in the syntax of ParseBalanceRules.
@@ -167,7 +171,8 @@ func (d *Database) balanceSet(c *pb.Command, k *pb.BalanceSet) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
 	d.s.Cluster.Balance = next
-	d.event(c, Info, "balance-set", d.s.Cluster.Name, "the load-balancing settings were changed, the level is %s: %s", BalanceLevelOf(next.Level), strings.Join(k.Fields, ", "))
+	d.event(c, Info, "balance-set", d.s.Cluster.Name, "the load-balancing settings were changed, the level is %s: %s",
+		BalanceLevelOf(next.Level), strings.Join(k.Fields, ", "))
 	return ok()
 }
 
@@ -230,7 +235,8 @@ func classesWords(classes []string) string {
 // balancedLately reports whether a VM was moved to balance the load within the last
 // BalancedFor.
 func balancedLately(g *pb.Group, nowMs int64) bool {
-	return !mutant.On("balanced again at once") && g.BalancedMs != 0 && max(nowMs-g.BalancedMs, g.BalancedMs-nowMs) < BalancedFor.Milliseconds()
+	return !mutant.On("balanced again at once") && g.BalancedMs != 0 &&
+		max(nowMs-g.BalancedMs, g.BalancedMs-nowMs) < BalancedFor.Milliseconds()
 }
 
 // refuseBalance refuses a load-balancing migration that is not allowed now, and records an allowed one. It
@@ -242,7 +248,8 @@ func (d *Database) refuseBalance(c *pb.Command, g *pb.Group, k *pb.MigrationStar
 	case c.Term != 0 && disarmed(d.s) != nil:
 		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: no VM is moved automatically")
 	case balancedLately(g, c.AtMs):
-		return refuse(pb.Code_CODE_REFUSED, "%s was moved to balance the load within the last %v, and is not moved again yet", g.Name, BalancedFor)
+		return refuse(pb.Code_CODE_REFUSED, "%s was moved to balance the load within the last %v, and is not moved again yet",
+			g.Name, BalancedFor)
 	}
 	g.BalancedMs = max(c.AtMs, 1)
 	return nil

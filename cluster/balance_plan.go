@@ -70,7 +70,9 @@ type balancing struct {
 
 // newBalancing begins a plan. busy reports nodes whose load is about to change.
 func newBalancing(s *pb.State, h *Holdings, load map[uint64]NodeLoad, busy func(uint64) bool, wallMS int64) *balancing {
-	b := &balancing{planner: newPlanner(s, h, wallMS), h: h, set: s.Cluster.GetBalance(), load: load, moved: map[string]bool{}, away: map[string]bool{}}
+	b := &balancing{
+		planner: newPlanner(s, h, wallMS), h: h, set: s.Cluster.GetBalance(), load: load, moved: map[string]bool{}, away: map[string]bool{},
+	}
 	b.with.rules = rulesOf(s)
 	for _, n := range s.Nodes {
 		for _, name := range slices.Concat(n.Drain.GetAway(), n.Returning.GetGroups()) {
@@ -96,7 +98,8 @@ func newBalancing(s *pb.State, h *Holdings, load map[uint64]NodeLoad, busy func(
 // movable reports whether a VM may be moved to balance the load at all.
 func (b *balancing) movable(g *pb.Group) bool {
 	return g.Type == TypeVM && runsIdle(b.s, g) && !balancedLately(g, b.with.wallMS) && !failsBack(g) && !b.away[g.Name] && !b.moved[g.Name] &&
-		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) }) // all VMs of the affinity rule would have to migrate
+		// all VMs of the affinity rule would have to migrate
+		!slices.ContainsFunc(b.with.relations(g.Name), func(r relation) bool { return together(r.rule) })
 }
 
 // mayMove reports whether a VM can migrate to a node that its policy prefers at least as much as the current
@@ -123,7 +126,8 @@ func (b *balancing) mayMove(g *pb.Group, to uint64) bool {
 // node and the other node does not have the class.
 func (b *balancing) keptIn(g *pb.Group, to uint64) string {
 	for _, r := range b.set.GetRules() {
-		if ruleOf(r).Of(g.Name) && slices.Contains(b.s.Nodes[g.Owner].GetClasses(), r.Class) && !slices.Contains(b.s.Nodes[to].GetClasses(), r.Class) {
+		if ruleOf(r).Of(g.Name) && slices.Contains(b.s.Nodes[g.Owner].GetClasses(), r.Class) &&
+			!slices.Contains(b.s.Nodes[to].GetClasses(), r.Class) {
 			return r.Class
 		}
 	}
@@ -212,7 +216,9 @@ func (b *balancing) applyRule(r resources.Rule, g *pb.Group, value int64) {
 	if p := resources.Place(needOf(g), set); p.Node != 0 {
 		from, to := &b.hosts[b.hostIndex(g.Owner)], &b.hosts[b.hostIndex(p.Node)]
 		from.Used, to.Used = from.Used.Minus(takes), to.Used.Plus(takes)
-		b.addMove(g, BalanceMove{Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: fmt.Sprintf("rule %s, its %s is at %d%%", r.Name, r.Measure, value/10)})
+		b.addMove(g, BalanceMove{
+			Group: g.Name, From: g.Owner, To: p.Node, Rule: r.Name, Why: fmt.Sprintf("rule %s, its %s is at %d%%", r.Name, r.Measure, value/10),
+		})
 	}
 }
 
@@ -238,7 +244,8 @@ func (b *balancing) spread(by resources.Eagerness, gives func(uint64) bool, most
 			return
 		}
 		b.addMove(b.s.Groups[m.Guest], BalanceMove{Group: m.Guest, From: m.From, To: m.To, Why: fmt.Sprintf(
-			"the load of %s is %d%%; after the migration it will be %d%%, and that of %s %d%%", nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)})
+			"the load of %s is %d%%; after the migration it will be %d%%, and that of %s %d%%",
+			nodeNamed(b.s, m.From), m.Before/10, m.Left/10, nodeNamed(b.s, m.To), m.There/10)})
 	}
 }
 
@@ -253,7 +260,9 @@ func (b *balancing) keepReserve() {
 	}
 	worse := func(n int) bool {
 		s := afterMoves(b.s, b.moves[:n])
-		return slices.ContainsFunc(Shortages(s, HoldingsOf(s), nil, b.with.wallMS), func(x *pb.Shortage) bool { return x.Count > before[nodeNames(s, x.Lost)] })
+		return slices.ContainsFunc(Shortages(s, HoldingsOf(s), nil, b.with.wallMS), func(x *pb.Shortage) bool {
+			return x.Count > before[nodeNames(s, x.Lost)]
+		})
 	}
 	for n := len(b.moves); n > 0 && worse(n); n = len(b.moves) {
 		b.moves = b.moves[:n/2]
@@ -263,7 +272,10 @@ func (b *balancing) keepReserve() {
 // afterMoves returns the state after the given migrations. The result shares all unchanged data with the
 // current state.
 func afterMoves(s *pb.State, moves []BalanceMove) *pb.State {
-	out := &pb.State{Cluster: s.Cluster, Nodes: s.Nodes, Disks: s.Disks, Volumes: s.Volumes, Affinities: s.Affinities, VirtualNetworks: s.VirtualNetworks, Groups: maps.Clone(s.Groups)}
+	out := &pb.State{
+		Cluster: s.Cluster, Nodes: s.Nodes, Disks: s.Disks, Volumes: s.Volumes, Affinities: s.Affinities, VirtualNetworks: s.VirtualNetworks,
+		Groups: maps.Clone(s.Groups),
+	}
 	for _, m := range moves {
 		g := proto.CloneOf(s.Groups[m.Group])
 		g.Owner = m.To
@@ -383,5 +395,7 @@ func balanceCommands(moves []BalanceMove) []*pb.Command {
 
 // BalanceCommand returns the command that starts a planned load-balancing migration.
 func BalanceCommand(m BalanceMove) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: m.Group, To: m.To, Balance: cmp.Or(m.Why, "load balancing")}}}
+	return &pb.Command{
+		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: m.Group, To: m.To, Balance: cmp.Or(m.Why, "load balancing")}},
+	}
 }

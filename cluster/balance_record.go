@@ -43,10 +43,14 @@ func stateForBalancing(s *pb.State) *pb.State {
 	c := s.Cluster
 	out := &pb.State{
 		Cluster: &pb.Cluster{Id: c.Id, Name: c.Name, Format: c.Format, Placement: c.Placement, Balance: c.Balance, Migration: c.Migration},
-		Nodes:   map[uint64]*pb.Node{}, Groups: map[string]*pb.Group{}, Volumes: map[string]*pb.Volume{}, Affinities: s.Affinities, VirtualNetworks: s.VirtualNetworks,
+		Nodes:   map[uint64]*pb.Node{}, Groups: map[string]*pb.Group{}, Volumes: map[string]*pb.Volume{}, Affinities: s.Affinities,
+		VirtualNetworks: s.VirtualNetworks,
 	}
 	for id, n := range s.Nodes {
-		out.Nodes[id] = &pb.Node{Id: id, Name: n.Name, Epoch: n.Epoch, State: n.State, Facts: n.Facts, Classes: n.Classes, Leaving: n.Leaving, Drain: n.Drain, QuarantinedMs: n.QuarantinedMs}
+		out.Nodes[id] = &pb.Node{
+			Id: id, Name: n.Name, Epoch: n.Epoch, State: n.State, Facts: n.Facts, Classes: n.Classes, Leaving: n.Leaving, Drain: n.Drain,
+			QuarantinedMs: n.QuarantinedMs,
+		}
 	}
 	for name, v := range s.Volumes {
 		out.Volumes[name] = &pb.Volume{Name: name, Coordinator: v.Coordinator, Status: v.Status}

@@ -15,14 +15,22 @@ func record(t *testing.T) []byte {
 	t.Helper()
 	s := &pb.State{
 		Cluster: &pb.Cluster{Id: "c", Format: Format}, Nodes: map[uint64]*pb.Node{}, Groups: map[string]*pb.Group{},
-		Volumes: map[string]*pb.Volume{"V": {Name: "V", Coordinator: 1, Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}, 2: {State: "direct"}}}},
+		Volumes: map[string]*pb.Volume{
+			"V": {Name: "V", Coordinator: 1, Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}, 2: {State: "direct"}}},
+		},
 	}
 	for id := range uint64(2) {
-		s.Nodes[id+1] = &pb.Node{Id: id + 1, Name: fmt.Sprintf("s%d", id+1), Epoch: 1, State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 512 << 10, Cpus: 128}}
+		s.Nodes[id+1] = &pb.Node{
+			Id: id + 1, Name: fmt.Sprintf("s%d", id+1), Epoch: 1, State: pb.NodeState_NODE_STATE_UP,
+			Facts: &pb.NodeFacts{MemoryMib: 512 << 10, Cpus: 128},
+		}
 	}
 	s.Nodes[2].Classes = []string{"big"}
 	for _, name := range []string{"db", "web"} {
-		s.Groups[name] = &pb.Group{Name: name, Type: TypeVM, Volume: "V", Owner: 1, Epoch: 1, MemoryMib: 2048, Cpus: 64, Desire: pb.Desire_DESIRE_STARTED, Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: 1, Epoch: 1}}
+		s.Groups[name] = &pb.Group{
+			Name: name, Type: TypeVM, Volume: "V", Owner: 1, Epoch: 1, MemoryMib: 2048, Cpus: 64, Desire: pb.Desire_DESIRE_STARTED,
+			Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: 1, Epoch: 1},
+		}
 	}
 	var out []byte
 	for i := range 60 {
@@ -45,7 +53,9 @@ func TestSettingsAreTriedOnARecording(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	byRule := &pb.BalanceSet{Settings: &pb.BalanceSettings{Level: pb.BalanceLevel_BALANCE_LEVEL_RULES, Rules: rules}, Fields: []string{"level", "rules"}}
+	byRule := &pb.BalanceSet{
+		Settings: &pb.BalanceSettings{Level: pb.BalanceLevel_BALANCE_LEVEL_RULES, Rules: rules}, Fields: []string{"level", "rules"},
+	}
 	for name, c := range map[string]struct {
 		change *pb.BalanceSet
 		want   string
@@ -84,7 +94,8 @@ func TestWrongRecordingsAreRefused(t *testing.T) {
 			t.Errorf("%s: the error is %v, want one with %q", name, err, c.want)
 		}
 	}
-	if _, err := ReplayBalance([]byte(whole), &pb.BalanceSet{Settings: &pb.BalanceSettings{AfterMs: 1}, Fields: []string{"after"}}); err == nil {
+	if _, err := ReplayBalance([]byte(whole),
+		&pb.BalanceSet{Settings: &pb.BalanceSettings{AfterMs: 1}, Fields: []string{"after"}}); err == nil {
 		t.Error("ReplayBalance accepted invalid settings")
 	}
 }

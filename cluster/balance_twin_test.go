@@ -64,7 +64,9 @@ func randomLoad(r *rand.Rand, s *pb.State) map[uint64]NodeLoad {
 			n.Classes = []string{[]string{"big", "quiet"}[r.IntN(2)]}
 		}
 		if r.IntN(12) > 0 {
-			out[id] = NodeLoad{Used: resources.Load{CPUMilli: int64(r.IntN(400)), MemoryMiB: int64(r.IntN(400))}, Machines: map[string]resources.Load{}}
+			out[id] = NodeLoad{
+				Used: resources.Load{CPUMilli: int64(r.IntN(400)), MemoryMiB: int64(r.IntN(400))}, Machines: map[string]resources.Load{},
+			}
 		}
 	}
 	for _, name := range sortedKeys(s.Groups) {
@@ -136,7 +138,9 @@ func (w *balanceTwin) use(id uint64, and ...string) int64 {
 			cpu, memory = cpu+sign*use.CPUMilli, memory+sign*use.MemoryMiB
 			return
 		}
-		asked = append(asked, resources.Load{CPUMilli: use.CPUMilli * (1000 + from.CPUStalled) / 1000, MemoryMiB: use.MemoryMiB * (1000 + from.MemoryStalled) / 1000})
+		asked = append(asked, resources.Load{
+			CPUMilli: use.CPUMilli * (1000 + from.CPUStalled) / 1000, MemoryMiB: use.MemoryMiB * (1000 + from.MemoryStalled) / 1000,
+		})
 		signs = append(signs, sign)
 	}
 	for _, m := range w.made {
@@ -185,7 +189,8 @@ func (w *balanceTwin) moves(g *pb.Group) bool {
 		}
 	}
 	recent := g.BalancedMs != 0 && w.wallMS-g.BalancedMs < 3600_000
-	return g.Type == TypeVM && w.moved[g.Name] == 0 && !recent && g.Desire == pb.Desire_DESIRE_STARTED && g.Status.State == pb.GroupState_GROUP_STATE_ONLINE
+	return g.Type == TypeVM && w.moved[g.Name] == 0 && !recent && g.Desire == pb.Desire_DESIRE_STARTED &&
+		g.Status.State == pb.GroupState_GROUP_STATE_ONLINE
 }
 
 // fits reports whether a VM can migrate to a node.
@@ -226,7 +231,9 @@ func (w *balanceTwin) rule(r *pb.BalanceRule) {
 				if !fits || !in(to) {
 					continue
 				}
-				full := resources.Host{Has: hasOf(w.s.Nodes[to]), Used: w.measured(to), CPUStalled: w.load[to].CPUStalled, MemoryStalled: w.load[to].MemoryStalled}.With(use) > ruleFills
+				full := resources.Host{
+					Has: hasOf(w.s.Nodes[to]), Used: w.measured(to), CPUStalled: w.load[to].CPUStalled, MemoryStalled: w.load[to].MemoryStalled,
+				}.With(use) > ruleFills
 				if !full && (best == 0 || slices.Compare(scores, most) > 0) {
 					best, most = to, scores
 				}
@@ -259,7 +266,8 @@ func (w *balanceTwin) measured(id uint64) resources.Load {
 // kept reports whether a rule keeps a VM on its current node.
 func (w *balanceTwin) kept(g *pb.Group, to uint64) bool {
 	for _, r := range w.s.Cluster.Balance.Rules {
-		if g.Name[:2] == r.Machines[:2] && slices.Contains(w.s.Nodes[g.Owner].Classes, r.Class) && !slices.Contains(w.s.Nodes[to].Classes, r.Class) {
+		if g.Name[:2] == r.Machines[:2] && slices.Contains(w.s.Nodes[g.Owner].Classes, r.Class) &&
+			!slices.Contains(w.s.Nodes[to].Classes, r.Class) {
 			return true
 		}
 	}

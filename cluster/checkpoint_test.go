@@ -40,7 +40,11 @@ func (d *db) checkpoints() *pb.Checkpoints { return d.State().Groups["sql"].Chec
 
 func (d *db) endWork(fault string) {
 	cp := d.checkpoints()
-	d.must(&pb.Command{AtMs: 1000, Kind: &pb.Command_CheckpointsEnd{CheckpointsEnd: &pb.CheckpointsEnd{Group: "sql", Epoch: 1, Work: cp.Work, Settled: cp.Revision, Fault: fault}}})
+	d.must(&pb.Command{
+		AtMs: 1000, Kind: &pb.Command_CheckpointsEnd{
+			CheckpointsEnd: &pb.CheckpointsEnd{Group: "sql", Epoch: 1, Work: cp.Work, Settled: cp.Revision, Fault: fault},
+		},
+	})
 }
 
 // checkpoint creates a checkpoint as the VM's owner would.
@@ -115,7 +119,8 @@ func TestRequestsForCheckpointsAreChecked(t *testing.T) {
 	d.refused(deleteCheckpoints(id, id+7), "checkpoint list sql")
 	d.must(createCheckpoint("", true))
 	d.refused(createCheckpoint("", false), "the checkpoint of sql named")
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "the checkpoint of sql named")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
+		"the checkpoint of sql named")
 	d.refused(&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: "sql"}}}, "the checkpoint of sql named")
 
 	d = newDB(t)
@@ -203,7 +208,9 @@ func TestOnlyANewerTreeIsAdopted(t *testing.T) {
 	other.checkpoint("a")
 	other.checkpoint("b")
 	d := newDB(t)
-	for _, list := range [][]*pb.Checkpoint{{{Id: 1, Parent: 1}}, {{Id: 1}, {Id: 2, Parent: 1}}, {{Id: 1}, {Id: 2, Parent: 3, Layer: 1}}, nil} {
+	for _, list := range [][]*pb.Checkpoint{
+		{{Id: 1, Parent: 1}}, {{Id: 1}, {Id: 2, Parent: 1}}, {{Id: 1}, {Id: 2, Parent: 3, Layer: 1}}, nil,
+	} {
 		d.refused(adopt(&pb.Checkpoints{List: list, Current: 1, Top: 5, Next: 9, Revision: 9, Disks: other.checkpoints().Disks}), "damaged")
 	}
 	d.must(adopt(other.checkpoints()))

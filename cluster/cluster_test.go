@@ -28,13 +28,21 @@ func newDB(t *testing.T) *db {
 	for _, id := range []string{"q", "v"} {
 		d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: id, Size: 1 << 30}}}})
 	}
-	d.must(&pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: "q"}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: "q"}},
+	})
 	d.must(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v", Coordinator: 2}}})
 	for id := range uint64(2) {
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}},
+			},
+		})
 	}
-	d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "sql", Type: "vm", Volume: "Volume1", Owner: 2}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "sql", Type: "vm", Volume: "Volume1", Owner: 2}}},
+	})
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
 	d.State().Cluster.Format = Format
@@ -46,7 +54,9 @@ func desire(name string, to pb.Desire) *pb.Command {
 }
 
 func status(node, epoch uint64, st pb.GroupState) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: "sql", Status: &pb.GroupStatus{State: st, Node: node, Epoch: epoch}}}}
+	return &pb.Command{
+		Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: "sql", Status: &pb.GroupStatus{State: st, Node: node, Epoch: epoch}}},
+	}
 }
 
 func assign(epoch, to uint64) *pb.Command {
@@ -58,7 +68,9 @@ func down(node, epoch uint64) *pb.Command {
 }
 
 func proof(node, epoch uint64, kind pb.ProofKind, disk string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: node, Epoch: epoch, Proof: &pb.Proof{Kind: kind, Disk: disk}}}}
+	return &pb.Command{
+		Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: node, Epoch: epoch, Proof: &pb.Proof{Kind: kind, Disk: disk}}},
+	}
 }
 
 func (d *db) do(c *pb.Command) *pb.Result {
@@ -140,7 +152,8 @@ func TestVolumeFailsOverOnlyWhenItsCoordinatorCannotWrite(t *testing.T) {
 func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	d := newDB(t)
 	id := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "the migration of sql to s1 is in progress")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
+		"the migration of sql to s1 is in progress")
 	d.refused(desire("sql", pb.Desire_DESIRE_STOPPED), "the migration of sql to s1 is in progress")
 	sw := func() *pb.Command {
 		return &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: 1}}}
@@ -160,7 +173,8 @@ func TestVMStaysOnSourceWhenTargetDies(t *testing.T) {
 	d := newDB(t)
 	id := d.must(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}).Number
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 1, Epoch: 1, Fencer: 2}}})
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: 1}}}, "has ended")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: id, Epoch: 1}}},
+		"has ended")
 	if g := d.State().Groups["sql"]; g.Owner != 2 || g.Migration != nil {
 		t.Fatalf("group = %v, want owner 2 and no migration", g)
 	}
@@ -218,11 +232,20 @@ func randomCommand(r *rand.Rand) *pb.Command {
 	case 7:
 		return &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: "sql", Id: n(), Epoch: n()}}}
 	case 16:
-		return []*pb.Command{storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()), StorageFailed("sql", n(), "x"), StorageEnded("sql", n())}[r.IntN(6)]
+		return []*pb.Command{
+			storageStart("Volume2"), storageStart("Volume1"), storageBegin(n()), storageSwitch(n(), n()), StorageFailed("sql", n(), "x"),
+			StorageEnded("sql", n()),
+		}[r.IntN(6)]
 	case 8:
 		return &pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: n(), To: n()}}}
 	case 9:
-		return &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), ServingEpoch: n(), Status: &pb.VolumeStatus{State: "direct"}}}}
+		return &pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{
+					Name: "Volume1", Node: n(), NodeEpoch: n(), ServingEpoch: n(), Status: &pb.VolumeStatus{State: "direct"},
+				},
+			},
+		}
 	case 10:
 		return &pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: fmt.Sprintf("s%d", n())}}}}
 	case 11:
@@ -257,7 +280,11 @@ func randomVolumeCommand(r *rand.Rand, n func() uint64) *pb.Command {
 		{Kind: &pb.Command_VolumeGrown{VolumeGrown: &pb.VolumeGrown{Name: "Volume1", From: 1, To: 2, Lun: int64(n())}}},
 		{Kind: &pb.Command_VolumeRemove{VolumeRemove: &pb.VolumeRemove{Name: "Volume1"}}},
 		{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume1", CloseEpoch: n()}}},
-		{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), Size: 100 << 20, Free: proto.Int64(int64(n()) << 23)}}},
+		{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), Size: 100 << 20, Free: proto.Int64(int64(n()) << 23)},
+			},
+		},
 		{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{uint32(n())}}}},
 	}[r.IntN(10)]
 }
@@ -277,11 +304,32 @@ func randomDrainCommand(r *rand.Rand, n func() uint64) *pb.Command {
 // responds to a failed check.
 func randomPolicyCommand(r *rand.Rand, n func() uint64) *pb.Command {
 	return []*pb.Command{
-		{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: "sql", Fields: PolicyFields, Policy: &pb.GroupPolicy{Possible: []uint64{n(), n()}, Priority: pb.Priority(n() % 4), Failback: pb.Failback(n() % 3)}}}},
-		{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: &pb.Affinity{Name: "r", Kind: pb.AffinityKind(n() % 3), Hard: n() == 0, Groups: []string{"sql", "web"}}}}},
+		{
+			Kind: &pb.Command_GroupPolicySet{
+				GroupPolicySet: &pb.GroupPolicySet{
+					Name: "sql", Fields: PolicyFields,
+					Policy: &pb.GroupPolicy{Possible: []uint64{n(), n()}, Priority: pb.Priority(n() % 4), Failback: pb.Failback(n() % 3)},
+				},
+			},
+		},
+		{
+			Kind: &pb.Command_AffinitySet{
+				AffinitySet: &pb.AffinitySet{
+					Affinity: &pb.Affinity{Name: "r", Kind: pb.AffinityKind(n() % 3), Hard: n() == 0, Groups: []string{"sql", "web"}},
+				},
+			},
+		},
 		{Kind: &pb.Command_AffinityRemove{AffinityRemove: &pb.AffinityRemove{Name: "r"}}},
-		{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: "sql", Fields: []string{"watch"}, Policy: &pb.GroupPolicy{Watch: &pb.Watch{Agent: true, Act: pb.WatchAct(n() % 3)}}}}},
-		{Kind: &pb.Command_GroupHealth{GroupHealth: &pb.GroupHealth{Name: "sql", Epoch: n(), Health: &pb.GuestHealth{Agent: pb.Health(n() % 3)}}}},
+		{
+			Kind: &pb.Command_GroupPolicySet{
+				GroupPolicySet: &pb.GroupPolicySet{
+					Name: "sql", Fields: []string{"watch"}, Policy: &pb.GroupPolicy{Watch: &pb.Watch{Agent: true, Act: pb.WatchAct(n() % 3)}},
+				},
+			},
+		},
+		{
+			Kind: &pb.Command_GroupHealth{GroupHealth: &pb.GroupHealth{Name: "sql", Epoch: n(), Health: &pb.GuestHealth{Agent: pb.Health(n() % 3)}}},
+		},
 		{Kind: &pb.Command_GroupAnswer{GroupAnswer: &pb.GroupAnswer{Name: "sql", Epoch: n(), Act: pb.WatchAct(n() % 4), To: n(), Why: "x"}}},
 	}[r.IntN(6)]
 }
@@ -291,8 +339,9 @@ var normal, _ = ProfileNamed("normal")
 // input returns a controller input in which node 1 has long been the leader and node 2 was last heard at t.
 func input(d *db, now time.Time, heard Heard) Input {
 	return Input{
-		Now: now, Self: 1, Leader: 1, State: d.State(), Term: 7, LeaderSince: t0, Heard: map[uint64]Heard{1: {Raft: now, Renewed: now, Granted: now}, 2: heard},
-		Conf: quorum.Configuration{Voters: []uint64{1, 2, FirstWitness}}, CaughtUp: map[uint64]bool{1: true, 2: true, FirstWitness: true},
+		Now: now, Self: 1, Leader: 1, State: d.State(), Term: 7, LeaderSince: t0,
+		Heard: map[uint64]Heard{1: {Raft: now, Renewed: now, Granted: now}, 2: heard},
+		Conf:  quorum.Configuration{Voters: []uint64{1, 2, FirstWitness}}, CaughtUp: map[uint64]bool{1: true, 2: true, FirstWitness: true},
 	}
 }
 
@@ -325,7 +374,10 @@ func TestFailover(t *testing.T) {
 	if got := step(1500 * time.Millisecond); got != "NodeDown" {
 		t.Fatalf("unexpected controller decisions %q", got)
 	}
-	leader := Local{Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}}}
+	leader := Local{
+		Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true,
+		Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}},
+	}
 	if got := step(2990 * time.Millisecond); got != "" {
 		t.Fatalf("before the lease expired, the controller decided %q", got)
 	}
@@ -354,7 +406,8 @@ func TestFailover(t *testing.T) {
 		t.Fatalf("unexpected actions of the returning node: %v", acts)
 	}
 	d.must(acts[0].(Report).Command)
-	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 || !reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
+	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 ||
+		!reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
 		t.Fatalf("unexpected actions of the node after it came up: %v", acts)
 	}
 }
@@ -407,7 +460,9 @@ func TestGossipOnlyAnnotatesDecisions(t *testing.T) {
 	d := newDB(t)
 	now := t0.Add(time.Hour)
 	in := input(d, now, Heard{Raft: t0, Renewed: t0, Granted: t0})
-	for said, want := range map[string]string{"alive": "s2 has not answered for 1h0m0s", "dead": "s2 has not answered for 1h0m0s; gossip also reports it as dead"} {
+	for said, want := range map[string]string{
+		"alive": "s2 has not answered for 1h0m0s", "dead": "s2 has not answered for 1h0m0s; gossip also reports it as dead",
+	} {
 		in.Gossip = map[uint64]string{2: said}
 		got := NewController(normal).Step(in)
 		if kinds(got) != "NodeDown" || got.Commands[0].GetNodeDown().Reason != want {

@@ -96,7 +96,10 @@ type upSince struct {
 
 // NewController returns a controller for one leader term.
 func NewController(p Profile) *Controller {
-	return &Controller{profile: p, named: p, pathLost: map[uint64]withoutPath{}, up: map[uint64]upSince{}, votes: NewVoteWatch(p), drains: newDrainMemory(), failbacks: map[string]sentBack{}, follows: map[string]sentBack{}}
+	return &Controller{
+		profile: p, named: p, pathLost: map[uint64]withoutPath{}, up: map[uint64]upSince{}, votes: NewVoteWatch(p), drains: newDrainMemory(),
+		failbacks: map[string]sentBack{}, follows: map[string]sentBack{},
+	}
 }
 
 // Step returns the commands and raft configuration changes to propose next.
@@ -374,7 +377,8 @@ func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 	for _, name := range slices.Sorted(maps.Keys(in.State.Volumes)) {
 		v := in.State.Volumes[name]
 		old := in.State.Nodes[v.Coordinator]
-		if v.Directory != "" || leftKey(v, v.Coordinator) || old != nil && (old.State == pb.NodeState_NODE_STATE_UP || !mayTakeDisk(old.Fence, v.Disk)) {
+		if v.Directory != "" || leftKey(v, v.Coordinator) ||
+			old != nil && (old.State == pb.NodeState_NODE_STATE_UP || !mayTakeDisk(old.Fence, v.Disk)) {
 			continue
 		}
 		if have == nil {
@@ -385,7 +389,9 @@ func (c *Controller) reassignVolumes(in Input) []*pb.Command {
 			if old != nil {
 				reason = old.Name + " is down and can no longer write to it"
 			}
-			out = append(out, &pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: name, Epoch: v.Epoch, To: to, Reason: reason}}})
+			out = append(out, &pb.Command{
+				Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: name, Epoch: v.Epoch, To: to, Reason: reason}},
+			})
 		}
 	}
 	return out

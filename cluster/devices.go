@@ -14,9 +14,10 @@ const MachineFormat = 12
 
 // installHints says what to install if a node lacks support for some virtual hardware.
 var installHints = map[string]string{
-	resources.HardwareUEFI:       "has no UEFI firmware for VMs: install the package ovmf there (edk2-ovmf on Red Hat Enterprise Linux)",
-	resources.HardwareSecureBoot: "has no firmware with Secure Boot for VMs: install the package ovmf there (edk2-ovmf on Red Hat Enterprise Linux)",
-	resources.HardwareTPM:        "cannot emulate a TPM: install the package swtpm there",
+	resources.HardwareUEFI: "has no UEFI firmware for VMs: install the package ovmf there (edk2-ovmf on Red Hat Enterprise Linux)",
+	resources.HardwareSecureBoot: "has no firmware with Secure Boot for VMs: install the package ovmf there (edk2-ovmf on Red Hat " +
+		"Enterprise Linux)",
+	resources.HardwareTPM: "cannot emulate a TPM: install the package swtpm there",
 }
 
 // needsDevices reports whether a group needs networks or hardware that a node may lack.

@@ -27,7 +27,9 @@ func (d *Database) directoryAdd(c *pb.Command, k *pb.VolumeAdd) *pb.Result {
 	if res != nil {
 		return res
 	}
-	d.s.Volumes[name] = &pb.Volume{Name: name, Directory: k.Directory, DirectoryId: k.DirectoryId, Path: "/ClusterStorage/" + name, Epoch: 1, ReadyEpoch: 1}
+	d.s.Volumes[name] = &pb.Volume{
+		Name: name, Directory: k.Directory, DirectoryId: k.DirectoryId, Path: "/ClusterStorage/" + name, Epoch: 1, ReadyEpoch: 1,
+	}
 	d.event(c, Info, "volume-added", name, "%s is in the directory %s", name, k.Directory)
 	return &pb.Result{Message: name}
 }

@@ -21,7 +21,8 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	move := moveVolume(1)
 	move.GetVolumeMove().Name = "Shared"
 	d.refused(move, "neither a disk nor a coordinator")
-	d.refused(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Shared", Epoch: v.Epoch, To: 1}}}, "neither a disk nor a coordinator")
+	d.refused(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Shared", Epoch: v.Epoch, To: 1}}},
+		"neither a disk nor a coordinator")
 
 	l := at(d, 1)
 	var got *Attach
@@ -34,7 +35,11 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		t.Fatalf("node 1 attaches the volume with the wrong action %+v", got)
 	}
 	says := func(node uint64, state string) {
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Shared", Node: node, NodeEpoch: 1, Status: &pb.VolumeStatus{State: state}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Shared", Node: node, NodeEpoch: 1, Status: &pb.VolumeStatus{State: state}},
+			},
+		})
 	}
 	says(1, "direct")
 	says(2, "direct")
@@ -48,7 +53,9 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		t.Errorf("wrong space recorded for the volume: %v", v)
 	}
 
-	d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "web", Type: "vm", Volume: "Shared", Owner: 2}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "web", Type: "vm", Volume: "Shared", Owner: 2}}},
+	})
 	d.must(desire("web", pb.Desire_DESIRE_STARTED))
 	c := NewController(Profiles()[0])
 	step := func(after time.Duration) string {

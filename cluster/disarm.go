@@ -35,7 +35,8 @@ func (d *Database) disarm(c *pb.Command, k *pb.Disarm) *pb.Result {
 	}
 	d.s.Cluster.Disarms++
 	d.s.Cluster.Disarmed = &pb.Disarmed{Id: d.s.Cluster.Disarms, LeftMs: k.ForMs, SinceMs: max(c.AtMs, 1), Why: k.Why}
-	d.event(c, Warning, "cluster-disarmed", d.s.Cluster.Name, "the cluster is disarmed for %v%s. It does not move, start, take over or fence anything automatically", length, withReason(k.Why))
+	d.event(c, Warning, "cluster-disarmed", d.s.Cluster.Name,
+		"the cluster is disarmed for %v%s. It does not move, start, take over or fence anything automatically", length, withReason(k.Why))
 	return ok()
 }
 

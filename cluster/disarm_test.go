@@ -46,7 +46,8 @@ func TestDisarmedClusterDeclaresNoNodeDead(t *testing.T) {
 	if got := step(61 * time.Second); got != "Arm" {
 		t.Fatalf("after the disarm period expired, the leader decided %q", got)
 	}
-	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning || !strings.Contains(e.Text, "armed again because the time limit expired; it will now act on: s2") {
+	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning ||
+		!strings.Contains(e.Text, "armed again because the time limit expired; it will now act on: s2") {
 		t.Errorf("unexpected event %v", e)
 	}
 	if got := step(61 * time.Second); got != "NodeDown" {

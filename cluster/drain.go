@@ -97,7 +97,9 @@ func inOrder(groups []*pb.Group) []*pb.Group {
 		}
 		return 1
 	}
-	return slices.SortedStableFunc(slices.Values(groups), func(a, b *pb.Group) int { return cmp.Or(cmp.Compare(runs(a), runs(b)), comparePriority(a, b)) })
+	return slices.SortedStableFunc(slices.Values(groups), func(a, b *pb.Group) int {
+		return cmp.Or(cmp.Compare(runs(a), runs(b)), comparePriority(a, b))
+	})
 }
 
 // planner places groups, and takes into account the capacity that migrations in progress will need.

@@ -95,7 +95,11 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	p.take(n.Id, need)
 	p.with.now[g.Name] = n.Id
 	if how == LeaveOff {
-		return &pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: g.Name, Epoch: g.Epoch, To: n.Id, Reason: n.Name + " had it before its drain"}}}, ""
+		return &pb.Command{
+			Kind: &pb.Command_GroupAssign{
+				GroupAssign: &pb.GroupAssign{Name: g.Name, Epoch: g.Epoch, To: n.Id, Reason: n.Name + " had it before its drain"},
+			},
+		}, ""
 	}
 	return startMove(g.Name, n.Id), ""
 }
@@ -111,7 +115,11 @@ func volumesBack(s *pb.State, n *pb.Node, over bool) (out []*pb.Command, stay []
 			stay = append(stay, name)
 		case v.MoveTo == 0 && !quarantined(n) && v.ReadyEpoch == v.Epoch && v.Status[n.Id].GetState() == "direct":
 			more = true
-			out = append(out, &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{Name: name, To: n.Id, Epoch: v.Epoch, Reason: n.Name + " had it before its drain"}}})
+			out = append(out, &pb.Command{
+				Kind: &pb.Command_VolumeMove{
+					VolumeMove: &pb.VolumeMove{Name: name, To: n.Id, Epoch: v.Epoch, Reason: n.Name + " had it before its drain"},
+				},
+			})
 		default:
 			more = true
 		}

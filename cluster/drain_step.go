@@ -134,7 +134,8 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 	}
 	plan := drainPlan(in.State, in.Holdings, n.Id, some, in.WallMS)
 	// While the coordinator of a volume changes, its users wait, and no VM can move there.
-	busy := len(some) < len(groups) || slices.ContainsFunc(plan, func(l Leave) bool { return l.Kind == kindMachine && (l.How == LeaveLive || l.How == LeaveWaits) })
+	busy := len(some) < len(groups) ||
+		slices.ContainsFunc(plan, func(l Leave) bool { return l.Kind == kindMachine && (l.How == LeaveLive || l.How == LeaveWaits) })
 	for _, l := range plan {
 		if busy && l.Kind == kindVolume || again[l.Name] {
 			continue
@@ -165,11 +166,14 @@ func restartHeld(in Input, n *pb.Node) []*pb.Command {
 	p := newPlanner(in.State, in.Holdings, in.WallMS)
 	for _, name := range n.Drain.Held[:min(len(n.Drain.Held), maxAssigned)] {
 		g := in.State.Groups[name]
-		if g == nil || !isStopped(g) || g.Saved != nil || activeStorageMove(g) != nil || in.State.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP {
+		if g == nil || !isStopped(g) || g.Saved != nil || activeStorageMove(g) != nil ||
+			in.State.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP {
 			continue
 		}
 		if how, to, _ := p.place(g, leaveAgain); how == leaveAgain {
-			out = append(out, &pb.Command{Kind: &pb.Command_DrainHold{DrainHold: &pb.DrainHold{Node: n.Id, Group: name, Epoch: g.Epoch, StartOn: to}}})
+			out = append(out, &pb.Command{
+				Kind: &pb.Command_DrainHold{DrainHold: &pb.DrainHold{Node: n.Id, Group: name, Epoch: g.Epoch, StartOn: to}},
+			})
 		}
 	}
 	return out
@@ -185,11 +189,16 @@ func (c *Controller) leave(in Input, n *pb.Node, l Leave, moving *int) (cmd *pb.
 			Name: l.Name, To: l.To, Epoch: in.State.Volumes[l.Name].Epoch, Reason: n.Name + " is being drained",
 		}}}, ""
 	case l.How == LeaveOff, l.How == LeaveStart:
-		return &pb.Command{Kind: &pb.Command_GroupAssign{GroupAssign: &pb.GroupAssign{Name: l.Name, Epoch: g.Epoch, To: l.To, Reason: n.Name + " is being drained"}}}, ""
+		return &pb.Command{
+			Kind: &pb.Command_GroupAssign{
+				GroupAssign: &pb.GroupAssign{Name: l.Name, Epoch: g.Epoch, To: l.To, Reason: n.Name + " is being drained"},
+			},
+		}, ""
 	case l.How == LeaveLive && set.GetTimes() < maxSetbacks || l.How == LeaveLive && n.Drain.Force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED:
 		delete(c.drains.stuck, l.Name)
 		if set != nil {
-			why = fmt.Sprintf("its migration to %s failed %s, and will be retried: %s", nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
+			why = fmt.Sprintf("its migration to %s failed %s, and will be retried: %s",
+				nodeNamed(in.State, set.To), resources.Often(int(set.Times)), set.Why)
 		}
 		if c.pauses(in, l.Name, set) || *moving >= MovesOut(in.State) {
 			return nil, why

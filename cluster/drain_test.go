@@ -29,7 +29,11 @@ func newTown(t *testing.T) *town {
 	d.must(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v", Coordinator: 2}}})
 	for id := range uint64(3) {
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}},
+			},
+		})
 	}
 	w := &town{db: d, c: NewController(normal), now: t0.Add(time.Hour), refuses: map[uint64]bool{}}
 	w.serve()
@@ -48,7 +52,11 @@ func newTown(t *testing.T) *town {
 
 func (w *town) add(name string, owner, memory uint64) {
 	w.t.Helper()
-	w.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: owner, MemoryMib: memory}}}})
+	w.must(&pb.Command{
+		Kind: &pb.Command_GroupAdd{
+			GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: owner, MemoryMib: memory}},
+		},
+	})
 }
 
 func (w *town) room(mib ...uint64) {
@@ -61,7 +69,10 @@ func (w *town) room(mib ...uint64) {
 func (w *town) step() string {
 	w.t.Helper()
 	w.now = w.now.Add(time.Second)
-	in := Input{Now: w.now, Self: 1, Leader: 1, State: w.State(), Holdings: w.Holdings(), Term: 7, LeaderSince: t0, Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Conf: quorum.Configuration{Voters: []uint64{1, 2, 3}}}
+	in := Input{
+		Now: w.now, Self: 1, Leader: 1, State: w.State(), Holdings: w.Holdings(), Term: 7, LeaderSince: t0, Heard: map[uint64]Heard{},
+		CaughtUp: map[uint64]bool{}, Changing: true, Conf: quorum.Configuration{Voters: []uint64{1, 2, 3}},
+	}
 	for id := range w.State().Nodes {
 		in.Heard[id], in.CaughtUp[id] = Heard{Raft: w.now, Renewed: w.now, Granted: w.now}, true
 	}
@@ -76,7 +87,11 @@ func (w *town) step() string {
 }
 
 func (w *town) report(g *pb.Group, state pb.GroupState) *pb.Result {
-	return w.do(&pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Saved: 0, Status: &pb.GroupStatus{State: state, Node: g.Owner, Epoch: g.Epoch}}}})
+	return w.do(&pb.Command{
+		Kind: &pb.Command_GroupReport{
+			GroupReport: &pb.GroupReport{Name: g.Name, Saved: 0, Status: &pb.GroupStatus{State: state, Node: g.Owner, Epoch: g.Epoch}},
+		},
+	})
 }
 
 func (w *town) serve() {
@@ -84,7 +99,13 @@ func (w *town) serve() {
 		if v.MoveTo != 0 {
 			w.must(letGo(v.Epoch, v.Coordinator, w.State().Nodes[v.Coordinator].Epoch))
 		}
-		w.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: v.Name, Node: v.Coordinator, NodeEpoch: w.State().Nodes[v.Coordinator].Epoch, ServingEpoch: v.Epoch}}})
+		w.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{
+					Name: v.Name, Node: v.Coordinator, NodeEpoch: w.State().Nodes[v.Coordinator].Epoch, ServingEpoch: v.Epoch,
+				},
+			},
+		})
 	}
 }
 
@@ -114,21 +135,33 @@ func (w *town) work() {
 		case g.Type == TypeCluster:
 			w.report(g, pb.GroupState_GROUP_STATE_ONLINE)
 		case g.Saving != nil:
-			w.must(&pb.Command{Kind: &pb.Command_GroupSaved{GroupSaved: &pb.GroupSaved{Name: name, Id: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: s.Nodes[g.Owner].Epoch, Size: 9}}})
+			w.must(&pb.Command{
+				Kind: &pb.Command_GroupSaved{
+					GroupSaved: &pb.GroupSaved{Name: name, Id: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: s.Nodes[g.Owner].Epoch, Size: 9},
+				},
+			})
 			w.report(g, pb.GroupState_GROUP_STATE_OFFLINE)
 		case g.Desire != pb.Desire_DESIRE_STARTED:
 			w.report(g, pb.GroupState_GROUP_STATE_OFFLINE)
 		case g.Saved != nil:
-			w.must(&pb.Command{Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{Name: name, Id: g.Saved.Id, Epoch: g.Epoch, NodeEpoch: s.Nodes[g.Owner].Epoch, Attempt: g.Saved.Attempt}}})
+			w.must(&pb.Command{
+				Kind: &pb.Command_GroupResume{
+					GroupResume: &pb.GroupResume{Name: name, Id: g.Saved.Id, Epoch: g.Epoch, NodeEpoch: s.Nodes[g.Owner].Epoch, Attempt: g.Saved.Attempt},
+				},
+			})
 			w.report(g, pb.GroupState_GROUP_STATE_ONLINE)
 		case st != pb.GroupState_GROUP_STATE_ONLINE && st != pb.GroupState_GROUP_STATE_PAUSED || g.Status.Epoch != g.Epoch:
 			if w.report(g, pb.GroupState_GROUP_STATE_STARTING).Code == pb.Code_CODE_OK {
 				w.report(g, pb.GroupState_GROUP_STATE_ONLINE)
 			}
 		case g.Migration != nil && g.Migration.Begun && w.refuses[g.Migration.To]:
-			w.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: name, Id: g.Migration.Id, Reason: "it cannot load there"}}})
+			w.must(&pb.Command{
+				Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: name, Id: g.Migration.Id, Reason: "it cannot load there"}},
+			})
 		case g.Migration != nil && g.Migration.Begun:
-			w.must(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: name, Id: g.Migration.Id, Epoch: g.Epoch}}})
+			w.must(&pb.Command{
+				Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: name, Id: g.Migration.Id, Epoch: g.Epoch}},
+			})
 		}
 	}
 }
@@ -207,7 +240,8 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	for _, l := range plan {
 		told = append(told, fmt.Sprintf("%s %s %s to %d", l.Kind, l.Name, l.How, l.To))
 	}
-	want := "machine mail live to 1; machine shop live to 3; machine sql live to 1; machine web live to 3; machine wiki live to 1; machine off off to 3; volume Volume1 hands to 1; address Cluster Group hands to 1"
+	want := "machine mail live to 1; machine shop live to 3; machine sql live to 1; machine web live to 3; machine wiki live to 1; " +
+		"machine off off to 3; volume Volume1 hands to 1; address Cluster Group hands to 1"
 	if got := strings.Join(told, "; "); got != want {
 		t.Fatalf("the plan is\n%s, not\n%s", got, want)
 	}
@@ -271,7 +305,8 @@ func TestDrainReportsMissingCapacity(t *testing.T) {
 		return len(w.Holdings().of(2).groups) == 1 && w.State().Volumes["Volume1"].Coordinator != 2
 	})
 	d := w.State().Nodes[2].Drain
-	if w.isDrained() || !strings.Contains(d.Waits, "wiki: no node can run it") || !strings.Contains(d.Waits, "0 MiB are free, 1024 are needed") {
+	if w.isDrained() || !strings.Contains(d.Waits, "wiki: no node can run it") ||
+		!strings.Contains(d.Waits, "0 MiB are free, 1024 are needed") {
 		t.Fatalf("drain = %v, want it to wait for memory for wiki", d)
 	}
 	if got := w.event("node-drain-waits"); !strings.Contains(got, "is waiting, and will continue automatically") {
@@ -398,12 +433,16 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 		w.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: id, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	}
 	for range 5 {
-		in := Input{Now: w.now, Self: 2, Leader: 2, State: w.State(), Term: 7, LeaderSince: t0, Changing: true, Heard: map[uint64]Heard{2: {Raft: w.now, Renewed: w.now}}}
+		in := Input{
+			Now: w.now, Self: 2, Leader: 2, State: w.State(), Term: 7, LeaderSince: t0, Changing: true,
+			Heard: map[uint64]Heard{2: {Raft: w.now, Renewed: w.now}},
+		}
 		if got := kinds(w.c.Step(in)); got != "" {
 			t.Fatalf("the drained node gets groups of other nodes: %s", got)
 		}
 	}
-	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}}) // the node returns with the volume that it coordinates
+	// the node returns with the volume that it coordinates
+	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}})
 }
 
 // TestNodeDrainedIsRefusedUntilTheNodeIsEmpty checks that NodeDrained is refused while something is left on the node.
@@ -496,7 +535,11 @@ func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	if got := w.step(); got != "NodeResume" {
 		t.Fatalf("after the node rebooted, the leader decided %q", got)
 	}
-	w.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}}}})
+	w.must(&pb.Command{
+		Kind: &pb.Command_VolumeReport{
+			VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}},
+		},
+	})
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if w.State().Groups["web"].Owner != 2 {
 		t.Error("no group failed back")
@@ -511,7 +554,8 @@ func TestFailbackTimesOut(t *testing.T) {
 	w.room(8192, 4096, 8192)
 	w.resume(true)
 	w.until(int(failbackTimeout.Seconds())+60, "it is given up", func() bool { return w.State().Nodes[2].Returning == nil })
-	if got := w.event("node-returned"); !strings.Contains(got, "these stay on the nodes that have them now: wiki (no node can run it; not s2: 0 MiB are free, 1024 are needed)") {
+	if got := w.event("node-returned"); !strings.Contains(got,
+		"these stay on the nodes that have them now: wiki (no node can run it; not s2: 0 MiB are free, 1024 are needed)") {
 		t.Errorf("unexpected event text %q", got)
 	}
 }
@@ -548,7 +592,11 @@ func TestDrainOfADeadNode(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	w.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "web", To: 2}}}, "being drained")
 	w.resume(true)
-	w.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}}}})
+	w.must(&pb.Command{
+		Kind: &pb.Command_VolumeReport{
+			VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 2, Status: &pb.VolumeStatus{State: "direct"}},
+		},
+	})
 	w.until(40, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if w.State().Groups["web"].Owner != 2 {
 		t.Error("the groups that the node had before its drain did not fail back")

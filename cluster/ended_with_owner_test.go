@@ -13,7 +13,11 @@ import (
 func TestStoppedGroupOfALostNode(t *testing.T) {
 	for _, last := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_FAILED} {
 		d := newDB(t)
-		d.must(&pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: "sql", Fields: []string{"possible"}, Policy: &pb.GroupPolicy{Possible: []uint64{2}}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_GroupPolicySet{
+				GroupPolicySet: &pb.GroupPolicySet{Name: "sql", Fields: []string{"possible"}, Policy: &pb.GroupPolicy{Possible: []uint64{2}}},
+			},
+		})
 		d.must(status(2, 1, last))
 		d.must(down(2, 1))
 		d.must(desire("sql", pb.Desire_DESIRE_STOPPED))

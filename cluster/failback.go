@@ -84,11 +84,14 @@ func (c *Controller) failback(in Input) []*pb.Command {
 			continue
 		}
 		for _, id := range failbackTargets(g) {
-			if n := in.State.Nodes[id]; n == nil || !accepting(n) || quarantined(n) || c.upFor(in, n) < failbackQuiet || p.with.failedAt(g, id) || !p.tryReserve(g, id) {
+			if n := in.State.Nodes[id]; n == nil || !accepting(n) || quarantined(n) || c.upFor(in, n) < failbackQuiet || p.with.failedAt(g, id) ||
+				!p.tryReserve(g, id) {
 				continue
 			}
 			c.failbacks[g.Name] = sentBack{in.Now, g.Owner}
-			out = append(out, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g.Name, To: id, Failback: true}}})
+			out = append(out, &pb.Command{
+				Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g.Name, To: id, Failback: true}},
+			})
 			break
 		}
 	}
@@ -116,7 +119,8 @@ func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 // runsIdle reports whether a VM runs and no operation on it is in progress.
 func runsIdle(s *pb.State, g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
-		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil &&
+		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 
 // upFor returns how long a node has been up, as this leader observed it.

@@ -26,12 +26,14 @@ func TestFailoverIsRecorded(t *testing.T) {
 		t.Fatalf("%v run, and %d failovers are recorded", p.running, len(p.State().Failovers))
 	}
 	r := p.State().Failovers[0]
-	if r.Name != "s2" || r.Found.AtMs-r.SilentMs != killed || r.Fenced.GetAtMs() < r.Found.AtMs || len(r.Proofs) < 2 || r.Count != 2 || len(r.Groups) != 2 {
+	if r.Name != "s2" || r.Found.AtMs-r.SilentMs != killed || r.Fenced.GetAtMs() < r.Found.AtMs || len(r.Proofs) < 2 || r.Count != 2 ||
+		len(r.Groups) != 2 {
 		t.Fatalf("the record is %v", r)
 	}
 	for i, want := range []string{"a online", "b stopped before it ran"} {
 		f := r.Groups[i]
-		if got := f.Name + " " + FailoverStanding(p.State(), f); got != want || f.To != 1 || f.Placed.GetAtMs() < r.Fenced.AtMs || f.Starting.GetAtMs() < f.Placed.AtMs {
+		if got := f.Name + " " + FailoverStanding(p.State(), f); got != want || f.To != 1 || f.Placed.GetAtMs() < r.Fenced.AtMs ||
+			f.Starting.GetAtMs() < f.Placed.AtMs {
 			t.Errorf("%q, not %q: %v", got, want, f)
 		}
 	}

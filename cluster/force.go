@@ -20,7 +20,8 @@ import (
 func (d *Database) Force(node uint64, atMs int64) {
 	c := &pb.Command{AtMs: atMs, By: node}
 	d.s.Cluster.Incarnation = nextIncarnation(d.s.Cluster.Incarnation, node, atMs)
-	d.event(c, Error, "quorum-forced", d.nodeName(node), "quorum was forced on %s: a new incarnation of the cluster begins with its copy of the database", d.nodeName(node))
+	d.event(c, Error, "quorum-forced", d.nodeName(node),
+		"quorum was forced on %s: a new incarnation of the cluster begins with its copy of the database", d.nodeName(node))
 	d.s.Cluster.Disarmed = nil // forcing quorum implies that the cluster should act
 	d.s.Nodes[node].Drain = nil
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
@@ -119,7 +120,8 @@ func ForceWarnings(s *pb.State, node uint64, reached map[uint64]bool) []string {
 		case reached[id]:
 			say("%s answers: it will discard its own copy and follow this one.", n.Name)
 		default:
-			say("%s does not answer. If it is running, its VMs keep running until its keys are removed from the LUNs, and users may reach both copies of a VM.", n.Name)
+			say("%s does not answer. If it is running, its VMs keep running until its keys are removed from the LUNs, and users may reach both "+
+				"copies of a VM.", n.Name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
@@ -132,6 +134,7 @@ func ForceWarnings(s *pb.State, node uint64, reached map[uint64]bool) []string {
 		}
 	}
 	say("Nodes that are cut off discard their copy as soon as they reach this node, and cannot use the witness once this node has it. " +
-		"Nothing can prevent this: a majority of them that neither reaches this node nor needs the witness continues as the old cluster, on the same volumes too. Switch those nodes off first, or make sure that they are off.")
+		"Nothing can prevent this: a majority of them that neither reaches this node nor needs the witness continues as the old cluster, " +
+		"on the same volumes too. Switch those nodes off first, or make sure that they are off.")
 	return out
 }

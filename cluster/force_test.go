@@ -19,7 +19,8 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 			t.Errorf("it does not say %q:\n%s", want, said)
 		}
 	}
-	if said := strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n"); !strings.Contains(said, "sql is stopped here") || !strings.Contains(said, "s1 answers") {
+	if said := strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n"); !strings.Contains(said, "sql is stopped here") ||
+		!strings.Contains(said, "s1 answers") {
 		t.Errorf("unexpected warnings on the node that runs the VM:\n%s", said)
 	}
 	d.Force(1, 5)
@@ -111,7 +112,9 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 
 func TestForceNeverReusesAnID(t *testing.T) {
 	add := func(d *db) uint64 {
-		return d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}}}).Number
+		return d.must(&pb.Command{
+			Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s3", Facts: &pb.NodeFacts{Format: Format}}}},
+		}).Number
 	}
 	lost, forced := add(newDB(t)), newDB(t)
 	forced.Force(1, 1000)

@@ -158,7 +158,8 @@ func Has(s *pb.State, need uint32) error {
 }
 
 func tooEarly(s *pb.State, need uint32) string {
-	return fmt.Sprintf("this needs format %d of the database, which has format %d: run `clusterctl cluster upgrade` when all nodes have a version that supports it (`clusterctl cluster show` names the others)", need, FormatOf(s))
+	return fmt.Sprintf("this needs format %d of the database, which has format %d: run `clusterctl cluster upgrade` when all nodes have a "+
+		"version that supports it (`clusterctl cluster show` names the others)", need, FormatOf(s))
 }
 
 // clusterUpgrade changes the database to a newer format, if all nodes support it.
@@ -169,7 +170,8 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 	}
 	for _, id := range slices.Sorted(maps.Keys(d.s.Nodes)) {
 		if n := d.s.Nodes[id]; FormatOfNode(n) < k.Format && !mutant.On("format ahead of a node") {
-			return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, not %d: upgrade it first, or evict it", n.Name, n.Facts.GetVersion(), FormatOfNode(n), k.Format)
+			return refuse(pb.Code_CODE_REFUSED, "node %s has version %s, which supports format %d of the database at most, not %d: "+
+				"upgrade it first, or evict it", n.Name, n.Facts.GetVersion(), FormatOfNode(n), k.Format)
 		}
 	}
 	d.s.Cluster.Format = k.Format
@@ -179,7 +181,8 @@ func (d *Database) clusterUpgrade(c *pb.Command, k *pb.ClusterUpgrade) *pb.Resul
 	if from < LeaseFormat && k.Format >= LeaseFormat {
 		d.shortenLeases()
 	}
-	d.event(c, Info, "cluster-upgraded", d.s.Cluster.Name, "the database now has format %d, it had %d: nodes that do not support it can no longer join", k.Format, from)
+	d.event(c, Info, "cluster-upgraded", d.s.Cluster.Name,
+		"the database now has format %d, it had %d: nodes that do not support it can no longer join", k.Format, from)
 	return ok()
 }
 

@@ -93,7 +93,8 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 	for _, name := range slices.Sorted(maps.Keys(seen)) {
 		switch {
 		case seen[name] != Format && !informs[name]:
-			t.Errorf("%s is new, and of format %d: declare beside it that it came with format %d, as (since) in cluster.proto or Since in package resources, or that it informs where no rule of Apply reads it", name, seen[name], Format)
+			t.Errorf("%s is new, and of format %d: declare beside it that it came with format %d, as (since) in cluster.proto or Since in package "+
+				"resources, or that it informs where no rule of Apply reads it", name, seen[name], Format)
 		case *update:
 			lines = append(lines, fmt.Sprintf("%d %s", seen[name], name))
 		default:
@@ -165,7 +166,9 @@ func TestLaterNamesWaitForTheirFormat(t *testing.T) {
 	was := names["watch"]
 	names["watch"] = Format
 	i := slices.IndexFunc(resources.Types, func(typ resources.Type) bool { return typ.Name == resources.TypeService })
-	check := &resources.Types[i].Settings[slices.IndexFunc(resources.Types[i].Settings, func(s resources.Setting) bool { return s.Name == "check" })]
+	check := &resources.Types[i].Settings[slices.IndexFunc(resources.Types[i].Settings, func(s resources.Setting) bool {
+		return s.Name == "check"
+	})]
 	check.Since = Format
 	defer func() { names["watch"], check.Since = was, 0 }()
 
@@ -222,7 +225,9 @@ func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 
 // withUnknownValues returns one command for each enum that a command can contain, with an unknown value of
 // that enum. at wraps a message into the command that carries it.
-func withUnknownValues(d protoreflect.MessageDescriptor, way []protoreflect.FieldDescriptor, seen map[protoreflect.FullName]bool, out map[string]*pb.Command) {
+func withUnknownValues(
+	d protoreflect.MessageDescriptor, way []protoreflect.FieldDescriptor, seen map[protoreflect.FullName]bool, out map[string]*pb.Command,
+) {
 	for i := range d.Fields().Len() {
 		f := d.Fields().Get(i)
 		path := append(slices.Clone(way), f)
@@ -337,7 +342,9 @@ func TestOlderNodePreservesUnknownFields(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY}}})
 	d.must(down(2, d.State().Nodes[2].Epoch))
 	s = d.State()
-	for _, m := range []proto.Message{s, s.Cluster, s.Quorum, s.Nodes[1], s.Disks["q"], s.Volumes["Volume1"], s.Groups["sql"], s.Nodes[2].Facts} {
+	for _, m := range []proto.Message{
+		s, s.Cluster, s.Quorum, s.Nodes[1], s.Disks["q"], s.Volumes["Volume1"], s.Groups["sql"], s.Nodes[2].Facts,
+	} {
 		if len(m.ProtoReflect().GetUnknown()) == 0 {
 			t.Errorf("a command dropped the unknown fields of %T", m)
 		}
@@ -345,7 +352,9 @@ func TestOlderNodePreservesUnknownFields(t *testing.T) {
 }
 
 func canFormat(node uint64, format uint32) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: &pb.NodeFacts{Version: "v", Format: format}}}}
+	return &pb.Command{
+		Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: node, Facts: &pb.NodeFacts{Version: "v", Format: format}}},
+	}
 }
 
 // TestFormatIsUpgradedWhenAllNodesSupportIt checks that the format is upgraded once all nodes support it, and that older
@@ -371,7 +380,9 @@ func TestFormatIsUpgradedWhenAllNodesSupportIt(t *testing.T) {
 	}
 	d.refused(upgrade(Format), "already")
 	add := func(format uint32) *pb.Command {
-		return &pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s9", Facts: &pb.NodeFacts{Version: "old", Format: format}}}}}
+		return &pb.Command{
+			Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s9", Facts: &pb.NodeFacts{Version: "old", Format: format}}}},
+		}
 	}
 	d.refused(add(Format-1), "upgrade it, then add it")
 	d.must(add(Format))

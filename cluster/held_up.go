@@ -91,11 +91,14 @@ func (c *Controller) blocksVolume(in Input, n *pb.Node) string {
 		limit := c.profile.HeldUp().Seconds()
 		switch blame := silent >= 2 && 2*silent > others; {
 		case n.Id == at.Id && holds(at):
-			return fmt.Sprintf("%s coordinates %s, and its own requests there have had no answer for %g s, though the LUN answers", at.Name, name, limit)
+			return fmt.Sprintf("%s coordinates %s, and its own requests there have had no answer for %g s, though the LUN answers",
+				at.Name, name, limit)
 		case blame && n.Id == at.Id:
-			return fmt.Sprintf("%s coordinates %s, and has heard nothing from %d of the %d other nodes for %g s, though they are up", at.Name, name, silent, others, limit)
+			return fmt.Sprintf("%s coordinates %s, and has heard nothing from %d of the %d other nodes for %g s, though they are up",
+				at.Name, name, silent, others, limit)
 		case !blame && itself && v.Status[n.Id].GetState() != PathLost:
-			return fmt.Sprintf("%s blocks %s: it has not answered the coordinator %s for %g s, though it renews its lease and the LUN answers", n.Name, name, at.Name, limit)
+			return fmt.Sprintf("%s blocks %s: it has not answered the coordinator %s for %g s, though it renews its lease and the LUN answers",
+				n.Name, name, at.Name, limit)
 		}
 	}
 	return ""

@@ -12,9 +12,15 @@ import (
 func heldUpDB(t *testing.T, nodes uint64) *db {
 	d := newDB(t)
 	for id := uint64(3); id <= nodes; id++ {
-		d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s" + string('0'+rune(id)), Facts: &pb.NodeFacts{Format: Format}}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: "s" + string('0'+rune(id)), Facts: &pb.NodeFacts{Format: Format}}}},
+		})
 		d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: id}}})
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: id, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}},
+			},
+		})
 	}
 	return d
 }

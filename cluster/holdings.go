@@ -41,7 +41,10 @@ type holding struct {
 
 // HoldingsOf indexes all groups of a state.
 func HoldingsOf(s *pb.State) *Holdings {
-	h := &Holdings{counted: make(map[string]entry, len(s.Groups)), nodes: map[uint64]*holding{}, suspect: map[string]bool{}, moving: map[string]bool{}, away: map[string]bool{}}
+	h := &Holdings{
+		counted: make(map[string]entry, len(s.Groups)), nodes: map[uint64]*holding{}, suspect: map[string]bool{}, moving: map[string]bool{},
+		away: map[string]bool{},
+	}
 	for name, g := range s.Groups {
 		e := entryOf(g)
 		h.counted[name] = e
@@ -62,7 +65,8 @@ func byName(a, b *pb.Group) int { return cmp.Compare(a.Name, b.Name) }
 func entryOf(g *pb.Group) entry {
 	return entry{
 		g: g, owner: g.Owner, from: g.Migration.GetFrom(), memory: g.MemoryMib, cpus: uint64(g.Cpus), volume: g.Volume,
-		wanted: g.Desire == pb.Desire_DESIRE_STARTED, suspect: g.Type == TypeCluster || g.Restarts >= maxRestarts || startPending(g), moving: g.Migration != nil, away: failsBack(g),
+		wanted: g.Desire == pb.Desire_DESIRE_STARTED, suspect: g.Type == TypeCluster || g.Restarts >= maxRestarts || startPending(g),
+		moving: g.Migration != nil, away: failsBack(g),
 	}
 }
 
@@ -230,7 +234,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return slices.Sorted(maps.Keys(h.moving)), false
 	case *pb.Command_FenceProof, *pb.Command_NodeReport, *pb.Command_NodeDisk, *pb.Command_PathsReport, *pb.Command_ProfileReport,
 		*pb.Command_VolumeAssign, *pb.Command_VolumeReport, *pb.Command_WitnessHosted, *pb.Command_Note,
-		*pb.Command_NodeDrained, *pb.Command_DrainWaits, *pb.Command_NodeReturned, *pb.Command_Disarm, *pb.Command_DisarmLeft, *pb.Command_Arm, *pb.Command_NodeHeld,
+		*pb.Command_NodeDrained, *pb.Command_DrainWaits, *pb.Command_NodeReturned, *pb.Command_Disarm, *pb.Command_DisarmLeft, *pb.Command_Arm,
+		*pb.Command_NodeHeld,
 		*pb.Command_AffinitySet, *pb.Command_AffinityRemove, *pb.Command_PlacementSet, *pb.Command_RoomReport, *pb.Command_QuarantineEnd,
 		*pb.Command_PowerSet, *pb.Command_PowerRestored, *pb.Command_PowerFailed,
 		*pb.Command_BalanceSet, *pb.Command_NodeClassify, *pb.Command_UpdateBegun, *pb.Command_UpdateRan, *pb.Command_UpdateEnd:
@@ -311,13 +316,16 @@ func onlyGroup(c *pb.Command) (name string, is bool) {
 // Check returns an error if the index differs from the state. It reads all groups.
 func (h *Holdings) Check(s *pb.State) error {
 	want := HoldingsOf(s)
-	if !maps.Equal(h.counted, want.counted) || !maps.Equal(h.suspect, want.suspect) || !maps.Equal(h.moving, want.moving) || !maps.Equal(h.away, want.away) {
+	if !maps.Equal(h.counted, want.counted) || !maps.Equal(h.suspect, want.suspect) || !maps.Equal(h.moving, want.moving) ||
+		!maps.Equal(h.away, want.away) {
 		return fmt.Errorf("the holdings of %d groups differ from the database, which has %d", len(h.counted), len(want.counted))
 	}
 	for id := range s.Nodes {
 		a, b := h.of(id), want.of(id)
-		if !slices.Equal(a.groups, b.groups) || a.memory != b.memory || a.cpus != b.cpus || a.wanted != b.wanted || !maps.Equal(a.volumes, b.volumes) {
-			return fmt.Errorf("the holdings of node %d are %d groups, of which %d should run, and in the database they are %d and %d", id, len(a.groups), a.wanted, len(b.groups), b.wanted)
+		if !slices.Equal(a.groups, b.groups) || a.memory != b.memory || a.cpus != b.cpus || a.wanted != b.wanted ||
+			!maps.Equal(a.volumes, b.volumes) {
+			return fmt.Errorf("the holdings of node %d are %d groups, of which %d should run, and in the database they are %d and %d",
+				id, len(a.groups), a.wanted, len(b.groups), b.wanted)
 		}
 	}
 	return nil

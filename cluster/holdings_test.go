@@ -65,13 +65,25 @@ func large(tb testing.TB, nodes, groups int) *Database {
 	do(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
 	do(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v", Coordinator: 1}}})
 	for i := range nodes {
-		do(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: uint64(i + 1), NodeEpoch: 1, ServingEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		do(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{
+					Name: "Volume1", Node: uint64(i + 1), NodeEpoch: 1, ServingEpoch: 1, Status: &pb.VolumeStatus{State: "direct"},
+				},
+			},
+		})
 	}
 	for i := range groups {
 		name, owner := fmt.Sprintf("vm%d", i), uint64(i%nodes+1)
-		do(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: owner}}}})
+		do(&pb.Command{
+			Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: owner}}},
+		})
 		do(desire(name, pb.Desire_DESIRE_STARTED))
-		do(&pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: owner, Epoch: 1}}}})
+		do(&pb.Command{
+			Kind: &pb.Command_GroupReport{
+				GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: owner, Epoch: 1}},
+			},
+		})
 	}
 	return d
 }
@@ -113,7 +125,8 @@ func BenchmarkPlan(b *testing.B) {
 		for j := range 4 {
 			a.Groups = append(a.Groups, fmt.Sprintf("vm%d", 4*i+j))
 		}
-		if res, err := d.Apply(&pb.Command{Id: uint64(1_000_000 + i), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}}, 1); err != nil || res.Code != pb.Code_CODE_OK {
+		if res, err := d.Apply(&pb.Command{Id: uint64(1_000_000 + i), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: a}}},
+			1); err != nil || res.Code != pb.Code_CODE_OK {
 			b.Fatalf("Apply(AffinitySet) = %v, %v, want success", res, err)
 		}
 	}

@@ -40,7 +40,8 @@ func TestLostFilesAreReportedOnceAndOnlyWhileTheMachineRuns(t *testing.T) {
 		w.must(&pb.Command{Kind: &pb.Command_GroupFiles{GroupFiles: &pb.GroupFiles{Name: "a", Epoch: 1, Lost: lost}}})
 		return w.State().NextEvent - before
 	}
-	if got := []uint64{report("/v/a"), report("/v/a"), report(), report("/v/a")}; !slices.Equal(got, []uint64{1, 0, 1, 1}) || LostFiles(g) == nil {
+	if got := []uint64{report("/v/a"), report("/v/a"), report(), report("/v/a")}; !slices.Equal(got, []uint64{1, 0, 1, 1}) ||
+		LostFiles(g) == nil {
 		t.Errorf("lost, lost, found, lost made %v events and left %v", got, LostFiles(g))
 	}
 	if w.report(g, pb.GroupState_GROUP_STATE_OFFLINE); LostFiles(g) != nil || report() != 0 {

@@ -113,7 +113,8 @@ func (d *Database) keyRemoved(c *pb.Command, k *pb.FenceProof) bool {
 		return false
 	}
 	v.LeftKeys = slices.DeleteFunc(v.LeftKeys, is)
-	d.event(c, Info, "key-removed", v.Name, "%s can no longer write to %s: the LUN is back, and the key of that node was removed from it", d.nodeName(k.Node), v.Name)
+	d.event(c, Info, "key-removed", v.Name, "%s can no longer write to %s: the LUN is back, and the key of that node was removed from it",
+		d.nodeName(k.Node), v.Name)
 	return true
 }
 
@@ -135,7 +136,9 @@ func leftKeys(s *pb.State, l Local, v *pb.Volume) []Action {
 	for _, k := range v.LeftKeys {
 		n, st := s.Nodes[k.Node], v.Status[k.Node]
 		if n.GetState() != pb.NodeState_NODE_STATE_UP || st.GetNodeEpoch() == n.Epoch && st.State == PathLost {
-			return []Action{FenceDisk{Volume: v.Name, Disk: v.Disk, Node: k.Node, Epoch: k.Epoch, VictimKey: Key(KeyTag(s.Cluster.Id), k.Node, k.Epoch)}}
+			return []Action{
+				FenceDisk{Volume: v.Name, Disk: v.Disk, Node: k.Node, Epoch: k.Epoch, VictimKey: Key(KeyTag(s.Cluster.Id), k.Node, k.Epoch)},
+			}
 		}
 	}
 	return nil
@@ -205,7 +208,8 @@ func StopsPartly(s *pb.State) error { return Has(s, lostFormat) }
 // given disks that may still be in flight.
 func SaidStopped(s *pb.State, node uint64, unsettled []string) bool {
 	n := s.Nodes[node]
-	return n.GetState() == pb.NodeState_NODE_STATE_DOWN && DoesNotAnswer(n.Fence) && !slices.ContainsFunc(n.Fence.Disks, func(disk string) bool {
-		return !slices.Contains(unsettled, disk) && !CannotWriteTo(n.Fence, disk)
-	})
+	return n.GetState() == pb.NodeState_NODE_STATE_DOWN && DoesNotAnswer(n.Fence) &&
+		!slices.ContainsFunc(n.Fence.Disks, func(disk string) bool {
+			return !slices.Contains(unsettled, disk) && !CannotWriteTo(n.Fence, disk)
+		})
 }

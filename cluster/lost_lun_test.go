@@ -16,7 +16,11 @@ func dbWithTwoDisks(t *testing.T) *db {
 }
 
 func volumeSeen(volume string, node, epoch uint64, state string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: volume, Node: node, NodeEpoch: epoch, Status: &pb.VolumeStatus{State: state}}}}
+	return &pb.Command{
+		Kind: &pb.Command_VolumeReport{
+			VolumeReport: &pb.VolumeReport{Name: volume, Node: node, NodeEpoch: epoch, Status: &pb.VolumeStatus{State: state}},
+		},
+	}
 }
 
 // TestGroupWaitsForTheFenceOnItsOwnDisks checks that a lost LUN delays only the failover of groups stored on
@@ -80,7 +84,9 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 // in flight.
 func TestNodeReportsAPartialStop(t *testing.T) {
 	d := dbWithTwoDisks(t)
-	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true, Unsettled: []string{"w"}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true, Unsettled: []string{"w"}}},
+	})
 	f := d.State().Nodes[2].Fence
 	if f.DoneMs != 0 || !DoesNotAnswer(f) || !CannotWriteTo(f, "v") || CannotWriteTo(f, "w") {
 		t.Fatalf("fence = %v, want complete except for disk w", f)

@@ -53,7 +53,8 @@ func (d *Database) updateAllSizes() {
 
 // setStartSize sets the size of a VM that is off from the command that starts it.
 func (d *Database) setStartSize(g *pb.Group, k *pb.GroupDesire) {
-	if k.Desire == pb.Desire_DESIRE_STARTED && g.Desire != pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Saved == nil && k.Size != nil {
+	if k.Desire == pb.Desire_DESIRE_STARTED && g.Desire != pb.Desire_DESIRE_STARTED &&
+		g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && g.Saved == nil && k.Size != nil {
 		resize(g, k.Size)
 		g.Next = nil
 	}

@@ -143,7 +143,9 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	if e := events[len(events)-1]; e.Kind != "group-state" || e.Level != Warning || !strings.Contains(e.Text, "its power was cut") {
 		t.Errorf("unexpected event %v", e)
 	}
-	for _, late := range []pb.GroupState{pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_PAUSED, pb.GroupState_GROUP_STATE_STOPPING} {
+	for _, late := range []pb.GroupState{
+		pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_PAUSED, pb.GroupState_GROUP_STATE_STOPPING,
+	} {
 		if r := d.do(status(2, 1, late)); r.Code != pb.Code_CODE_STALE {
 			t.Errorf("after a report that predates its stop, the VM is %v: %v", late, r)
 		}

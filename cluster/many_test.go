@@ -12,14 +12,18 @@ import (
 // many returns the controller input for a healthy cluster of 64 nodes with 4,000 groups.
 func many() Input {
 	s := Found(&pb.Cluster{Id: "c1", Name: "cl"}, &pb.Node{Id: 1, Name: "s1"}).State()
-	in := Input{Self: 1, Leader: 1, State: s, Term: 7, LeaderSince: t0, Now: t0.Add(time.Hour), Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}}
+	in := Input{
+		Self: 1, Leader: 1, State: s, Term: 7, LeaderSince: t0, Now: t0.Add(time.Hour), Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{},
+	}
 	s.Volumes = map[string]*pb.Volume{}
 	for i := range uint64(16) {
 		name := fmt.Sprintf("Volume%d", i+1)
 		s.Volumes[name] = &pb.Volume{Name: name, Disk: name, Coordinator: i + 1, Epoch: 1, Status: map[uint64]*pb.VolumeStatus{}}
 	}
 	for id := uint64(1); id <= 64; id++ {
-		s.Nodes[id] = &pb.Node{Id: id, Name: fmt.Sprintf("s%d", id), State: pb.NodeState_NODE_STATE_UP, Epoch: 1, Facts: &pb.NodeFacts{MemoryMib: 1 << 20}}
+		s.Nodes[id] = &pb.Node{
+			Id: id, Name: fmt.Sprintf("s%d", id), State: pb.NodeState_NODE_STATE_UP, Epoch: 1, Facts: &pb.NodeFacts{MemoryMib: 1 << 20},
+		}
 		in.Heard[id] = Heard{Raft: in.Now, Renewed: in.Now, Granted: in.Now}
 		in.CaughtUp[id] = true
 		for _, v := range s.Volumes {
@@ -134,7 +138,10 @@ func BenchmarkSiteLost64(b *testing.B) {
 // BenchmarkAct64 measures one reconcile pass of a node.
 func BenchmarkAct64(b *testing.B) {
 	in := many()
-	l := Local{Node: 7, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{}, Volumes: map[string]LocalVolume{}}
+	l := Local{
+		Node: 7, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{},
+		Volumes: map[string]LocalVolume{},
+	}
 	for name, g := range in.State.Groups {
 		if g.Owner == l.Node {
 			l.Machines[name] = LocalMachine{Running: true}

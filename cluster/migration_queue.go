@@ -78,7 +78,8 @@ func migrationQueue(s *pb.State, h *Holdings) []Queued {
 			}
 			return 1
 		}
-		return cmp.Or(cmp.Compare(b.Migration.Priority, a.Migration.Priority), cmp.Compare(urgent(a), urgent(b)), cmp.Compare(a.Migration.Id, b.Migration.Id))
+		return cmp.Or(cmp.Compare(b.Migration.Priority, a.Migration.Priority), cmp.Compare(urgent(a), urgent(b)),
+			cmp.Compare(a.Migration.Id, b.Migration.Id))
 	})
 	for i := range out {
 		g := s.Groups[out[i].Group]

@@ -40,7 +40,10 @@ func movers(t *testing.T, set *pb.MigrationSettings) *db {
 // moves describes node 2's migration actions: begin (with a question mark), run, and prepare (in brackets).
 // Some VMs have an operation in progress.
 func moves(d *db, inHand ...string) string {
-	l := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{}, Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}, Moving: map[string]bool{}}
+	l := Local{
+		Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Machines: map[string]LocalMachine{},
+		Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}}, Moving: map[string]bool{},
+	}
 	for name := range d.s.Groups {
 		l.Machines[name] = LocalMachine{Running: true}
 	}
@@ -66,7 +69,9 @@ func moves(d *db, inHand ...string) string {
 }
 
 func begin(d *db, name string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: name, Id: d.s.Groups[name].Migration.GetId()}}}
+	return &pb.Command{
+		Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: name, Id: d.s.Groups[name].Migration.GetId()}},
+	}
 }
 
 // TestMigrationsWaitForOneAnother checks the concurrency limits, the priority order and the reasons shown in
@@ -90,7 +95,9 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 	if got := strings.Join(said, " "); got != "m7:true m0:true m1:false m2:false m3:false m4:false m5:false m6:false" {
 		t.Fatalf("queue = %q, want m7 and m0 begun, then m1 to m6", got)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}},
+	})
 	if got := moves(d); got != "m0 m1?" {
 		t.Fatalf("after one migration ended, actions = %s", got)
 	}
@@ -124,7 +131,9 @@ func TestNextTargetIsPrepared(t *testing.T) {
 	if got := moves(d, "m0", "m7", "m1"); got != "" {
 		t.Fatalf("with the next migration prepared, actions = %s", got)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}},
+	})
 	if got := moves(d, "m0", "m1"); got != "m1?" {
 		t.Fatalf("after one migration ended, actions = %s", got)
 	}
@@ -150,7 +159,11 @@ func TestMigrationSettingsAreChecked(t *testing.T) {
 	} {
 		d.refused(&pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: set}}}, want)
 	}
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "m0", To: 3, Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}}}}, "is in progress")
+	d.refused(&pb.Command{
+		Kind: &pb.Command_MigrationStart{
+			MigrationStart: &pb.MigrationStart{Group: "m0", To: 3, Options: &pb.MigrationOptions{Streams: proto.Uint32(99)}},
+		},
+	}, "is in progress")
 	d.must(&pb.Command{Kind: &pb.Command_MigrationSet{}}) // back to the defaults
 	if MovesOut(d.State()) != 2 || MovesIn(d.State()) != 2 {
 		t.Error("the default settings were not restored")
@@ -162,7 +175,9 @@ func TestNetworksForMigrationHaveAnOrder(t *testing.T) {
 	d := newDB(t)
 	d.s.Networks = map[string]*pb.Network{"10.0.0.0/24": {Subnet: "10.0.0.0/24", Name: "A"}, "10.0.1.0/24": {Subnet: "10.0.1.0/24", Name: "B"}}
 	set := func(name string, order uint32) *pb.Command {
-		return &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: name, MigrationOrder: &pb.MigrationOrder{Order: order}}}}
+		return &pb.Command{
+			Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: name, MigrationOrder: &pb.MigrationOrder{Order: order}}},
+		}
 	}
 	d.must(set("A", 1))
 	d.refused(set("B", 1), "A already has migration order 1")
@@ -170,7 +185,9 @@ func TestNetworksForMigrationHaveAnOrder(t *testing.T) {
 	d.must(set("A", 0))
 	d.must(set("B", 1))
 	none := func(order *pb.MigrationOrder) *pb.Command {
-		return &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: "B", Role: pb.NetworkRole_NETWORK_ROLE_NONE, MigrationOrder: order}}}
+		return &pb.Command{
+			Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: "B", Role: pb.NetworkRole_NETWORK_ROLE_NONE, MigrationOrder: order}},
+		}
 	}
 	d.refused(none(nil), "does not use B")
 	d.refused(none(&pb.MigrationOrder{Order: 3}), "does not use B")

@@ -108,7 +108,8 @@ func (d *Database) requeueMigration(c *pb.Command, g *pb.Group, job uint64) {
 	if j := BackupJobOf(g, job); j != nil {
 		j.NotBeforeMs = 0 // the delay after an earlier failure is over
 	}
-	d.event(c, Info, "migration-yielded", g.Name, "the migration of %s to %s is slow, and will restart after the backup that is waiting for it",
+	d.event(c, Info, "migration-yielded", g.Name,
+		"the migration of %s to %s is slow, and will restart after the backup that is waiting for it",
 		g.Name, d.nodeName(g.Migration.To))
 }
 

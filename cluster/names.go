@@ -22,7 +22,8 @@ func CheckName(what, name string) error {
 	for i, r := range name {
 		letter := r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9'
 		if !letter && (i == 0 || r != '-' && r != '_' && r != '.') {
-			return fmt.Errorf("the name of a %s must begin with a letter or digit and contain only letters, digits, '-', '_' and '.': %q does not", what, name)
+			return fmt.Errorf("the name of a %s must begin with a letter or digit and contain only letters, digits, '-', '_' and '.': %q does not",
+				what, name)
 		}
 	}
 	return nil

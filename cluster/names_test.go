@@ -18,7 +18,8 @@ func TestNamesOfAnyScript(t *testing.T) {
 	}
 	for bad, why := range map[string]string{
 		"": "empty", " a": "begin", "a ": "ends with a space", "a  b": "two spaces in a row", "-a": "begin", "../x": "begin",
-		"a/b": "'/'", "a,b": "','", "a|b": "'|'", "a:b": "':'", "a\nb": "'\\n'", "a\u202eb": "contains", "a\u00a0b": "contains", "a\xffb": "UTF-8",
+		"a/b": "'/'", "a,b": "','", "a|b": "'|'", "a:b": "':'", "a\nb": "'\\n'", "a\u202eb": "contains", "a\u00a0b": "contains",
+		"a\xffb":                "UTF-8",
 		strings.Repeat("ы", 65): "65 characters", strings.Repeat("数", 43): "129 bytes",
 	} {
 		d.refused(newRole(bad), why)

@@ -103,8 +103,10 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 	if k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED {
 		role = k.Role
 	}
-	if place := max(k.MigrationOrder.GetOrder(), n.MigrationOrder); place > 0 && role == pb.NetworkRole_NETWORK_ROLE_NONE && (k.MigrationOrder == nil || k.MigrationOrder.Order > 0) {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster does not use %s (its role is none), so it cannot carry migrations: set another role, or set its migration order to 0", n.Name)
+	if place := max(k.MigrationOrder.GetOrder(), n.MigrationOrder); place > 0 && role == pb.NetworkRole_NETWORK_ROLE_NONE &&
+		(k.MigrationOrder == nil || k.MigrationOrder.Order > 0) {
+		return refuse(pb.Code_CODE_REFUSED, "the cluster does not use %s (its role is none), so it cannot carry migrations: "+
+			"set another role, or set its migration order to 0", n.Name)
 	}
 	for _, other := range d.s.Networks {
 		if o := k.MigrationOrder.GetOrder(); o != 0 && other != n && other.MigrationOrder == o {
@@ -138,7 +140,8 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 // address unreachable for clients.
 func (d *Database) mayHaveRole(n *pb.Network, role pb.NetworkRole) *pb.Result {
 	if OnNetwork(n.Subnet, d.s.Cluster.Address) && role != pb.NetworkRole_NETWORK_ROLE_CLUSTER_AND_CLIENT {
-		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s is on %s, so its role must be cluster-and-client: move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
+		return refuse(pb.Code_CODE_REFUSED, "the cluster's address %s is on %s, so its role must be cluster-and-client: "+
+			"move the address first with `clusterctl cluster set --ip`", d.s.Cluster.Address, n.Name)
 	}
 	if role != pb.NetworkRole_NETWORK_ROLE_NONE {
 		return nil
@@ -185,7 +188,8 @@ func (d *Database) pathsReport(c *pb.Command, k *pb.PathsReport) *pb.Result {
 	after := lostPaths(d.s)
 	for _, w := range sortedWays(after) {
 		if len(before[w]) == 0 {
-			d.event(c, Warning, "network-path-lost", d.nodeName(w.node), "%s cannot be reached from %s over %s (%s); the other networks of the cluster are still used",
+			d.event(c, Warning, "network-path-lost", d.nodeName(w.node),
+				"%s cannot be reached from %s over %s (%s); the other networks of the cluster are still used",
 				d.nodeName(w.node), n.Name, d.s.Networks[w.network].Name, w.network)
 		}
 	}

@@ -53,11 +53,19 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 		t.Errorf("s1 is reached at %v", got)
 	}
 	// A node gets another address and leaves one network.
-	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "10.1.0.0/16", Host: "10.1.0.3"}}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_NodeReport{
+			NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "10.1.0.0/16", Host: "10.1.0.3"}}},
+		},
+	})
 	if n := d.State().Networks["10.1.0.0/16"]; n.GetRole() != pb.NetworkRole_NETWORK_ROLE_CLUSTER {
 		t.Fatalf("the new network is %v", n)
 	}
-	d.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "192.168.100.0/24", Host: "192.168.100.13"}}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_NodeReport{
+			NodeReport: &pb.NodeReport{Node: 3, Addresses: []*pb.NodeAddress{{Network: "192.168.100.0/24", Host: "192.168.100.13"}}},
+		},
+	})
 	if n := d.State().Networks["10.1.0.0/16"]; n != nil {
 		t.Fatalf("the network %v still exists, although no node is on it", n)
 	}
@@ -109,7 +117,8 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	}
 	d.must(report(1, 2))
 	d.must(report(3, 2))
-	if kinds("network-path-lost") != 1 || !slices.Equal(LostPaths(d.State(), "192.168.100.0/24"), []string{"s2 cannot be reached from s1, s3"}) {
+	if kinds("network-path-lost") != 1 ||
+		!slices.Equal(LostPaths(d.State(), "192.168.100.0/24"), []string{"s2 cannot be reached from s1, s3"}) {
 		t.Fatalf("events = %v, want one network-path-lost for s2", d.State().Events)
 	}
 	d.must(report(1))
@@ -139,7 +148,8 @@ func TestNodedGetsCurrentLeasePeers(t *testing.T) {
 		t.Fatalf("actions = %v, want none", acts)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{
-		Name: "s4", ApiPort: 7400, Facts: &pb.NodeFacts{Format: Format}, Addresses: []*pb.NodeAddress{{Network: "192.168.101.0/24", Host: "192.168.101.14"}},
+		Name: "s4", ApiPort: 7400, Facts: &pb.NodeFacts{Format: Format},
+		Addresses: []*pb.NodeAddress{{Network: "192.168.101.0/24", Host: "192.168.101.14"}},
 	}}}})
 	acts := Act(d.State(), local)
 	if len(acts) != 1 {

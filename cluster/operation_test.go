@@ -227,7 +227,8 @@ func checkPair(t *testing.T, first, second pb.Operation, runs bool) {
 	switch {
 	case answer == Refused && res.Code == pb.Code_CODE_OK:
 		t.Fatalf("the second operation is accepted, want a refusal")
-	case answer == Refused && !names && exists == (second != opCreate && second != opImport) && (exists || next.begins == nil && second > opReplication):
+	case answer == Refused && !names && exists == (second != opCreate && second != opImport) &&
+		(exists || next.begins == nil && second > opReplication):
 		t.Fatalf("the refusal is %q, want it to name task %d", res.Message, task.Id)
 	case answer != Refused && (names || res.Code != pb.Code_CODE_OK && !unfit):
 		t.Fatalf("the second operation is refused with %q, want the answer %c", res.Message, answer)

@@ -66,7 +66,8 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 func endedWithOwner(s *pb.State, g *pb.Group) []*pb.Command {
 	st := g.Status
 	known := st.GetState() == pb.GroupState_GROUP_STATE_OFFLINE && st.Epoch == g.Epoch && st.Node == g.Owner
-	if known || g.Desire != pb.Desire_DESIRE_STOPPED || g.Type == TypeCluster || g.Saved.GetTo() != 0 || s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP {
+	if known || g.Desire != pb.Desire_DESIRE_STOPPED || g.Type == TypeCluster || g.Saved.GetTo() != 0 ||
+		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP {
 		return nil
 	}
 	return []*pb.Command{{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: g.Name, Status: &pb.GroupStatus{
@@ -125,7 +126,8 @@ func (p placing) needsOwnerBecause(g *pb.Group) string {
 	case g.Type == TypeCluster:
 		return addressLostBy(s, g, owner)
 	case owner.State == pb.NodeState_NODE_STATE_UP && g.Desire == pb.Desire_DESIRE_STARTED && g.Restarts >= maxRestarts &&
-		g.Status.State == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch && (unreachedLUN(s, g, g.Owner) != "" || !failedTooOften(s, g, p.wallMS)):
+		g.Status.State == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch &&
+		(unreachedLUN(s, g, g.Owner) != "" || !failedTooOften(s, g, p.wallMS)):
 		if g.Type == TypeRole {
 			return fmt.Sprintf("it failed on %s: %s", owner.Name, g.Status.Detail)
 		}

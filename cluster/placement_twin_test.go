@@ -59,7 +59,10 @@ func TestPlacementMatchesReference(t *testing.T) {
 
 // randomCluster returns a random cluster with some lost nodes and rules of every kind.
 func randomCluster(r *rand.Rand) *pb.State {
-	s := &pb.State{Cluster: &pb.Cluster{Id: "c", Format: Format, Placement: &pb.PlacementSettings{}}, Nodes: map[uint64]*pb.Node{}, Groups: map[string]*pb.Group{}, Volumes: map[string]*pb.Volume{}, Affinities: map[string]*pb.Affinity{}}
+	s := &pb.State{
+		Cluster: &pb.Cluster{Id: "c", Format: Format, Placement: &pb.PlacementSettings{}}, Nodes: map[uint64]*pb.Node{},
+		Groups: map[string]*pb.Group{}, Volumes: map[string]*pb.Volume{}, Affinities: map[string]*pb.Affinity{},
+	}
 	if r.IntN(2) == 0 {
 		s.Cluster.Placement.CpuPercent = uint32(100 * (1 + r.IntN(3)))
 	}
@@ -107,7 +110,10 @@ func randomCluster(r *rand.Rand) *pb.State {
 // randomNode returns a random node for the given index. The first node is always up.
 func randomNode(r *rand.Rand, i int) *pb.Node {
 	id := uint64(i + 1)
-	n := &pb.Node{Id: id, Name: fmt.Sprintf("s%d", id), Epoch: 3, State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: uint64(1024 * (2 + r.IntN(6))), Cpus: uint64(2 + r.IntN(6))}}
+	n := &pb.Node{
+		Id: id, Name: fmt.Sprintf("s%d", id), Epoch: 3, State: pb.NodeState_NODE_STATE_UP,
+		Facts: &pb.NodeFacts{MemoryMib: uint64(1024 * (2 + r.IntN(6))), Cpus: uint64(2 + r.IntN(6))},
+	}
 	switch {
 	case i > 0 && r.IntN(4) == 0:
 		n.State, n.Fence = pb.NodeState_NODE_STATE_DOWN, &pb.Fence{Epoch: 3, DoneMs: 5}
@@ -127,7 +133,10 @@ func randomNode(r *rand.Rand, i int) *pb.Node {
 
 // randomGroup returns a VM, or occasionally a group of resources with its own disk.
 func randomGroup(r *rand.Rand, i int, node func() uint64) *pb.Group {
-	g := &pb.Group{Name: fmt.Sprintf("g%02d", i), Type: "vm", Volume: []string{"V1", "V2"}[r.IntN(2)], Owner: node(), Epoch: 2, MemoryMib: uint64(256 * (1 + r.IntN(8))), Cpus: uint32(r.IntN(4)), Desire: pb.Desire_DESIRE_STARTED}
+	g := &pb.Group{
+		Name: fmt.Sprintf("g%02d", i), Type: "vm", Volume: []string{"V1", "V2"}[r.IntN(2)], Owner: node(), Epoch: 2,
+		MemoryMib: uint64(256 * (1 + r.IntN(8))), Cpus: uint32(r.IntN(4)), Desire: pb.Desire_DESIRE_STARTED,
+	}
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Node: g.Owner, Epoch: 2}
 	switch r.IntN(8) {
 	case 0:
@@ -137,7 +146,9 @@ func randomGroup(r *rand.Rand, i int, node func() uint64) *pb.Group {
 	}
 	if r.IntN(10) == 0 {
 		g.Type, g.Volume = TypeRole, ""
-		g.Resources = []*pb.Resource{{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": fmt.Sprint("Cluster Disk ", 1+r.IntN(2))}}}
+		g.Resources = []*pb.Resource{
+			{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": fmt.Sprint("Cluster Disk ", 1+r.IntN(2))}},
+		}
 	}
 	if r.IntN(2) == 0 {
 		g.Policy = &pb.GroupPolicy{Priority: pb.Priority(r.IntN(4))}
@@ -169,7 +180,9 @@ func (w *twin) dead(id uint64) bool {
 // homeless returns the groups to place: those of dead nodes, and those that failed too often on their node.
 func (w *twin) homeless() []*pb.Group {
 	var on, off []*pb.Group
-	for _, priority := range [][]pb.Priority{{pb.Priority_PRIORITY_HIGH}, {pb.Priority_PRIORITY_MEDIUM}, {pb.Priority_PRIORITY_LOW, pb.Priority_PRIORITY_NO_AUTO_START}} {
+	for _, priority := range [][]pb.Priority{
+		{pb.Priority_PRIORITY_HIGH}, {pb.Priority_PRIORITY_MEDIUM}, {pb.Priority_PRIORITY_LOW, pb.Priority_PRIORITY_NO_AUTO_START},
+	} {
 		for _, name := range sortedKeys(w.s.Groups) {
 			g := w.s.Groups[name]
 			if !slices.Contains(priority, g.Policy.GetPriority()) {

@@ -65,10 +65,15 @@ func PlanLoss(s *pb.State, lost []uint64, now time.Time) ([]Loss, error) {
 			return nil, fmt.Errorf("%s is already down: the plan can only contain nodes that are up", n.Name)
 		}
 	}
-	p := planned{d: d, own: map[string]bool{}, in: Input{Now: now, WallMS: now.UnixMilli(), Self: alive, State: d.s, Term: 1, Holdings: d.holdings}, c: NewController(Profile{})}
+	p := planned{
+		d: d, own: map[string]bool{}, in: Input{Now: now, WallMS: now.UnixMilli(), Self: alive, State: d.s, Term: 1, Holdings: d.holdings},
+		c: NewController(Profile{}),
+	}
 	for _, id := range lost {
 		n := d.s.Nodes[id]
-		p.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: alive, Reason: "it is lost", SaidStopped: true}}})
+		p.must(&pb.Command{
+			Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: id, Epoch: n.Epoch, Fencer: alive, Reason: "it is lost", SaidStopped: true}},
+		})
 	}
 	out := p.volumes()
 	out = append(out, p.groups()...)

@@ -86,7 +86,8 @@ wait 60s`, "\n") {
 			}
 		}
 	}
-	says("a", p.now, "once within 1h0m0s, and the limit is 2", "will go back to s2 between 22 and 6 o'clock UTC", "rule ab: a, b should run on different nodes")
+	says("a", p.now, "once within 1h0m0s, and the limit is 2", "will go back to s2 between 22 and 6 o'clock UTC",
+		"rule ab: a, b should run on different nodes")
 	says("a", p.now.Add(time.Hour), "will go back to s2 when that node has been up for a minute")
 	if got := Broken(s, s.Affinities["pair"]); got != "b on s1, a on s3" {
 		t.Errorf("Broken(pair) = %q, want b on s1, a on s3", got)

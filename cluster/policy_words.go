@@ -14,7 +14,8 @@ import (
 
 // priorities are the names of the group priorities.
 var priorities = map[string]pb.Priority{
-	"high": pb.Priority_PRIORITY_HIGH, "medium": pb.Priority_PRIORITY_MEDIUM, "low": pb.Priority_PRIORITY_LOW, "no-auto-start": pb.Priority_PRIORITY_NO_AUTO_START,
+	"high": pb.Priority_PRIORITY_HIGH, "medium": pb.Priority_PRIORITY_MEDIUM, "low": pb.Priority_PRIORITY_LOW,
+	"no-auto-start": pb.Priority_PRIORITY_NO_AUTO_START,
 }
 
 // ParsePriority parses the name of a priority.
@@ -50,7 +51,8 @@ func ParseFailback(word string, p *pb.GroupPolicy) error {
 	a, err := strconv.ParseUint(from, 10, 8)
 	b, err2 := strconv.ParseUint(until, 10, 8)
 	if !is || err != nil || err2 != nil || a > 23 || b > 23 || a == b {
-		return fmt.Errorf("%q is not a failback setting: write never, at-once, or the hours of the day between which groups may go back (UTC), as in 22-6", word)
+		return fmt.Errorf("%q is not a failback setting: write never, at-once, or the hours of the day between which groups may go back (UTC), "+
+			"as in 22-6", word)
 	}
 	p.Failback, p.FailbackFrom, p.FailbackUntil = pb.Failback_FAILBACK_WINDOW, uint32(a), uint32(b)
 	return nil

@@ -32,7 +32,8 @@ func CheckPowerSwitch(p *pb.PowerSwitch) error {
 		return fmt.Errorf("%q is not the name of a fence agent: the agents are in /usr/sbin, for example fence_ipmilan", p.GetAgent())
 	}
 	if p.TimeoutMs != 0 && (p.TimeoutMs < minPowerTimeout.Milliseconds() || p.TimeoutMs > maxPowerTimeout.Milliseconds()) {
-		return fmt.Errorf("the timeout of a fence agent is between %v and %v, not %v", minPowerTimeout, maxPowerTimeout, time.Duration(p.TimeoutMs)*time.Millisecond)
+		return fmt.Errorf("the timeout of a fence agent is between %v and %v, not %v",
+			minPowerTimeout, maxPowerTimeout, time.Duration(p.TimeoutMs)*time.Millisecond)
 	}
 	if len(p.Options) > maxPowerOptions {
 		return fmt.Errorf("%d options are too many for a fence agent: the limit is %d", len(p.Options), maxPowerOptions)

@@ -24,7 +24,11 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 		}
 	}
 	fail := func() *pb.Command {
-		return &pb.Command{Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: 2, Epoch: epoch, Why: "could not be switched off: the password is wrong"}}}
+		return &pb.Command{
+			Kind: &pb.Command_PowerFailed{
+				PowerFailed: &pb.PowerFailed{Node: 2, Epoch: epoch, Why: "could not be switched off: the password is wrong"},
+			},
+		}
 	}
 	d.must(agent("fence_ipmilan"))
 	d.must(cut())
@@ -36,7 +40,11 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 	d.must(fail())
 	d.must(agent("fence_redfish"))
 	waits("another agent is set", true)
-	d.must(&pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: 2, Epoch: epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_FenceProof{
+			FenceProof: &pb.FenceProof{Node: 2, Epoch: epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF}},
+		},
+	})
 	waits("it is off", false)
 	events := len(d.State().Events)
 	d.must(cut())

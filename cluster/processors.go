@@ -49,7 +49,9 @@ func CPUSetting(s *pb.State) string {
 // ProcessorOf returns the CPU features that a node reported for VMs.
 func ProcessorOf(n *pb.Node) migration.Processor {
 	f := n.GetFacts()
-	p := migration.Processor{Node: n.GetName(), Vendor: f.GetCpuVendor(), KVM: f.GetAccelerator() == "kvm", Models: map[string][]string{}, Guards: f.GetCpuGuards()}
+	p := migration.Processor{
+		Node: n.GetName(), Vendor: f.GetCpuVendor(), KVM: f.GetAccelerator() == "kvm", Models: map[string][]string{}, Guards: f.GetCpuGuards(),
+	}
 	for _, m := range f.GetCpuModels() {
 		p.Models[m.Name] = m.Missing
 	}
@@ -102,7 +104,8 @@ func cannotRun(g *pb.Group, n *pb.Node, format uint32) string {
 func processorNotes(s *pb.State, g *pb.Group) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		if lacks := CannotRun(g, s.Nodes[id]); id != g.Owner && lacks != "" {
-			out = append(out, fmt.Sprintf("it runs with the CPU model %s, and %s: it cannot move there until it is stopped and started", g.Status.CpuModel, lacks))
+			out = append(out, fmt.Sprintf("it runs with the CPU model %s, and %s: it cannot move there until it is stopped and started",
+				g.Status.CpuModel, lacks))
 		}
 	}
 	return out

@@ -75,7 +75,9 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 // TestVMDoesNotMigrateToANodeWithoutItsCPUModel checks that migration targets are judged by the CPU model that
 // the VM was started with.
 func TestVMDoesNotMigrateToANodeWithoutItsCPUModel(t *testing.T) {
-	n := &pb.Node{Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}}}
+	n := &pb.Node{
+		Name: "s2", Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: "x86-64-v2"}, {Name: "EPYC", Missing: []string{"sha-ni", "avx2"}}}},
+	}
 	for model, want := range map[string]string{
 		"": "", "x86-64-v2": "", "host": "", "EPYC": "s2 lacks sha-ni, avx2", "EPYC,-avx2": "s2 lacks sha-ni",
 		"EPYC,-avx2,-sha-ni": "", "EPYC-Rome": "QEMU on s2 does not know this model",
@@ -113,7 +115,11 @@ func TestStartedCPUModelIsReported(t *testing.T) {
 }
 
 func TestProcessorsOmitsLeavingNodes(t *testing.T) {
-	s := &pb.State{Nodes: map[uint64]*pb.Node{2: {Name: "s2", Leaving: true}, 1: {Name: "s1", Facts: &pb.NodeFacts{Accelerator: "kvm", CpuVendor: "V"}}, 3: {Name: "s3"}}}
+	s := &pb.State{
+		Nodes: map[uint64]*pb.Node{
+			2: {Name: "s2", Leaving: true}, 1: {Name: "s1", Facts: &pb.NodeFacts{Accelerator: "kvm", CpuVendor: "V"}}, 3: {Name: "s3"},
+		},
+	}
 	var names []string
 	for _, p := range Processors(s) {
 		names = append(names, p.Node)

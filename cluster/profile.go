@@ -66,7 +66,8 @@ func (p Profile) Validate() error {
 		bad("election %v must be ten ticks of %v", p.Election, p.Tick)
 	}
 	if p.Challenge >= p.Election {
-		bad("challenge window %v must be shorter than the election timeout %v: otherwise a healthy leader steps down while the witness changes hosts", p.Challenge, p.Election)
+		bad("challenge window %v must be shorter than the election timeout %v: otherwise a healthy leader steps down while the witness "+
+			"changes hosts", p.Challenge, p.Election)
 	}
 	if p.Challenge < 4*p.WitnessBeat {
 		bad("challenge window %v must be four witness heartbeats of %v at least", p.Challenge, p.WitnessBeat)
@@ -101,5 +102,7 @@ type Budget struct {
 
 // Budget returns the budget of the profile. A lease runs from the last sign of life of a node.
 func (p Profile) Budget() Budget {
-	return Budget{Arbitrate: 2 * p.Election, Detect: p.Dead + p.Tick, Fence: p.Lease + p.LeaseMargin() - p.Dead + p.Tick, Place: p.Tick, Start: 1500 * ms}
+	return Budget{
+		Arbitrate: 2 * p.Election, Detect: p.Dead + p.Tick, Fence: p.Lease + p.LeaseMargin() - p.Dead + p.Tick, Place: p.Tick, Start: 1500 * ms,
+	}
 }

@@ -58,10 +58,13 @@ func (d *Database) recordNodeFailure(c *pb.Command, n *pb.Node) {
 		n.QuarantinedMs = max(c.AtMs, 1) // the quarantine period restarts
 	case len(n.LostMs) < quarantineLosses || len(d.s.Nodes) == 1:
 	case len(others) >= max(len(d.s.Nodes)/quarantineShare, 1):
-		d.event(c, Warning, "node-not-quarantined", n.Name, "%s was declared dead %d times within an hour, but is not quarantined: %s already is, and a cluster of %d nodes quarantines no more at a time", n.Name, quarantineLosses, strings.Join(others, ", "), len(d.s.Nodes))
+		d.event(c, Warning, "node-not-quarantined", n.Name, "%s was declared dead %d times within an hour, but is not quarantined: %s already "+
+			"is, and a cluster of %d nodes quarantines no more at a time", n.Name, quarantineLosses, strings.Join(others, ", "), len(d.s.Nodes))
 	default:
 		n.QuarantinedMs = max(c.AtMs, 1)
-		d.event(c, Warning, "node-quarantined", n.Name, "%s is quarantined, because it was declared dead %d times within an hour: for another hour it gets only VMs that no other node can run. End the quarantine earlier with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
+		d.event(c, Warning, "node-quarantined", n.Name, "%s is quarantined, because it was declared dead %d times within an hour: "+
+			"for another hour it gets only VMs that no other node can run. End the quarantine earlier with `clusterctl node quarantine clear %s`",
+			n.Name, quarantineLosses, shell.Quote(n.Name))
 	}
 }
 
@@ -106,7 +109,8 @@ func (d *Database) refuseQuarantined(to, from uint64) *pb.Result {
 	}
 	for id, o := range d.s.Nodes {
 		if id != to && id != from && accepting(o) && !quarantined(o) {
-			return refuse(pb.Code_CODE_REFUSED, "%s is quarantined, because it was declared dead %d times within an hour: choose another node, or end the quarantine with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
+			return refuse(pb.Code_CODE_REFUSED, "%s is quarantined, because it was declared dead %d times within an hour: "+
+				"choose another node, or end the quarantine with `clusterctl node quarantine clear %s`", n.Name, quarantineLosses, shell.Quote(n.Name))
 		}
 	}
 	return nil

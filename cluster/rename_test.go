@@ -19,10 +19,22 @@ func rename(name, next string) *pb.Command {
 func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 	d := newDB(t)
 	for _, name := range []string{"app", "web"} {
-		d.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: TypeVM, Volume: "Volume1", Owner: 1}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: TypeVM, Volume: "Volume1", Owner: 1}}},
+		})
 	}
-	d.must(&pb.Command{Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: &pb.Affinity{Name: "apart", Kind: pb.AffinityKind_AFFINITY_KIND_APART, Groups: []string{"app", "sql"}}}}})
-	d.must(&pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: "app", Policy: &pb.GroupPolicy{After: []string{"sql"}}, Fields: []string{"after"}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_AffinitySet{
+			AffinitySet: &pb.AffinitySet{
+				Affinity: &pb.Affinity{Name: "apart", Kind: pb.AffinityKind_AFFINITY_KIND_APART, Groups: []string{"app", "sql"}},
+			},
+		},
+	})
+	d.must(&pb.Command{
+		Kind: &pb.Command_GroupPolicySet{
+			GroupPolicySet: &pb.GroupPolicySet{Name: "app", Policy: &pb.GroupPolicy{After: []string{"sql"}}, Fields: []string{"after"}},
+		},
+	})
 	s := d.State()
 	s.Nodes[1].Returning = &pb.Returning{Groups: []string{"sql"}, Setbacks: map[string]*pb.Setback{"sql": {}}}
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))

@@ -59,7 +59,8 @@ func replicaHolds(s *pb.State, name string) string {
 	case r.GetRole() == leaving:
 		return "it is being handed over to the cluster " + r.Peer
 	case r.GetRole() == primary && p.GetUnconfirmed() != 0 && p.Unconfirmed != r.Decided:
-		return "this cluster was down, and " + r.Peer + " has not yet said whether it runs the VM: if you know that it does not, run `clusterctl replica peer confirm " + shell.Quote(r.Peer) + "`"
+		return "this cluster was down, and " + r.Peer + " has not yet said whether it runs the VM: if you know that it does not, " +
+			"run `clusterctl replica peer confirm " + shell.Quote(r.Peer) + "`"
 	}
 	return ""
 }

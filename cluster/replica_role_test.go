@@ -28,8 +28,12 @@ func (s *site) alive() {
 
 // hear exchanges statuses with the other site, which receives this site's status first.
 func (s *site) hear(other *site) {
-	other.must(other.at(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: &pb.PeerHeard{Peer: other.peer, Machines: Standings(s.State(), s.peer)}}}))
-	heard := &pb.PeerHeard{Peer: s.peer, Machines: Standings(other.State(), other.peer), Asked: true, Outage: s.State().Peers[s.peer].Unconfirmed}
+	other.must(other.at(&pb.Command{
+		Kind: &pb.Command_PeerHeard{PeerHeard: &pb.PeerHeard{Peer: other.peer, Machines: Standings(s.State(), s.peer)}},
+	}))
+	heard := &pb.PeerHeard{
+		Peer: s.peer, Machines: Standings(other.State(), other.peer), Asked: true, Outage: s.State().Peers[s.peer].Unconfirmed,
+	}
 	if PeerNews(s.State(), heard) {
 		s.must(s.at(&pb.Command{Kind: &pb.Command_PeerHeard{PeerHeard: heard}}))
 	}
@@ -39,8 +43,12 @@ func (s *site) hear(other *site) {
 func (s *site) send(other *site) bool {
 	g := s.State().Groups["sql"]
 	job := s.must(s.at(&pb.Command{Kind: &pb.Command_ReplicaDue{ReplicaDue: &pb.ReplicaDue{Machine: "sql"}}})).Number
-	attempt := s.must(&pb.Command{Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{Machine: "sql", Job: job, Epoch: 1, Off: isStopped(g)}}}).Number
-	end, k := &pb.BackupEnd{Machine: "sql", Attempt: attempt, Epoch: 1}, &pb.ReplicaReceive{Peer: other.peer, Machine: StandingOf(s.State(), s.replica())}
+	attempt := s.must(&pb.Command{
+		Kind: &pb.Command_BackupBegin{BackupBegin: &pb.BackupBegin{Machine: "sql", Job: job, Epoch: 1, Off: isStopped(g)}},
+	}).Number
+	end, k := &pb.BackupEnd{Machine: "sql", Attempt: attempt, Epoch: 1}, &pb.ReplicaReceive{
+		Peer: other.peer, Machine: StandingOf(s.State(), s.replica()),
+	}
 	if res := other.do(other.at(&pb.Command{Kind: &pb.Command_ReplicaReceive{ReplicaReceive: k}})); res.Code != pb.Code_CODE_OK {
 		end.Failed, end.Reason = true, res.Message
 	} else {
@@ -59,7 +67,9 @@ func handOverStep(done bool, cancel string) *pb.Command {
 func (s *site) take() {
 	s.must(s.at(&pb.Command{Kind: &pb.Command_ReplicaTake{ReplicaTake: &pb.ReplicaTake{Machine: "sql"}}}))
 	if s.State().Groups["sql"] == nil {
-		s.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "sql", Type: "vm", Volume: "Volume1", Owner: 2}}}})
+		s.must(&pb.Command{
+			Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "sql", Type: "vm", Volume: "Volume1", Owner: 2}}},
+		})
 	}
 }
 
@@ -74,7 +84,8 @@ func (s *site) mayStart() bool {
 		return false
 	}
 	defer s.stop()
-	return s.do(desire("sql", pb.Desire_DESIRE_STARTED)).Code == pb.Code_CODE_OK && s.do(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)).Code == pb.Code_CODE_OK
+	return s.do(desire("sql", pb.Desire_DESIRE_STARTED)).Code == pb.Code_CODE_OK &&
+		s.do(status(2, 1, pb.GroupState_GROUP_STATE_STARTING)).Code == pb.Code_CODE_OK
 }
 
 // twoSites returns site a, which replicates its VM, and site b, which has one restore point of that VM.
@@ -201,14 +212,19 @@ func TestLateReplicaIsReportedOnce(t *testing.T) {
 		}
 		return out
 	}
-	if got := slices.Concat(kinds(11*time.Minute), []string{"|"}, kinds(time.Second), kinds(time.Hour), kinds(0)); strings.Join(got, " ") != "| replica-late replica-current" {
+	if got := slices.Concat(kinds(11*time.Minute), []string{"|"}, kinds(time.Second), kinds(time.Hour), kinds(0)); strings.Join(got,
+		" ") != "| replica-late replica-current" {
 		t.Errorf("the events are %v", got)
 	}
 }
 
 func TestInvitationWorksOnce(t *testing.T) {
 	d := newDB(t)
-	d.must(&pb.Command{Kind: &pb.Command_PeerInvite{PeerInvite: &pb.PeerInvite{Invitation: &pb.Invitation{Peer: &pb.Peer{Id: "x", OwnKey: "k"}, Secret: []byte("s"), UntilMs: 10}}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_PeerInvite{
+			PeerInvite: &pb.PeerInvite{Invitation: &pb.Invitation{Peer: &pb.Peer{Id: "x", OwnKey: "k"}, Secret: []byte("s"), UntilMs: 10}},
+		},
+	})
 	add := func(name, secret string, at int64) *pb.Command {
 		return &pb.Command{AtMs: at, Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: &pb.Peer{Name: name, Id: "x"}, Secret: []byte(secret)}}}
 	}
@@ -231,7 +247,8 @@ func TestReplicaRestorePointsAreThinned(t *testing.T) {
 			times = slices.Delete(times, i, i+1)
 		}
 	}
-	if newest := times[len(times)-1]; len(times) != 23+ReplicaPointsKept || newest.Sub(times[0]) < 23*time.Hour || newest.Sub(times[0]) > 24*time.Hour {
+	if newest := times[len(times)-1]; len(times) != 23+ReplicaPointsKept || newest.Sub(times[0]) < 23*time.Hour ||
+		newest.Sub(times[0]) > 24*time.Hour {
 		t.Errorf("%d restore points are left: %v", len(times), times)
 	}
 	if expired := ExpiredPoints(times, 0); len(expired) != len(times)-1 {

@@ -130,7 +130,8 @@ func (d *Database) refuseRoom(g *pb.Group) *pb.Result {
 		return nil
 	}
 	if short := Shortages(d.s, d.holdings, g, 0); len(short) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "%s cannot start, because it would use the reserve for the loss of %s: %s. See `clusterctl placement show`", g.Name, reserveWords(d.s), DescribeShortage(d.s, short[0]))
+		return refuse(pb.Code_CODE_REFUSED, "%s cannot start, because it would use the reserve for the loss of %s: %s. "+
+			"See `clusterctl placement show`", g.Name, reserveWords(d.s), DescribeShortage(d.s, short[0]))
 	}
 	return nil
 }

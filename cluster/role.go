@@ -62,7 +62,8 @@ func ResourceOf(r *pb.Resource) resources.Resource {
 	}
 	out := resources.Resource{
 		Name: r.Name, LooksAlive: ms(p.GetLooksAliveMs(), LooksAlive), IsAlive: ms(p.GetIsAliveMs(), IsAlive),
-		Restarts: int(p.GetMaxRestarts()), Period: ms(p.GetRestartPeriodMs(), RestartPeriod), Delay: ms(p.GetRestartDelayMs(), RestartDelay), Stays: p.GetStays(),
+		Restarts: int(p.GetMaxRestarts()), Period: ms(p.GetRestartPeriodMs(), RestartPeriod), Delay: ms(p.GetRestartDelayMs(), RestartDelay),
+		Stays: p.GetStays(),
 	}
 	if out.Restarts == 0 && !p.GetNoRestart() {
 		out.Restarts = maxRestartsHere
@@ -89,7 +90,8 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 		r = &LocalRole{Settled: m.Running, Led: true}
 	}
 	if r.Off {
-		if st := g.Status; st.GetEpoch() == g.Epoch && st.State != pb.GroupState_GROUP_STATE_OFFLINE && st.State != pb.GroupState_GROUP_STATE_FAILED {
+		if st := g.Status; st.GetEpoch() == g.Epoch && st.State != pb.GroupState_GROUP_STATE_OFFLINE &&
+			st.State != pb.GroupState_GROUP_STATE_FAILED {
 			if out := report(l, g, st.State, st.Detail); len(out) > 0 {
 				return out
 			}
@@ -103,7 +105,13 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 	case mig != nil && mig.Begun && here:
 		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, "it is moving to "+nodeNamed(s, mig.To)), stop)
 	case mig != nil && mig.Begun:
-		return []Action{Report{What: "move/" + g.Name, Command: &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: g.Name, Id: mig.Id, Epoch: g.Epoch}}}}}
+		return []Action{
+			Report{
+				What: "move/" + g.Name, Command: &pb.Command{
+					Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: g.Name, Id: mig.Id, Epoch: g.Epoch}},
+				},
+			},
+		}
 	case !here:
 		return actionsWhenOff(s, l, g)
 	case g.Desire != pb.Desire_DESIRE_STARTED && r.Ended != "":
@@ -120,7 +128,8 @@ func roleActions(s *pb.State, l Local, g *pb.Group, moves *migrationPlanner) []A
 	if len(r.Resources) > 0 && !slices.ContainsFunc(r.Resources, func(p *pb.ResourceStatus) bool {
 		return p.State != string(resources.Offline) && p.State != string(resources.Failed)
 	}) {
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "none of its resources runs: see `clusterctl resource list "+shell.Quote(g.Name)+"`")
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
+			"none of its resources runs: see `clusterctl resource list "+shell.Quote(g.Name)+"`")
 	}
 	out := report(l, g, pb.GroupState_GROUP_STATE_ONLINE, r.Detail)
 	if mig := g.Migration; mig != nil && len(out) == 0 {
@@ -203,14 +212,16 @@ func (d *Database) resourcesSeen(c *pb.Command, g *pb.Group, old *pb.GroupStatus
 		runs := r.State == string(resources.Online)
 		switch at := last(r); {
 		case at != 0 && at != last(before) && runs:
-			d.event(c, Warning, "resource-failed", g.Name, "%s of %s failed on %s, and was started again there: %s", r.Name, g.Name, d.nodeName(g.Owner), r.Fault)
+			d.event(c, Warning, "resource-failed", g.Name, "%s of %s failed on %s, and was started again there: %s",
+				r.Name, g.Name, d.nodeName(g.Owner), r.Fault)
 		case at != 0 && at != last(before):
 			d.event(c, Warning, "resource-failed", g.Name, "%s of %s failed on %s: %s", r.Name, g.Name, d.nodeName(g.Owner), r.Fault)
 		case at != 0 && runs && before.State != r.State:
 			d.event(c, Info, "resource-restarted", g.Name, "%s of %s runs again on %s", r.Name, g.Name, d.nodeName(g.Owner))
 		}
 		if r.Unstopped != "" && r.Unstopped != before.GetUnstopped() {
-			d.event(c, Error, "resource-forced", g.Name, "%s of %s did not stop on %s (%s): only this resource is stopped by force", r.Name, g.Name, d.nodeName(g.Owner), r.Unstopped)
+			d.event(c, Error, "resource-forced", g.Name, "%s of %s did not stop on %s (%s): only this resource is stopped by force",
+				r.Name, g.Name, d.nodeName(g.Owner), r.Unstopped)
 		}
 	}
 }

@@ -31,7 +31,9 @@ func resourceNamed(g *pb.Group, name string) resources.Resource {
 // its dependencies. The group runs unless the line ends with "off".
 func (p *play) role(word []string) {
 	p.t.Helper()
-	p.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: word[1], Type: TypeRole, Owner: p.node(word[2])}}}})
+	p.must(&pb.Command{
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: word[1], Type: TypeRole, Owner: p.node(word[2])}}},
+	})
 	off := word[len(word)-1] == "off"
 	for _, w := range word[3:] {
 		if w == "off" {
@@ -55,7 +57,10 @@ func (p *play) role(word []string) {
 func (p *play) resource(word []string) *pb.Command {
 	p.t.Helper()
 	r := &pb.Resource{Name: word[2], Settings: map[string]string{}, Policy: &pb.ResourcePolicy{}}
-	set := &pb.ResourceSet{Group: word[1], Resource: r, Add: !slices.ContainsFunc(p.State().Groups[word[1]].GetResources(), func(r *pb.Resource) bool { return r.Name == word[2] })}
+	set := &pb.ResourceSet{
+		Group: word[1], Resource: r,
+		Add: !slices.ContainsFunc(p.State().Groups[word[1]].GetResources(), func(r *pb.Resource) bool { return r.Name == word[2] }),
+	}
 	if set.Add {
 		r.Type = resources.TypeService
 	}

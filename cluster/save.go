@@ -22,7 +22,9 @@ func saveActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Actio
 	case !l.Lease || !Usable(l, g.Volume) || heldUp(s, g, opSave):
 		return nil, true // the VM is running, and the save waits for its volume or another operation
 	}
-	return []Action{SaveMachine{Group: g.Name, Volume: g.Volume, Folder: g.Folder, Save: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch}}, true
+	return []Action{
+		SaveMachine{Group: g.Name, Volume: g.Volume, Folder: g.Folder, Save: g.Saving.Id, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch},
+	}, true
 }
 
 // endSave cancels a save.
@@ -55,7 +57,9 @@ func Settle(g *pb.Group, node uint64) *pb.Command {
 	case g.GetOwner() != node:
 		return nil
 	case g.Migration != nil:
-		return &pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: "clusterd was restarted"}}}
+		return &pb.Command{
+			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: g.Name, Id: g.Migration.Id, Reason: "clusterd was restarted"}},
+		}
 	case g.Saving != nil:
 		return EndSave(g.Name, g.Saving.Id, "clusterd on its node was stopped or killed during the save")
 	case g.Saved != nil && (st.GetEpoch() != g.Epoch || st.GetDetail() != restoreVoid):

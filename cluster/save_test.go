@@ -18,11 +18,15 @@ func saveOf(to uint64) *pb.Command {
 }
 
 func savedOf(id, epoch, nodeEpoch uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupSaved{GroupSaved: &pb.GroupSaved{Name: "sql", Id: id, Epoch: epoch, NodeEpoch: nodeEpoch, Size: 9, Crc32C: 7}}}
+	return &pb.Command{
+		Kind: &pb.Command_GroupSaved{GroupSaved: &pb.GroupSaved{Name: "sql", Id: id, Epoch: epoch, NodeEpoch: nodeEpoch, Size: 9, Crc32C: 7}},
+	}
 }
 
 func resumeOf(id, epoch, nodeEpoch, attempt uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{Name: "sql", Id: id, Epoch: epoch, NodeEpoch: nodeEpoch, Attempt: attempt}}}
+	return &pb.Command{
+		Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{Name: "sql", Id: id, Epoch: epoch, NodeEpoch: nodeEpoch, Attempt: attempt}},
+	}
 }
 
 func discard() *pb.Command {
@@ -227,7 +231,9 @@ func TestQuickMoveIsCancelled(t *testing.T) {
 // after the maintenance, and that a VM that cannot be saved is reported.
 func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	save := func(stop bool) *pb.Command {
-		return &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: "Volume1", On: true, Save: true, Stop: stop}}}
+		return &pb.Command{
+			Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: "Volume1", On: true, Save: true, Stop: stop}},
+		}
 	}
 	d := newDB(t)
 	v, g := d.State().Volumes["Volume1"], d.State().Groups["sql"]
@@ -563,7 +569,13 @@ func (x *stage) settle() {
 					x.do(assign(g.Epoch, other))
 				}
 				x.do(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: node, Epoch: x.s.Nodes[node].Epoch}}})
-				x.do(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: node, NodeEpoch: x.s.Nodes[node].Epoch, Status: &pb.VolumeStatus{State: "direct"}}}})
+				x.do(&pb.Command{
+					Kind: &pb.Command_VolumeReport{
+						VolumeReport: &pb.VolumeReport{
+							Name: "Volume1", Node: node, NodeEpoch: x.s.Nodes[node].Epoch, Status: &pb.VolumeStatus{State: "direct"},
+						},
+					},
+				})
 				x.down[node], did = false, true
 				continue
 			}

@@ -38,7 +38,10 @@ func (u *playedLUNs) look(p *play, l *Local, n *pb.Node) {
 		if u.closed[name+"@"+n.Name] {
 			continue
 		}
-		have := LocalVolume{State: "direct", Epoch: v.Epoch, Coordinating: v.Coordinator == n.Id, Key: Key(KeyTag("c1"), n.Id, n.Epoch), Size: 1 << 40, Free: 1 << 39}
+		have := LocalVolume{
+			State: "direct", Epoch: v.Epoch, Coordinating: v.Coordinator == n.Id, Key: Key(KeyTag("c1"), n.Id, n.Epoch), Size: 1 << 40,
+			Free: 1 << 39,
+		}
 		if name == "Volume1" {
 			have.Coordinating, have.Released = v.Coordinator == n.Id && p.let[n.Id] != v.Epoch, p.let[n.Id]
 		}
@@ -64,7 +67,9 @@ func (u *playedLUNs) unsettled(s *pb.State, node, epoch uint64) (out []string) {
 }
 
 func (u *playedLUNs) close(p *play, node uint64, a CloseVolume) {
-	rep := &pb.VolumeReport{Name: a.Volume, Node: node, NodeEpoch: a.NodeEpoch, CloseEpoch: a.CloseEpoch, Status: &pb.VolumeStatus{State: Closed}}
+	rep := &pb.VolumeReport{
+		Name: a.Volume, Node: node, NodeEpoch: a.NodeEpoch, CloseEpoch: a.CloseEpoch, Status: &pb.VolumeStatus{State: Closed},
+	}
 	if u.gone[a.Volume] != nil {
 		if !a.Abandon {
 			return

@@ -79,7 +79,9 @@ type play struct {
 
 func newPlay(t *testing.T) *play {
 	return &play{
-		db: &db{t: t}, began: time.Date(2026, 11, 2, 12, 0, 0, 0, time.UTC), running: map[string]uint64{}, fails: map[string]bool{}, off: map[uint64]time.Time{}, busy: map[string]int64{}, stalled: map[uint64]int64{}, let: map[uint64]uint64{}, luns: newPlayedLUNs(), roles: map[string]*playedRole{}, guests: map[string]*LocalGuest{}, dying: map[string]bool{}, shut: map[string]bool{},
+		db: &db{t: t}, began: time.Date(2026, 11, 2, 12, 0, 0, 0, time.UTC), running: map[string]uint64{}, fails: map[string]bool{},
+		off: map[uint64]time.Time{}, busy: map[string]int64{}, stalled: map[uint64]int64{}, let: map[uint64]uint64{}, luns: newPlayedLUNs(),
+		roles: map[string]*playedRole{}, guests: map[string]*LocalGuest{}, dying: map[string]bool{}, shut: map[string]bool{},
 	}
 }
 
@@ -268,7 +270,9 @@ func (p *play) nodeCommand(word []string) *pb.Command {
 	switch name := append(word, "")[1]; word[0] {
 	case "drain":
 		force := map[string]pb.DrainForce{"stop": pb.DrainForce_DRAIN_FORCE_STOP, "save": pb.DrainForce_DRAIN_FORCE_SAVE}[word[len(word)-1]]
-		return &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: p.node(name), Force: force, Shutdown: word[len(word)-1] == "shutdown"}}}
+		return &pb.Command{
+			Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: p.node(name), Force: force, Shutdown: word[len(word)-1] == "shutdown"}},
+		}
 	case "resume":
 		return &pb.Command{Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: p.node(name), Failback: len(word) > 2}}}
 	case "clear":
@@ -304,7 +308,11 @@ func (p *play) storageCommand(word []string) *pb.Command {
 	case "disk":
 		return &pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: name, Size: 1 << 30}}}}
 	case "witness":
-		return &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: name, Why: "asked for"}}}
+		return &pb.Command{
+			Kind: &pb.Command_QuorumSet{
+				QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: name, Why: "asked for"},
+			},
+		}
 	}
 	return nil
 }
@@ -578,7 +586,9 @@ func (p *play) raise(word []string) {
 			p.must(&pb.Command{Kind: &pb.Command_NodeAdd{NodeAdd: &pb.NodeAdd{Node: &pb.Node{Name: name, Facts: &pb.NodeFacts{Format: Format}}}}})
 			p.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: id}}})
 		}
-		p.must(&pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: id, Facts: &pb.NodeFacts{Format: Format, MemoryMib: memory, Cpus: cpus}}}})
+		p.must(&pb.Command{
+			Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: id, Facts: &pb.NodeFacts{Format: Format, MemoryMib: memory, Cpus: cpus}}},
+		})
 	}
 	p.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "v", Size: 1 << 40}}}})
 	p.must(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
@@ -610,7 +620,13 @@ func (p *play) vm(word []string) {
 	if len(word) > 4 && word[4] != "off" { // vm web 1024 s1 Volume2
 		volume = word[4]
 	}
-	p.must(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: word[1], Type: "vm", Volume: volume, Owner: p.node(word[3]), MemoryMib: memory, Cpus: uint32(cpus)}}}})
+	p.must(&pb.Command{
+		Kind: &pb.Command_GroupAdd{
+			GroupAdd: &pb.GroupAdd{
+				Group: &pb.Group{Name: word[1], Type: "vm", Volume: volume, Owner: p.node(word[3]), MemoryMib: memory, Cpus: uint32(cpus)},
+			},
+		},
+	})
 	if len(word) == 4 || word[4] != "off" {
 		p.must(desire(word[1], pb.Desire_DESIRE_STARTED))
 		p.work()
@@ -650,7 +666,10 @@ func (p *play) pass(d time.Duration) {
 
 // lead runs the controller on the first node that is up.
 func (p *play) lead() {
-	in := Input{Now: p.now, WallMS: p.now.UnixMilli(), State: p.State(), Holdings: p.Holdings(), Term: 7, LeaderSince: p.began.Add(-time.Hour), Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Load: p.load()}
+	in := Input{
+		Now: p.now, WallMS: p.now.UnixMilli(), State: p.State(), Holdings: p.Holdings(), Term: 7, LeaderSince: p.began.Add(-time.Hour),
+		Heard: map[uint64]Heard{}, CaughtUp: map[uint64]bool{}, Changing: true, Load: p.load(),
+	}
 	for _, n := range p.State().Nodes {
 		in.Changing = in.Changing && !n.Leaving // a leaving node no longer has a vote
 	}
@@ -689,7 +708,10 @@ func (p *play) work() {
 		if n == nil {
 			continue // the node was evicted meanwhile
 		}
-		l := Local{Node: id, WallMS: p.now.UnixMilli(), Keeper: true, KeeperState: "joined", KeeperEpoch: n.Epoch, Lease: true, Machines: map[string]LocalMachine{}}
+		l := Local{
+			Node: id, WallMS: p.now.UnixMilli(), Keeper: true, KeeperState: "joined", KeeperEpoch: n.Epoch, Lease: true,
+			Machines: map[string]LocalMachine{},
+		}
 		p.luns.look(p, &l, n)
 		for name, at := range p.running {
 			if at == id {
@@ -739,14 +761,29 @@ func (p *play) act(id uint64, a Action) {
 				delete(p.running, name)
 			}
 		}
-		p.do(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: id, Epoch: a.Epoch, Fencer: id, Reason: "it had lost its lease, and stopped everything", SaidStopped: true, Unsettled: p.luns.unsettled(p.State(), id, a.Epoch)}}})
+		p.do(&pb.Command{
+			Kind: &pb.Command_NodeDown{
+				NodeDown: &pb.NodeDown{
+					Node: id, Epoch: a.Epoch, Fencer: id, Reason: "it had lost its lease, and stopped everything", SaidStopped: true,
+					Unsettled: p.luns.unsettled(p.State(), id, a.Epoch),
+				},
+			},
+		})
 	case SwitchOff:
 		if p.fails["agent"] {
-			p.do(&pb.Command{Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: a.Node, Epoch: a.Epoch, Why: "could not be switched off: fence_ipmilan did not answer in time"}}})
+			p.do(&pb.Command{
+				Kind: &pb.Command_PowerFailed{
+					PowerFailed: &pb.PowerFailed{Node: a.Node, Epoch: a.Epoch, Why: "could not be switched off: fence_ipmilan did not answer in time"},
+				},
+			})
 			return
 		}
 		p.cut(a.Node)
-		p.do(&pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: a.Node, Epoch: a.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF}}}})
+		p.do(&pb.Command{
+			Kind: &pb.Command_FenceProof{
+				FenceProof: &pb.FenceProof{Node: a.Node, Epoch: a.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_POWER_OFF}},
+			},
+		})
 	case SwitchOn:
 		delete(p.off, a.Node)
 		p.do(&pb.Command{Kind: &pb.Command_PowerRestored{PowerRestored: &pb.PowerRestored{Node: a.Node, Epoch: a.Epoch}}})
@@ -754,7 +791,11 @@ func (p *play) act(id uint64, a Action) {
 		if p.fails["san"] || p.luns.gone[a.Volume] != nil {
 			return
 		}
-		p.do(&pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: a.Node, Epoch: a.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_KEYS_REMOVED, Disk: a.Disk}}}})
+		p.do(&pb.Command{
+			Kind: &pb.Command_FenceProof{
+				FenceProof: &pb.FenceProof{Node: a.Node, Epoch: a.Epoch, Proof: &pb.Proof{Kind: pb.ProofKind_PROOF_KIND_KEYS_REMOVED, Disk: a.Disk}},
+			},
+		})
 	case MoveMachine:
 		p.moveMachine(a)
 	}
@@ -763,7 +804,11 @@ func (p *play) act(id uint64, a Action) {
 // report simulates a node's status report for one of its groups.
 func (p *play) report(id uint64, name string, state pb.GroupState, detail string) *pb.Result {
 	g := p.State().Groups[name]
-	return p.do(&pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: state, Node: id, Epoch: g.Epoch, Detail: detail}}}})
+	return p.do(&pb.Command{
+		Kind: &pb.Command_GroupReport{
+			GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: state, Node: id, Epoch: g.Epoch, Detail: detail}},
+		},
+	})
 }
 
 func (p *play) startMachine(id uint64, group string) {
@@ -784,7 +829,9 @@ func (p *play) startMachine(id uint64, group string) {
 }
 
 func (p *play) answerWatch(id uint64, a AnswerWatch) {
-	if p.do(&pb.Command{Kind: &pb.Command_GroupAnswer{GroupAnswer: &pb.GroupAnswer{Name: a.Group, Epoch: a.Epoch, Act: a.Act, To: a.To, Why: a.Why}}}).Code != pb.Code_CODE_OK {
+	if p.do(&pb.Command{
+		Kind: &pb.Command_GroupAnswer{GroupAnswer: &pb.GroupAnswer{Name: a.Group, Epoch: a.Epoch, Act: a.Act, To: a.To, Why: a.Why}},
+	}).Code != pb.Code_CODE_OK {
 		return
 	}
 	if a.Act != pb.WatchAct_WATCH_ACT_MOVE && !p.fails["boots "+a.Group] {
@@ -801,10 +848,14 @@ func (p *play) answerWatch(id uint64, a AnswerWatch) {
 
 func (p *play) moveMachine(a MoveMachine) {
 	if p.fails[a.Group+"@"+p.nodeName(a.To)] {
-		p.do(&pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: a.Group, Id: a.Migration, Reason: "it cannot load there"}}})
+		p.do(&pb.Command{
+			Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: a.Group, Id: a.Migration, Reason: "it cannot load there"}},
+		})
 		return
 	}
-	if p.do(&pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: a.Group, Id: a.Migration, Epoch: a.Epoch}}}).Code == pb.Code_CODE_OK {
+	if p.do(&pb.Command{
+		Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: a.Group, Id: a.Migration, Epoch: a.Epoch}},
+	}).Code == pb.Code_CODE_OK {
 		p.running[a.Group] = a.To
 		if g := p.guests[a.Group]; g != nil { // the next owner restarts the health checks
 			g.Silent, g.ServiceDown, g.DiskSilent = min(g.Silent, time.Second), min(g.ServiceDown, time.Second), 0
@@ -856,7 +907,8 @@ func (p *play) show() {
 		state := GroupStateOf(g.Status.GetState())
 		for _, r := range g.Status.GetResources() {
 			if n := len(r.FailedMs); n > 0 {
-				used += fmt.Sprintf(", %s %s, %d of %d restarts in %v", r.Name, r.State, min(n, resourceNamed(g, r.Name).Restarts), resourceNamed(g, r.Name).Restarts, resourceNamed(g, r.Name).Period)
+				used += fmt.Sprintf(", %s %s, %d of %d restarts in %v", r.Name, r.State, min(n, resourceNamed(g, r.Name).Restarts),
+					resourceNamed(g, r.Name).Restarts, resourceNamed(g, r.Name).Period)
 			}
 		}
 		if g.Status.GetEpoch() != g.Epoch {

@@ -88,7 +88,8 @@ func (d *Database) setSensitivity(c *pb.Command, name string) *pb.Result {
 	}
 	cl.Sensitivity = name
 	cl.SensitivityEpoch++
-	d.event(c, Info, "sensitivity-set", cl.Name, "the sensitivity is now %s, it was %s: the longer timings apply until every node uses it", name, old)
+	d.event(c, Info, "sensitivity-set", cl.Name, "the sensitivity is now %s, it was %s: the longer timings apply until every node uses it",
+		name, old)
 	return ok()
 }
 

@@ -13,7 +13,9 @@ func sensitivity(name string) *pb.Command {
 }
 
 func lives(d *db, node uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_ProfileReport{ProfileReport: &pb.ProfileReport{Node: node, SensitivityEpoch: d.State().Cluster.SensitivityEpoch}}}
+	return &pb.Command{
+		Kind: &pb.Command_ProfileReport{ProfileReport: &pb.ProfileReport{Node: node, SensitivityEpoch: d.State().Cluster.SensitivityEpoch}},
+	}
 }
 
 func timings(d *db) string {

@@ -13,7 +13,9 @@ func GuestShutDown(group string, node, epoch uint64, staysOff bool) *pb.Command 
 	}
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{
 		Name: group, ShutDown: true, StaysOff: staysOff,
-		Status: &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: node, Epoch: epoch, Detail: detail, Ending: pb.Ending_ENDING_GUEST},
+		Status: &pb.GroupStatus{
+			State: pb.GroupState_GROUP_STATE_OFFLINE, Node: node, Epoch: epoch, Detail: detail, Ending: pb.Ending_ENDING_GUEST,
+		},
 	}}}
 }
 

@@ -65,7 +65,8 @@ func warnLevel(at []uint32, percent, before uint32) uint32 {
 
 // spaceNews reports whether a change of the free space must be reported at once.
 func spaceNews(v *pb.Volume, size, free int64) bool {
-	return size > 0 && (v.Free == 0 && free > 0 || warnLevel(WarnAt(v), fullness(size, free), v.Warned) != v.Warned || free < RoomToResume != v.Full)
+	return size > 0 &&
+		(v.Free == 0 && free > 0 || warnLevel(WarnAt(v), fullness(size, free), v.Warned) != v.Warned || free < RoomToResume != v.Full)
 }
 
 // recordFreeSpace records the free space of a volume.
@@ -74,7 +75,8 @@ func (d *Database) recordFreeSpace(c *pb.Command, v *pb.Volume, free int64) {
 	d.warn(c, v)
 	switch full := free < RoomToResume; {
 	case full && !v.Full:
-		d.event(c, Error, "volume-full", v.Name, "%s is full: VMs that need more space are paused, and continue by themselves when %d MiB are free. %s", v.Name, RoomToResume>>20, helpWithSpace(v))
+		d.event(c, Error, "volume-full", v.Name, "%s is full: VMs that need more space are paused, and continue by themselves when %d MiB are "+
+			"free. %s", v.Name, RoomToResume>>20, helpWithSpace(v))
 		v.Full = true
 	case !full && v.Full:
 		d.event(c, Info, "volume-full", v.Name, "%s has %d MiB free again: the VMs that were paused continue", v.Name, free>>20)
@@ -114,7 +116,8 @@ func (d *Database) volumeSet(c *pb.Command, k *pb.VolumeSet) *pb.Result {
 	}
 	if !slices.Equal(v.WarnAt, k.WarnAt) {
 		v.WarnAt = k.WarnAt
-		d.event(c, Info, "volume-set", v.Name, "the space warning thresholds of %s are now %s %%", v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]"))
+		d.event(c, Info, "volume-set", v.Name, "the space warning thresholds of %s are now %s %%",
+			v.Name, strings.Trim(strings.Join(strings.Fields(fmt.Sprint(WarnAt(v))), ", "), "[]"))
 		d.warn(c, v)
 	}
 	return ok()

@@ -10,7 +10,11 @@ import (
 )
 
 func hasFree(size, free int64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, Size: size, Used: size - free, Free: &free}}}
+	return &pb.Command{
+		Kind: &pb.Command_VolumeReport{
+			VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, Size: size, Used: size - free, Free: &free},
+		},
+	}
 }
 
 // TestSpaceIsWarnedOfOnce checks that each threshold causes one event with a remedy, and another only after
@@ -36,7 +40,10 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 	}{
 		{50, ""},
 		{79, ""},
-		{80, "warning: Volume1 is 80 % full, 20480 MiB are free. Remove what is not needed, or make its LUN larger at the SAN and run `clusterctl csv grow Volume1`"},
+		{
+			80, "warning: Volume1 is 80 % full, 20480 MiB are free. Remove what is not needed, or make its LUN larger at the SAN and run " +
+				"`clusterctl csv grow Volume1`",
+		},
 		{85, ""},
 		{79, ""},
 		{80, ""},
@@ -54,7 +61,8 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 			t.Errorf("at %d %%: %q, want %q", c.percent, got, c.want)
 		}
 	}
-	d.refused(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{90, 80}}}}, "above the one before")
+	d.refused(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{90, 80}}}},
+		"above the one before")
 	d.must(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{50}}}})
 	if got := tell(60); len(got) != 0 {
 		t.Errorf("between the volume's own threshold, already reported, and the default threshold, events = %q", got)

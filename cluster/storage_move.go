@@ -70,7 +70,9 @@ func copyStorage(s *pb.State, l Local, g *pb.Group, mv *pb.StorageMove, running,
 	move := MoveStorage{Group: g.Name, Folder: g.Folder, From: mv.From, To: mv.To, Move: mv.Id, Epoch: g.Epoch, Bandwidth: mv.Bandwidth}
 	switch {
 	case mv.Begun:
-		return []Action{Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")}}
+		return []Action{
+			Report{What: storageReport(g.Name), Command: StorageFailed(g.Name, mv.Id, "clusterd on its node was stopped or killed during the copy")},
+		}
 	case !running && !off, !l.Lease, !Usable(l, mv.From), !Usable(l, mv.To), staysQueued(s, g, opStorageMove):
 		return nil // the condition may be temporary
 	}

@@ -13,7 +13,11 @@ func twoVolumes(t *testing.T) *db {
 	d.must(&pb.Command{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "v2", Size: 1 << 30}}}})
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v2", Coordinator: 1}}})
 	for id := range uint64(2) {
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume2", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{Name: "Volume2", Node: id + 1, NodeEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}},
+			},
+		})
 	}
 	return d
 }
@@ -69,7 +73,8 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d := twoVolumes(t)
 	id := d.must(storageStart("Volume2")).Number
 	d.refused(storageStart("Volume2"), "the storage move of sql to Volume2 is in progress")
-	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}}, "`clusterctl task cancel 1`")
+	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
+		"`clusterctl task cancel 1`")
 	if acts := d.storageActs(1, nil); len(acts) != 0 {
 		t.Errorf("a node that does not own the VM has the actions %v", acts)
 	}
@@ -215,7 +220,9 @@ func TestStorageMoveRefused(t *testing.T) {
 	d.refused(storageStart("Volume1"), "already")
 	d.refused(storageStart("Volume9"), "Volume9")
 	d.refused(&pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: "no", To: "Volume2"}}}, "no")
-	d.refused(&pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: "sql", To: "Volume2", Bandwidth: 1 << 60}}}, "bandwidth")
+	d.refused(&pb.Command{
+		Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: "sql", To: "Volume2", Bandwidth: 1 << 60}},
+	}, "bandwidth")
 	d.must(maintenance(true))
 	d.refused(storageStart("Volume2"), "maintenance")
 	d.must(maintenance(false))

@@ -43,7 +43,8 @@ func (p placing) stays(g *pb.Group) bool {
 	}
 	at := p.currentNode(g)
 	failed := at == g.Owner && g.Restarts >= maxRestarts && g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED
-	return !failed && accepting(p.s.Nodes[at]) && !slices.Contains(p.gone, at) && notPossible(g, at) == "" && (!startPending(g) || p.barsApart(g) == "")
+	return !failed && accepting(p.s.Nodes[at]) && !slices.Contains(p.gone, at) && notPossible(g, at) == "" &&
+		(!startPending(g) || p.barsApart(g) == "")
 }
 
 // ruleNode returns the node on which the groups of a rule must run; 0: there is none yet.
@@ -92,7 +93,9 @@ func (p placing) requiredNode(r relation, g *pb.Group) uint64 {
 
 // followers returns the groups that would have to follow a group to a node.
 func (p placing) followers(r relation, node uint64) []*pb.Group {
-	return slices.DeleteFunc(slices.Clone(r.others), func(g *pb.Group) bool { return g.Desire != pb.Desire_DESIRE_STARTED || p.currentNode(g) == node })
+	return slices.DeleteFunc(slices.Clone(r.others), func(g *pb.Group) bool {
+		return g.Desire != pb.Desire_DESIRE_STARTED || p.currentNode(g) == node
+	})
 }
 
 // barsTogether returns why a rule keeps a group off a node, or an empty string: the others are on
@@ -209,7 +212,8 @@ func (c *Controller) followRules(in Input) []*pb.Command {
 		seat := with.ruleNode(a)
 		for _, member := range a.Groups {
 			g := in.State.Groups[member]
-			if seat == 0 || g == nil || with.currentNode(g) == seat || !runsIdle(in.State, g) || draining(in.State.Nodes[g.Owner]) || len(out) == maxAssigned {
+			if seat == 0 || g == nil || with.currentNode(g) == seat || !runsIdle(in.State, g) || draining(in.State.Nodes[g.Owner]) ||
+				len(out) == maxAssigned {
 				continue
 			}
 			if last := c.follows[member]; last.from == g.Owner && in.Now.Sub(last.at) < followPause {
@@ -222,7 +226,9 @@ func (c *Controller) followRules(in Input) []*pb.Command {
 				continue
 			}
 			c.follows[member] = sentBack{in.Now, g.Owner}
-			out = append(out, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: member, To: seat, Follow: name}}})
+			out = append(out, &pb.Command{
+				Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: member, To: seat, Follow: name}},
+			})
 		}
 	}
 	return out

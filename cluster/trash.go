@@ -28,7 +28,8 @@ func (d *Database) applyTrash(c *pb.Command) *pb.Result {
 	case k == nil:
 		return nil
 	case k.KeepMs < 0 || k.KeepMs > maxTrashKeep.Milliseconds():
-		return refuse(pb.Code_CODE_INVALID, "the trash cannot keep entries for %d ms: choose a time of up to %s", k.KeepMs, TrashKeepText(maxTrashKeep))
+		return refuse(pb.Code_CODE_INVALID, "the trash cannot keep entries for %d ms: choose a time of up to %s",
+			k.KeepMs, TrashKeepText(maxTrashKeep))
 	case k.KeepMs == TrashKeep(d.s).Milliseconds():
 		return ok()
 	}
@@ -121,7 +122,9 @@ func RevertNotKept(s *pb.State, cp *pb.Checkpoints) string {
 // and groups still exist. had holds the former policy and rules, with the VM under its old name.
 func Rejoin(s, had *pb.State, old, name string) (out []*pb.Command) {
 	setPolicy := func(group string, p *pb.GroupPolicy, fields ...string) {
-		out = append(out, &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: group, Policy: p, Fields: fields}}})
+		out = append(out, &pb.Command{
+			Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: group, Policy: p, Fields: fields}},
+		})
 	}
 	lostNode := func(id uint64) bool { return s.Nodes[id] == nil }
 	lostGroup := func(group string) bool { return s.Groups[group] == nil || group == old || group == name }

@@ -84,7 +84,8 @@ func TestRejoinRestoresWhatStillExists(t *testing.T) {
 		w.must(cmd)
 	}
 	s := w.State()
-	if p := s.Groups["db2"].Policy; p.GetPriority() != pb.Priority_PRIORITY_HIGH || !slices.Equal(p.Preferred, []uint64{2}) || len(p.After) > 0 {
+	if p := s.Groups["db2"].Policy; p.GetPriority() != pb.Priority_PRIORITY_HIGH || !slices.Equal(p.Preferred, []uint64{2}) ||
+		len(p.After) > 0 {
 		t.Errorf("its policy is %v, want its priority and the node that exists", p)
 	}
 	if after := s.Groups["front"].Policy.GetAfter(); !slices.Equal(after, []string{"db2"}) {

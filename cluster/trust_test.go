@@ -135,7 +135,10 @@ func TestLastHolderOfTheCAKey(t *testing.T) {
 		"another has not got it yet":   {has(0, false), true},
 		"another has never said that":  {&pb.Node{}, true},
 	} {
-		s := &pb.State{Cluster: &pb.Cluster{Trust: &pb.Trust{Authorities: []*pb.Authority{{Id: 1}, {Id: 2}}}}, Nodes: map[uint64]*pb.Node{1: has(2, false), 2: c.other}}
+		s := &pb.State{
+			Cluster: &pb.Cluster{Trust: &pb.Trust{Authorities: []*pb.Authority{{Id: 1}, {Id: 2}}}},
+			Nodes:   map[uint64]*pb.Node{1: has(2, false), 2: c.other},
+		}
 		if TakesTheKey(s, 1) != c.want {
 			t.Errorf("%s: TakesTheKey = %v, want %v", name, !c.want, c.want)
 		}

@@ -67,15 +67,20 @@ func (d *Database) updateStart(c *pb.Command, k *pb.UpdateStart) *pb.Result {
 	case last != nil && last.State == pb.UpdateState_UPDATE_STATE_GOES_ON:
 		return refuse(pb.Code_CODE_REFUSED, "update %d is in progress: see `clusterctl update show`", last.Id)
 	case last != nil && last.State == pb.UpdateState_UPDATE_STATE_STOPPED:
-		return refuse(pb.Code_CODE_REFUSED, "update %d has stopped at %s: continue with `clusterctl update run --resume`, or end it with `clusterctl update cancel`", last.Id, d.nodeName(updateAt(last).GetNode()))
+		return refuse(pb.Code_CODE_REFUSED, "update %d has stopped at %s: continue with `clusterctl update run --resume`, "+
+			"or end it with `clusterctl update cancel`", last.Id, d.nodeName(updateAt(last).GetNode()))
 	case strings.TrimSpace(want.GetCommand()) == "" || len(want.Command) > maxUpdateCommand:
 		return refuse(pb.Code_CODE_INVALID, "an update runs a command of up to %d bytes, not of %d", maxUpdateCommand, len(want.GetCommand()))
 	case len(want.Nodes) == 0:
 		return refuse(pb.Code_CODE_INVALID, "the update names no node")
 	case min(limit, patience) < minUpdateTime || max(limit, patience) > maxUpdateTime:
-		return refuse(pb.Code_CODE_INVALID, "the command and each other step of an update may take from %v to %v, not %v and %v", minUpdateTime, maxUpdateTime, limit, patience)
+		return refuse(pb.Code_CODE_INVALID, "the command and each other step of an update may take from %v to %v, not %v and %v",
+			minUpdateTime, maxUpdateTime, limit, patience)
 	}
-	u := &pb.Update{Id: last.GetId() + 1, Command: want.Command, SinceMs: max(c.AtMs, 1), Force: want.Force, Restarts: want.Restarts, LimitMs: want.LimitMs, PatienceMs: want.PatienceMs}
+	u := &pb.Update{
+		Id: last.GetId() + 1, Command: want.Command, SinceMs: max(c.AtMs, 1), Force: want.Force, Restarts: want.Restarts, LimitMs: want.LimitMs,
+		PatienceMs: want.PatienceMs,
+	}
 	var names []string
 	for _, n := range want.Nodes {
 		node := d.s.Nodes[n.Node]
@@ -167,7 +172,8 @@ func (d *Database) updateEnd(c *pb.Command, k *pb.UpdateEnd) *pb.Result {
 func (d *Database) updateStops(c *pb.Command, why string) {
 	u := d.s.Cluster.Update
 	u.State, u.Why, u.EndedMs = pb.UpdateState_UPDATE_STATE_STOPPED, why, max(c.AtMs, 1)
-	d.event(c, Warning, "update-stopped", d.nodeName(updateAt(u).Node), "update %d has stopped at %s: %s. Continue with `clusterctl update run --resume`", u.Id, d.nodeName(updateAt(u).Node), why)
+	d.event(c, Warning, "update-stopped", d.nodeName(updateAt(u).Node),
+		"update %d has stopped at %s: %s. Continue with `clusterctl update run --resume`", u.Id, d.nodeName(updateAt(u).Node), why)
 }
 
 func (d *Database) updateResume(c *pb.Command, k *pb.UpdateResume) *pb.Result {

@@ -33,7 +33,8 @@ func (c *Controller) update(in Input) []*pb.Command {
 	if at == nil || u.State != pb.UpdateState_UPDATE_STATE_GOES_ON {
 		return nil
 	}
-	if now := (updateSeen{id: u.Id, node: at.Node, step: at.Step}); now.id != c.updating.id || now.node != c.updating.node || now.step != c.updating.step {
+	if now := (updateSeen{id: u.Id, node: at.Node, step: at.Step}); now.id != c.updating.id || now.node != c.updating.node ||
+		now.step != c.updating.step {
 		now.since = in.Now
 		c.updating = now
 	}
@@ -48,7 +49,9 @@ func (c *Controller) update(in Input) []*pb.Command {
 	lacks := UpdateWaits(in.State)
 	stands, never := hasQuorumWithout(in, at.Node)
 	if at.Step <= pb.UpdateStep_UPDATE_STEP_DRAIN && n != nil && never && in.Now.Sub(c.updating.since) >= votesSettle {
-		return []*pb.Command{updateStop(u, at, "without "+n.Name+" the cluster would have no majority, and would stop: give it a witness (`clusterctl quorum set`)")}
+		return []*pb.Command{
+			updateStop(u, at, "without "+n.Name+" the cluster would have no majority, and would stop: give it a witness (`clusterctl quorum set`)"),
+		}
 	}
 	switch {
 	case lacks != "":
@@ -184,5 +187,10 @@ func updateActions(s *pb.State, l Local) []Action {
 	if !at.Begun {
 		run++
 	}
-	return []Action{RunUpdate{ID: u.Id, Run: run, Command: u.Command, Limit: time.Duration(u.LimitMs) * time.Millisecond, Begun: at.Begun, BootID: at.BootId, Restarts: u.Restarts}}
+	return []Action{
+		RunUpdate{
+			ID: u.Id, Run: run, Command: u.Command, Limit: time.Duration(u.LimitMs) * time.Millisecond, Begun: at.Begun, BootID: at.BootId,
+			Restarts: u.Restarts,
+		},
+	}
 }

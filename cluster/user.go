@@ -10,7 +10,9 @@ import (
 )
 
 // UserRoles are the names of the user roles, indexed by role.
-var UserRoles = []string{pb.UserRole_USER_ROLE_ADMIN: "admin", pb.UserRole_USER_ROLE_OPERATOR: "operator", pb.UserRole_USER_ROLE_READER: "reader"}
+var UserRoles = []string{
+	pb.UserRole_USER_ROLE_ADMIN: "admin", pb.UserRole_USER_ROLE_OPERATOR: "operator", pb.UserRole_USER_ROLE_READER: "reader",
+}
 
 // UserRoleWord returns the name of a user role.
 func UserRoleWord(role pb.UserRole) string {
@@ -35,7 +37,8 @@ func CanHaveRole(s *pb.State, role pb.UserRole) error {
 		return err
 	}
 	if !listsUsers(s.GetCluster().GetTrust()) {
-		return errors.New("the certificate authority is from a version in which every user was an administrator: run `clusterctl trust rotate`, and then try again")
+		return errors.New("the certificate authority is from a version in which every user was an administrator: " +
+			"run `clusterctl trust rotate`, and then try again")
 	}
 	return nil
 }

@@ -84,7 +84,8 @@ func TestRevokedUsersDoNotCountTowardsTheLimit(t *testing.T) {
 	d := newDB(t)
 	d.State().Cluster.Trust = FirstTrust(Format, []byte("ca"))
 	for i := range maxAdministrators {
-		d.State().Cluster.Trust.Administrators = append(d.State().Cluster.Trust.Administrators, &pb.Administrator{User: "bot", Certificate: []byte{1, byte(i), byte(i >> 8)}, UntilMs: 2000})
+		d.State().Cluster.Trust.Administrators = append(d.State().Cluster.Trust.Administrators,
+			&pb.Administrator{User: "bot", Certificate: []byte{1, byte(i), byte(i >> 8)}, UntilMs: 2000})
 	}
 	d.refused(user("anna", "1", pb.UserRole_USER_ROLE_ADMIN, ""), "clusterctl user revoke")
 	d.must(revoke("bot"))

@@ -37,7 +37,8 @@ func checkNetworkName(s *pb.State, name string) error {
 	}
 	for _, word := range strings.Split(name, " ") {
 		if err := CheckName("virtual network", word); err != nil || len(name) > maxName {
-			return fmt.Errorf("the name of a virtual network has 1 to %d characters, in words of letters, digits, '-', '_' and '.' with one space between them: %q does not", maxName, name)
+			return fmt.Errorf("the name of a virtual network has 1 to %d characters, in words of letters, digits, '-', '_' and '.' with one space "+
+				"between them: %q does not", maxName, name)
 		}
 	}
 	return nil
@@ -95,7 +96,8 @@ func (d *Database) virtualNetworkSet(c *pb.Command, k *pb.VirtualNetworkSet) *pb
 	case k.Add:
 		d.event(c, Info, "virtual-network-added", v.Name, "the virtual network %s was added, with the bridge %s", v.Name, now)
 	case now != was:
-		d.event(c, Info, "virtual-network-set", v.Name, "the virtual network %s now uses the bridge %s, it was %s; running VMs are reconnected within seconds", v.Name, now, was)
+		d.event(c, Info, "virtual-network-set", v.Name,
+			"the virtual network %s now uses the bridge %s, it was %s; running VMs are reconnected within seconds", v.Name, now, was)
 	}
 	return ok()
 }
@@ -133,7 +135,8 @@ func (d *Database) maySetNetwork(v *pb.VirtualNetwork, k *pb.VirtualNetworkSet) 
 	case k.Add && k.Bridge == nil:
 		return refuse(pb.Code_CODE_INVALID, "the virtual network %s needs a bridge: name one with --bridge", k.Name)
 	case !k.Add && v == nil:
-		return refuse(pb.Code_CODE_NOT_FOUND, "there is no virtual network %q: see `clusterctl vnet list`, or make it with `clusterctl vnet add`", k.Name)
+		return refuse(pb.Code_CODE_NOT_FOUND,
+			"there is no virtual network %q: see `clusterctl vnet list`, or make it with `clusterctl vnet add`", k.Name)
 	}
 	if err := checkNetworkName(d.s, k.Name); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
@@ -179,7 +182,8 @@ func MachinesOn(s *pb.State, network string) (out []string) {
 
 // UsedBy returns the text that a virtual network cannot be removed because of these VMs.
 func UsedBy(network string, machines []string) string {
-	return fmt.Sprintf("the virtual network %s is used by %s: first assign them another network, in their settings while they are off", network, strings.Join(machines, ", "))
+	return fmt.Sprintf("the virtual network %s is used by %s: first assign them another network, in their settings while they are off",
+		network, strings.Join(machines, ", "))
 }
 
 // bridgesOf returns the bridge of a virtual network, with those that differ on some nodes, and its VLANs.
@@ -214,17 +218,21 @@ func NetworkAt(s *pb.State, n *pb.Node, have *pb.Bridges, network string) (there
 	v := s.VirtualNetworks[network]
 	switch {
 	case i < 0 && v != nil:
-		return false, fmt.Sprintf("the virtual network %s uses the bridge %s, which %s does not have: create it there, or set another with `clusterctl vnet set %q --bridge %s=BRIDGE`", network, bridge, n.GetName(), network, shell.Quote(n.GetName()))
+		return false, fmt.Sprintf("the virtual network %s uses the bridge %s, which %s does not have: create it there, "+
+			"or set another with `clusterctl vnet set %q --bridge %s=BRIDGE`", network, bridge, n.GetName(), network, shell.Quote(n.GetName()))
 	case i < 0 && have.GetNetworks()[network] != "":
-		return false, fmt.Sprintf("%s has no bridge %s, which its clusterd.yaml names for the network %q: create it, or name another", n.GetName(), bridge, network)
+		return false, fmt.Sprintf("%s has no bridge %s, which its clusterd.yaml names for the network %q: create it, or name another",
+			n.GetName(), bridge, network)
 	case i < 0:
-		return false, fmt.Sprintf("%s has no bridge %s, and there is no virtual network of that name: create the bridge, or add the network with `clusterctl vnet add`", n.GetName(), network)
+		return false, fmt.Sprintf("%s has no bridge %s, and there is no virtual network of that name: "+
+			"create the bridge, or add the network with `clusterctl vnet add`", n.GetName(), network)
 	case have.Bridges[i].NoVlanFiltering && (v.GetVlan() != 0 || len(v.GetTrunk()) > 0):
 		return false, fmt.Sprintf("the virtual network %s has VLANs, but the bridge %s of %s does not separate VLANs: "+
 			"enable that there with `ip link set %s type bridge vlan_filtering 1`, and in its network configuration",
 			network, bridge, n.GetName(), bridge)
 	case !have.Bridges[i].Up:
-		return true, fmt.Sprintf("the bridge %s of %s, for the network %s, is down: bring it up there with `ip link set %s up`", bridge, n.GetName(), network, bridge)
+		return true, fmt.Sprintf("the bridge %s of %s, for the network %s, is down: bring it up there with `ip link set %s up`",
+			bridge, n.GetName(), network, bridge)
 	}
 	return true, ""
 }

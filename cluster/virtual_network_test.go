@@ -121,7 +121,9 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 // TestNetworkOnANode checks the lookup order (virtual network, node configuration, bridge of that name) and
 // the error texts.
 func TestNetworkOnANode(t *testing.T) {
-	s := &pb.State{VirtualNetworks: map[string]*pb.VirtualNetwork{external: {Name: external, Bridge: "br0", Nodes: map[uint64]string{2: "br1"}}}}
+	s := &pb.State{
+		VirtualNetworks: map[string]*pb.VirtualNetwork{external: {Name: external, Bridge: "br0", Nodes: map[uint64]string{2: "br1"}}},
+	}
 	file := has("br3", "br1")
 	file.Networks = map[string]string{"lan": "br3", "dmz": "br4", external: "br3"}
 	for _, tc := range []struct {
@@ -132,7 +134,10 @@ func TestNetworkOnANode(t *testing.T) {
 	}{
 		{external, has("br0", "br1"), true, ""},
 		{external, file, true, ""},
-		{external, has("br0"), false, "uses the bridge br1, which s2 does not have: create it there, or set another with `clusterctl vnet set \"External Virtual Network\" --bridge s2=BRIDGE`"},
+		{
+			external, has("br0"), false, "uses the bridge br1, which s2 does not have: " +
+				"create it there, or set another with `clusterctl vnet set \"External Virtual Network\" --bridge s2=BRIDGE`",
+		},
 		{external, has("-br1"), true, "the bridge br1 of s2, for the network External Virtual Network, is down"},
 		{"lan", file, true, ""},
 		{"dmz", file, false, "s2 has no bridge br4, which its clusterd.yaml names for the network \"dmz\""},
@@ -155,11 +160,14 @@ func TestFailoverPrefersNodesWithTheVMsNetwork(t *testing.T) {
 		VirtualNetworks: map[string]*pb.VirtualNetwork{external: {Name: external, Bridge: "br0", Nodes: map[uint64]string{3: "br1"}}},
 	}
 	for id, have := range map[uint64]*pb.Bridges{1: has("br1"), 2: has("-br0"), 3: has("br1")} {
-		s.Nodes[id] = &pb.Node{Id: id, Name: string(rune('0' + id)), State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 9000 - 1000*id, Bridges: have}}
+		s.Nodes[id] = &pb.Node{
+			Id: id, Name: string(rune('0' + id)), State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 9000 - 1000*id, Bridges: have},
+		}
 		s.Volumes["v"].Status[id] = &pb.VolumeStatus{State: "direct"}
 	}
 	g := &pb.Group{Name: "sql", Volume: "v", MemoryMib: 512, Cards: &pb.Cards{Networks: []string{external}}}
-	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 || !strings.Contains(p.Explain(), "not 1: the virtual network") || !strings.Contains(p.Explain(), "is down") {
+	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 ||
+		!strings.Contains(p.Explain(), "not 1: the virtual network") || !strings.Contains(p.Explain(), "is down") {
 		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
 	}
 	s.Nodes[3].Facts.Bridges = has()

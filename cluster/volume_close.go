@@ -35,7 +35,8 @@ func closing(s *pb.State, v *pb.Volume) bool {
 		return false
 	}
 	for _, n := range s.Nodes {
-		if n.State == pb.NodeState_NODE_STATE_DOWN && n.Fence.DoneMs == 0 && slices.Contains(n.Fence.Disks, v.Disk) && !CannotWriteTo(n.Fence, v.Disk) {
+		if n.State == pb.NodeState_NODE_STATE_DOWN && n.Fence.DoneMs == 0 && slices.Contains(n.Fence.Disks, v.Disk) &&
+			!CannotWriteTo(n.Fence, v.Disk) {
 			return false
 		}
 	}
@@ -102,7 +103,8 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 	case v.Maintenance:
 		return ok()
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished", v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished",
+			v.Name, d.nodeName(v.MoveTo))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
 		return res
@@ -114,7 +116,8 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 		if why := describeFirst(d.s, d.s.Groups[moving[0]], "", opMigration, opSave, opStart); why != "" {
 			return refuse(pb.Code_CODE_REFUSED, "%s cannot be closed now: %s", v.Name, why)
 		}
-		return refuse(pb.Code_CODE_REFUSED, "%s is being moved or saved: wait until that has finished, or cancel it with `clusterctl migration cancel`", strings.Join(moving, ", "))
+		return refuse(pb.Code_CODE_REFUSED,
+			"%s is being moved or saved: wait until that has finished, or cancel it with `clusterctl migration cancel`", strings.Join(moving, ", "))
 	}
 	if k.Save && !k.Stop {
 		for _, name := range machinesOn(d.s, v.Name, func(g *pb.Group) bool { return !isStopped(g) }) {
@@ -126,7 +129,8 @@ func (d *Database) volumeMaintenance(c *pb.Command, k *pb.VolumeMaintenance) *pb
 	}
 	running := machinesOn(d.s, v.Name, func(g *pb.Group) bool { return !isStopped(g) })
 	if len(running) > 0 && !k.Stop && !k.Save {
-		return refuse(pb.Code_CODE_REFUSED, "VMs are running on %s: %s. Add --stop to stop them, or --save to save them", v.Name, strings.Join(running, ", "))
+		return refuse(pb.Code_CODE_REFUSED, "VMs are running on %s: %s. Add --stop to stop them, or --save to save them",
+			v.Name, strings.Join(running, ", "))
 	}
 	v.Held = machinesOn(d.s, v.Name, func(g *pb.Group) bool { return g.Desire == pb.Desire_DESIRE_STARTED })
 	for _, name := range v.Held {
@@ -214,7 +218,8 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 		return notFound("volume", k.Name)
 	}
 	if on := machinesOn(d.s, v.Name, func(*pb.Group) bool { return true }); len(on) > 0 {
-		return refuse(pb.Code_CODE_REFUSED, "VMs are on %s: %s. Remove them from the cluster first with `clusterctl vm remove`", v.Name, strings.Join(on, ", "))
+		return refuse(pb.Code_CODE_REFUSED, "VMs are on %s: %s. Remove them from the cluster first with `clusterctl vm remove`",
+			v.Name, strings.Join(on, ", "))
 	}
 	if res := refuseVolumeCopying(d.s, v.Name); res != nil {
 		return res
@@ -223,7 +228,8 @@ func (d *Database) volumeRemove(c *pb.Command, k *pb.VolumeRemove) *pb.Result {
 	case v.Removing:
 		return ok()
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished", v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is being moved to %s: wait until that has finished",
+			v.Name, d.nodeName(v.MoveTo))
 	case !v.Maintenance:
 		v.CloseEpoch++
 	}
@@ -285,7 +291,8 @@ func closeHere(s *pb.State, l Local, v *pb.Volume, attached bool) (out []Action,
 func openElsewhere(s *pb.State, v *pb.Volume, but uint64) bool {
 	for id, n := range s.Nodes {
 		st := v.Status[id]
-		if id != but && n.State == pb.NodeState_NODE_STATE_UP && st != nil && st.NodeEpoch == n.Epoch && st.State != Closed && st.State != Abandoned {
+		if id != but && n.State == pb.NodeState_NODE_STATE_UP && st != nil && st.NodeEpoch == n.Epoch && st.State != Closed &&
+			st.State != Abandoned {
 			return true
 		}
 	}

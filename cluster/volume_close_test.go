@@ -181,7 +181,8 @@ func TestVolumeIsRemovedWhenItIsClosed(t *testing.T) {
 		return false
 	}
 	d.must(hasClosed(1, 1, v.CloseEpoch))
-	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume1", CloseEpoch: v.CloseEpoch}}}, "not closed")
+	d.refused(&pb.Command{Kind: &pb.Command_VolumeRemoved{VolumeRemoved: &pb.VolumeRemoved{Name: "Volume1", CloseEpoch: v.CloseEpoch}}},
+		"not closed")
 	if removed() {
 		t.Fatal("the volume was removed while node 2 has it open")
 	}

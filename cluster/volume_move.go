@@ -32,9 +32,11 @@ func (d *Database) volumeMove(c *pb.Command, k *pb.VolumeMove) *pb.Result {
 	case wantsClosed(v):
 		return refuse(pb.Code_CODE_REFUSED, "%s is in maintenance, or is being removed, and has no coordinator", v.Name)
 	case v.MoveTo != 0:
-		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is already being moved to %s: wait until that has finished", v.Name, d.nodeName(v.MoveTo))
+		return refuse(pb.Code_CODE_REFUSED, "the coordinator of %s is already being moved to %s: wait until that has finished",
+			v.Name, d.nodeName(v.MoveTo))
 	case !d.up(v.Coordinator):
-		return refuse(pb.Code_CODE_REFUSED, "%s, which coordinates %s, is not up: the cluster gives the volume to another as soon as it is fenced", d.nodeName(v.Coordinator), v.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s, which coordinates %s, is not up: the cluster gives the volume to another as soon as it "+
+			"is fenced", d.nodeName(v.Coordinator), v.Name)
 	case !d.up(k.To) || d.s.Nodes[k.To].Leaving:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not up, or is being removed, and cannot coordinate %s", d.nodeName(k.To), v.Name)
 	case !hasPath(v.Status[k.To]):
@@ -49,7 +51,8 @@ func (d *Database) volumeMove(c *pb.Command, k *pb.VolumeMove) *pb.Result {
 		}
 	}
 	v.MoveTo = k.To
-	d.event(c, Info, "volume-move", v.Name, "the coordinator of %s will be %s instead of %s: %s", v.Name, d.nodeName(k.To), d.nodeName(v.Coordinator), k.Reason)
+	d.event(c, Info, "volume-move", v.Name, "the coordinator of %s will be %s instead of %s: %s",
+		v.Name, d.nodeName(k.To), d.nodeName(v.Coordinator), k.Reason)
 	return ok()
 }
 
@@ -81,7 +84,8 @@ func (d *Database) cancelVolumeMoves(c *pb.Command, node uint64) {
 		if v := d.s.Volumes[name]; v.MoveTo == node {
 			v.MoveTo = 0
 			v.Epoch++
-			d.event(c, Warning, "volume-stays", name, "%s is still coordinated by %s: %s went down before it took over", name, d.nodeName(v.Coordinator), d.nodeName(node))
+			d.event(c, Warning, "volume-stays", name, "%s is still coordinated by %s: %s went down before it took over",
+				name, d.nodeName(v.Coordinator), d.nodeName(node))
 		}
 	}
 }
@@ -97,7 +101,8 @@ func (c *Controller) handOver(in Input) []*pb.Command {
 	for _, name := range slices.Sorted(maps.Keys(in.State.Volumes)) {
 		v := in.State.Volumes[name]
 		of, lost := c.pathLost[v.Coordinator]
-		if v.MoveTo != 0 || wantsClosed(v) || !lost || in.Now.Sub(of.since) < c.profile.PathLost/2 || v.Status[v.Coordinator].GetState() != PathLost {
+		if v.MoveTo != 0 || wantsClosed(v) || !lost || in.Now.Sub(of.since) < c.profile.PathLost/2 ||
+			v.Status[v.Coordinator].GetState() != PathLost {
 			continue
 		}
 		if to := c.coordinator(in, v, have); to != 0 && v.Status[to].GetState() == "direct" {

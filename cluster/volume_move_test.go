@@ -14,20 +14,27 @@ func moveVolume(to uint64) *pb.Command {
 }
 
 func letGo(epoch, node, nodeEpoch uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: "Volume1", Epoch: epoch, Node: node, NodeEpoch: nodeEpoch}}}
+	return &pb.Command{
+		Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: "Volume1", Epoch: epoch, Node: node, NodeEpoch: nodeEpoch}},
+	}
 }
 
 // TestCoordinatorMovesAfterRelease checks that a planned coordinator move completes only after the
 // release.
 func TestCoordinatorMovesAfterRelease(t *testing.T) {
 	d := newDB(t)
-	d.must(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, ServingEpoch: 1}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: 2, NodeEpoch: 1, ServingEpoch: 1}},
+	})
 	d.refused(moveVolume(2), "already")
 	d.refused(letGo(1, 2, 1), "no move of the coordinator")
 	d.must(moveVolume(1))
 	d.must(moveVolume(1)) // idempotent
 	key := Key(KeyTag("c1"), 2, 1)
-	at2 := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: key, Coordinating: true, Size: 1}}}
+	at2 := Local{
+		Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true,
+		Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: key, Coordinating: true, Size: 1}},
+	}
 	if a, ok := find[Relinquish](Act(d.State(), at2)); !ok || a.Epoch != 1 {
 		t.Fatalf("the coordinator does not release the volume; actions = %v", Act(d.State(), at2))
 	}
@@ -115,7 +122,9 @@ func TestVolumesAreSpread(t *testing.T) {
 			t.Fatalf("two coordinators move at once: %v", again)
 		}
 		name := got[0].GetVolumeMove().Name
-		d.must(&pb.Command{Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: name, Epoch: d.s.Volumes[name].Epoch, Node: 2, NodeEpoch: 1}}})
+		d.must(&pb.Command{
+			Kind: &pb.Command_VolumeReleased{VolumeReleased: &pb.VolumeReleased{Name: name, Epoch: d.s.Volumes[name].Epoch, Node: 2, NodeEpoch: 1}},
+		})
 		d.s.Volumes[name].ReadyEpoch = d.s.Volumes[name].Epoch
 		moved++
 	}
@@ -148,14 +157,19 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	}
 	d.must(got[0])
 	key := Key(KeyTag("c1"), 2, 1)
-	at2 := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: PathLost, Epoch: 1, Key: key}}}
+	at2 := Local{
+		Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: PathLost, Epoch: 1, Key: key}},
+	}
 	if _, ok := find[Relinquish](Act(d.State(), at2)); !ok {
 		t.Fatalf("the coordinator does not release the volume; actions = %v", Act(d.State(), at2))
 	}
 	word := letGo(1, 2, 1)
 	word.GetVolumeReleased().Session = []byte("session of s2")
 	d.must(word)
-	at1 := Local{Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 2, Key: Key(KeyTag("c1"), 1, 1)}}}
+	at1 := Local{
+		Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true,
+		Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 2, Key: Key(KeyTag("c1"), 1, 1)}},
+	}
 	if a, ok := find[Coordinate](Act(d.State(), at1)); !ok || string(a.Supplant) != "session of s2" {
 		t.Fatalf("unexpected actions of the next coordinator: %v", Act(d.State(), at1))
 	}

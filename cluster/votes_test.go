@@ -22,7 +22,9 @@ func three(t *testing.T) *db {
 }
 
 func (d *db) votes(w *VoteWatch, now time.Time, heard ...uint64) []uint64 {
-	in := Input{Now: now, Self: 1, Leader: 1, State: d.State(), Conf: quorum.Configuration{Voters: []uint64{1, 2, 3}}, CaughtUp: map[uint64]bool{}}
+	in := Input{
+		Now: now, Self: 1, Leader: 1, State: d.State(), Conf: quorum.Configuration{Voters: []uint64{1, 2, 3}}, CaughtUp: map[uint64]bool{},
+	}
 	for _, id := range heard {
 		in.CaughtUp[id] = true
 	}

@@ -163,13 +163,20 @@ func (v *migrationPlanner) watched(g *pb.Group, m LocalMachine) []Action {
 			return []Action{AnswerWatch{Group: g.Name, Epoch: g.Epoch, Act: act, To: to, Why: now.Detail}}
 		}
 		now.Detail += not
-	} else if now.Qemu == max(was.Qemu, pb.Health_HEALTH_WELL) && now.Agent == was.Agent && now.Disk == was.Disk && now.Service == was.Service && (now.Detail == "") == (was.Detail == "") {
+	} else if now.Qemu == max(was.Qemu, pb.Health_HEALTH_WELL) && now.Agent == was.Agent && now.Disk == was.Disk &&
+		now.Service == was.Service && (now.Detail == "") == (was.Detail == "") {
 		return nil
 	}
 	if proto.Equal(now, was) {
 		return nil
 	}
-	return []Action{Report{What: "health/" + g.Name, Command: &pb.Command{Kind: &pb.Command_GroupHealth{GroupHealth: &pb.GroupHealth{Name: g.Name, Epoch: g.Epoch, Health: now}}}}}
+	return []Action{
+		Report{
+			What: "health/" + g.Name, Command: &pb.Command{
+				Kind: &pb.Command_GroupHealth{GroupHealth: &pb.GroupHealth{Name: g.Name, Epoch: g.Epoch, Health: now}},
+			},
+		},
+	}
 }
 
 // chooseResponse returns the action for a VM that has failed a health check. not is the reason why there is
@@ -278,10 +285,12 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 			return res
 		}
 		g.Health = resetHealth(g.Health)
-		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is unhealthy on %s: %s", g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
+		d.event(c, Warning, "guest-moved", g.Name, "%s is moving to %s, because it is unhealthy on %s: %s",
+			g.Name, d.nodeName(k.To), d.nodeName(g.Owner), k.Why)
 	case pb.WatchAct_WATCH_ACT_RESTART:
 		g.Health, g.Restarts = nil, maxRestarts-1 // the exit of the VM's process counts as the last failure before it fails over
-		d.event(c, Warning, "guest-restarted", g.Name, "%s is being stopped on %s, to start on another node: %s", g.Name, d.nodeName(g.Owner), k.Why)
+		d.event(c, Warning, "guest-restarted", g.Name, "%s is being stopped on %s, to start on another node: %s",
+			g.Name, d.nodeName(g.Owner), k.Why)
 	case pb.WatchAct_WATCH_ACT_RESTART_HERE:
 		g.Health, g.Restarts = nil, 0
 		d.event(c, Warning, "guest-restarted", g.Name, "%s is being restarted on %s: %s", g.Name, d.nodeName(g.Owner), k.Why)

@@ -13,7 +13,9 @@ func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 	w, h := &pb.Watch{Agent: true, AfterMs: 10_000}, &pb.GuestHealth{Agent: pb.Health_HEALTH_WELL}
 	var s GuestSights
 	var due bool
-	for i, see := range []GuestSight{{Disk: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}} {
+	for i, see := range []GuestSight{
+		{Disk: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true},
+	} {
 		if due {
 			t.Errorf("the guest is considered failed at check %d", i)
 		}

@@ -35,7 +35,8 @@ func (w *WitnessWatch) Step(now time.Time, s *pb.State, host uint64, reason stri
 	}
 	name := cmp.Or(s.Disks[s.Quorum.WitnessDisk].GetName(), s.Quorum.WitnessShare)
 	return &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{
-		Level: Error, Kind: witnessLost, Subject: name, Text: "the witness on " + name + " is lost: no node can host it, and its vote does not count" + withReason(reason),
+		Level: Error, Kind: witnessLost, Subject: name,
+		Text: "the witness on " + name + " is lost: no node can host it, and its vote does not count" + withReason(reason),
 	}}}
 }
 

@@ -32,7 +32,9 @@ func TestLostWitnessIsReportedOnce(t *testing.T) {
 	if told(&next, time.Minute, 0) || told(&next, 2*time.Minute, 0) {
 		t.Fatal("the next leader reports the loss again")
 	}
-	d.must(&pb.Command{Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: 1, Generation: 9, Voter: d.State().Quorum.WitnessVoter}}})
+	d.must(&pb.Command{
+		Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: 1, Generation: 9, Voter: d.State().Quorum.WitnessVoter}},
+	})
 	if told(&next, 3*time.Minute, 1) || told(&next, 4*time.Minute, 0) || !told(&next, 5*time.Minute, 0) {
 		t.Fatal("a second loss of the witness is not reported")
 	}

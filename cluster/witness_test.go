@@ -9,7 +9,9 @@ import (
 )
 
 func claim(disk string, node, id uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_DiskClaim{DiskClaim: &pb.DiskClaim{Disk: disk, Claim: &pb.Claim{Id: id, Node: node, Purpose: "witness"}}}}
+	return &pb.Command{
+		Kind: &pb.Command_DiskClaim{DiskClaim: &pb.DiskClaim{Disk: disk, Claim: &pb.Claim{Id: id, Node: node, Purpose: "witness"}}},
+	}
 }
 
 func giveUp(disk string, node, id uint64) *pb.Command {
@@ -19,11 +21,17 @@ func giveUp(disk string, node, id uint64) *pb.Command {
 }
 
 func witnessOn(disk string, id uint64) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: disk, Claim: id}}}
+	return &pb.Command{
+		Kind: &pb.Command_QuorumSet{
+			QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, WitnessDisk: disk, Claim: id},
+		},
+	}
 }
 
 func witnessOnShare(folder string) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessShare: folder}}}
+	return &pb.Command{
+		Kind: &pb.Command_QuorumSet{QuorumSet: &pb.QuorumSet{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessShare: folder}},
+	}
 }
 
 // TestDiskIsClaimedBeforeItIsWrittenTo checks that a disk claim excludes other users and does not outlive its
@@ -87,7 +95,9 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	d.must(witnessOn("q", 0))
 	former("", "/w/b")
 
-	e := ElectorateOf(&pb.State{Quorum: &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessVoter: FirstWitness}, Nodes: d.State().Nodes},
+	e := ElectorateOf(&pb.State{
+		Quorum: &pb.Quorum{Mode: pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, WitnessVoter: FirstWitness}, Nodes: d.State().Nodes,
+	},
 		quorum.Configuration{Voters: []uint64{1, 2}}, func(uint64) bool { return true })
 	if a := quorum.Assign(e); !slices.Equal(a.Voters, []uint64{1, 2, FirstWitness}) {
 		t.Fatalf("unexpected voters %v", a.Voters)

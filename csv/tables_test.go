@@ -19,7 +19,8 @@ func TestReconnectReplacesLeases(t *testing.T) {
 		t.Fatalf("the recall was sent twice: %v, %v", ask, ok)
 	}
 	owed := l.Owing()[1]
-	if ask := l.Replace(1, []Claim{{Ino: 7, Mode: Exclusive}, {Ino: 9, Mode: None}}); !slices.Equal(ask, []Recall{{Holder: 1, Ino: 7, Keep: Shared}}) {
+	if ask := l.Replace(1, []Claim{{Ino: 7, Mode: Exclusive}, {Ino: 9, Mode: None}}); !slices.Equal(ask,
+		[]Recall{{Holder: 1, Ino: 7, Keep: Shared}}) {
 		t.Errorf("the recall was not sent again: %v", ask)
 	}
 	if got := l.Owing()[1]; owed == 0 || got != owed {
@@ -78,7 +79,9 @@ func TestLocksGoWithTheirOwners(t *testing.T) {
 }
 
 func TestNamesOfAccess(t *testing.T) {
-	for a, want := range map[Access]string{Detached: "detached", Direct: "direct", Redirected: "redirected", Paused: "paused", Fenced: "fenced", 99: "access(99)"} {
+	for a, want := range map[Access]string{
+		Detached: "detached", Direct: "direct", Redirected: "redirected", Paused: "paused", Fenced: "fenced", 99: "access(99)",
+	} {
 		if got := a.String(); got != want {
 			t.Errorf("%d is called %q, want %q", a, got, want)
 		}

@@ -210,7 +210,8 @@ var (
 func Uncertain(err error) bool {
 	var sense *SenseError
 	var attention *AttentionError
-	return err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrFenced) && !errors.Is(err, ErrNotReady) && !errors.Is(err, ErrWithdrawn) &&
+	return err != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrFenced) && !errors.Is(err, ErrNotReady) &&
+		!errors.Is(err, ErrWithdrawn) &&
 		!errors.As(err, &sense) && !errors.As(err, &attention)
 }
 

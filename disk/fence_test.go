@@ -90,7 +90,9 @@ func TestFenceEndsSessions(t *testing.T) {
 // acknowledged reset and keys that were read back.
 func TestFenceFailures(t *testing.T) {
 	ctx := context.Background()
-	for _, fault := range []error{ErrPathLost, &AttentionError{ASC: 0x29}, &AttentionError{ASC: 0x2a, ASCQ: 0x03}, ErrConflict, &SenseError{Key: 4}} {
+	for _, fault := range []error{
+		ErrPathLost, &AttentionError{ASC: 0x29}, &AttentionError{ASC: 0x2a, ASCQ: 0x03}, ErrConflict, &SenseError{Key: 4},
+	} {
 		for _, after := range []bool{false, true} {
 			for _, forGood := range []bool{false, true} {
 				for step := 1; step <= 6; step++ {

@@ -84,7 +84,10 @@ func NewGuard(lun LUN, o GuardOptions) (*Guard, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	g := &Guard{lun: lun, o: o, multipath: HasPaths(lun), verifying: make(chan struct{}, 1), fenced: fmt.Errorf("%w: this node was not admitted yet", ErrFenced)}
+	g := &Guard{
+		lun: lun, o: o, multipath: HasPaths(lun), verifying: make(chan struct{}, 1),
+		fenced: fmt.Errorf("%w: this node was not admitted yet", ErrFenced),
+	}
 	g.verifying <- struct{}{}
 	return g, nil
 }
@@ -288,5 +291,6 @@ func (g *Guard) checkStrictFlush(session uint64) error {
 		return nil
 	}
 	g.unflushed = false
-	return fmt.Errorf("flush %s: the session was lost after writes that were not flushed, so their data may be lost: %w", g.lun.Info().URL, ErrPathLost)
+	return fmt.Errorf("flush %s: the session was lost after writes that were not flushed, so their data may be lost: %w",
+		g.lun.Info().URL, ErrPathLost)
 }

@@ -181,7 +181,8 @@ func (g *Guard) rebind(ctx context.Context, key Key) error {
 	}
 	if count(r.Keys, key) < 2 {
 		err := g.reserve(ctx, ReserveOut{Action: Register, Key: key})
-		return errors.Join(g.latch(fmt.Errorf("%w: key %s was removed from %s while the session was being restored", ErrFenced, key, g.Info().URL)), err)
+		return errors.Join(g.latch(fmt.Errorf("%w: key %s was removed from %s while the session was being restored",
+			ErrFenced, key, g.Info().URL)), err)
 	}
 	if g.o.Paths || g.multipath {
 		return nil

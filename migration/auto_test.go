@@ -16,8 +16,10 @@ func guarded(p Processor, guards string) Processor {
 // support.
 func TestAutoUsesCommonFeatures(t *testing.T) {
 	corrected := guarded(node("s1", intel, true), "pcid spec-ctrl stibp ssbd md-clear pdpe1gb")
-	sandy := guarded(node("s2", intel, true, "IvyBridge:f16c", "IvyBridge-IBRS:f16c", "x86-64-v3:avx2", "Haswell-noTSX:avx2", "Haswell-noTSX-IBRS:avx2", "Broadwell-noTSX:avx2",
-		"Broadwell-noTSX-IBRS:avx2", "Skylake-Client-noTSX-IBRS:avx2", "Skylake-Server-noTSX-IBRS:avx2", "Cascadelake-Server-noTSX:avx2", "Icelake-Server-noTSX:avx2"), "pcid spec-ctrl ssbd")
+	sandy := guarded(node("s2", intel, true, "IvyBridge:f16c", "IvyBridge-IBRS:f16c", "x86-64-v3:avx2", "Haswell-noTSX:avx2",
+		"Haswell-noTSX-IBRS:avx2", "Broadwell-noTSX:avx2",
+		"Broadwell-noTSX-IBRS:avx2", "Skylake-Client-noTSX-IBRS:avx2", "Skylake-Server-noTSX-IBRS:avx2", "Cascadelake-Server-noTSX:avx2",
+		"Icelake-Server-noTSX:avx2"), "pcid spec-ctrl ssbd")
 	never := sandy // without microcode updates
 	never.Node, never.Guards, never.Models = "s3", []string{"pcid"}, map[string][]string{}
 	for m, lacks := range sandy.Models {
@@ -54,7 +56,8 @@ func TestAutoUsesCommonFeatures(t *testing.T) {
 		}
 	}
 	// A VM that was started before the older node joined cannot go there.
-	if lacks := Lacking(Auto([]Processor{corrected}), []Processor{sandy}); len(lacks) != 1 || !strings.Contains(lacks[0], "s2 lacks avx2, md-clear, pdpe1gb, stibp") {
+	if lacks := Lacking(Auto([]Processor{corrected}), []Processor{sandy}); len(lacks) != 1 ||
+		!strings.Contains(lacks[0], "s2 lacks avx2, md-clear, pdpe1gb, stibp") {
 		t.Errorf("Lacking = %v, want one entry with the features that s2 lacks", lacks)
 	}
 }
@@ -65,7 +68,8 @@ func TestFitKeepsNonFeatureProperties(t *testing.T) {
 	p := node("s1", intel, true)
 	p.Features = []string{"aes"}
 	for _, model := range []string{
-		"EPYC,hv-relaxed=on,hv-vapic=on,+hv-time", "EPYC,+pmu", "EPYC,pmu=on", "EPYC,host-phys-bits=on", "EPYC,host-phys-bits=on,host-phys-bits-limit=46", "EPYC,+invtsc", "EPYC,topoext=on", "EPYC,kvm-hint-dedicated=on",
+		"EPYC,hv-relaxed=on,hv-vapic=on,+hv-time", "EPYC,+pmu", "EPYC,pmu=on", "EPYC,host-phys-bits=on",
+		"EPYC,host-phys-bits=on,host-phys-bits-limit=46", "EPYC,+invtsc", "EPYC,topoext=on", "EPYC,kvm-hint-dedicated=on",
 	} {
 		if got := p.Fit(model); got != model {
 			t.Errorf("%s is fitted to %s", model, got)

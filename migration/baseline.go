@@ -185,9 +185,11 @@ func checkComparable(nodes []Processor) error {
 	differs := func(f func(Processor) bool) bool { return slices.ContainsFunc(nodes, f) }
 	switch {
 	case len(silent) > 0:
-		return fmt.Errorf("%w: %s did not report its models; check that QEMU and the current version of Quorate are installed there", ErrNoBaseline, strings.Join(silent, ", "))
+		return fmt.Errorf("%w: %s did not report its models; check that QEMU and the current version of Quorate are installed there",
+			ErrNoBaseline, strings.Join(silent, ", "))
 	case differs(func(p Processor) bool { return p.KVM != first.KVM }):
-		return fmt.Errorf("%w: some nodes have KVM and others emulate, and a running VM cannot migrate between them: %s", ErrNoBaseline, groupNodes(nodes, vendorOf))
+		return fmt.Errorf("%w: some nodes have KVM and others emulate, and a running VM cannot migrate between them: %s",
+			ErrNoBaseline, groupNodes(nodes, vendorOf))
 	case first.KVM && differs(func(p Processor) bool { return p.Vendor != first.Vendor }):
 		return fmt.Errorf("%w: a running VM cannot migrate between CPUs of different vendors: %s", ErrNoBaseline, groupNodes(nodes, vendorOf))
 	}

@@ -33,8 +33,10 @@ func node(name, vendor string, kvm bool, lacking ...string) Processor {
 
 func TestBaseline(t *testing.T) {
 	old := node("s1", intel, true, "Icelake-Server-noTSX:avx512vbmi", "Cascadelake-Server-noTSX:avx512f", "Skylake-Server-noTSX-IBRS:avx512f")
-	older := node("s2", intel, true, "Icelake-Server-noTSX:avx512vbmi", "Cascadelake-Server-noTSX:avx512f", "Skylake-Server-noTSX-IBRS:avx512f",
-		"Skylake-Client-noTSX-IBRS:xsavec", "Broadwell-noTSX:rdseed", "Broadwell-noTSX-IBRS:rdseed", "Haswell-noTSX:avx2", "Haswell-noTSX-IBRS:avx2", "x86-64-v3:avx2")
+	older := node("s2", intel, true, "Icelake-Server-noTSX:avx512vbmi", "Cascadelake-Server-noTSX:avx512f",
+		"Skylake-Server-noTSX-IBRS:avx512f",
+		"Skylake-Client-noTSX-IBRS:xsavec", "Broadwell-noTSX:rdseed", "Broadwell-noTSX-IBRS:rdseed", "Haswell-noTSX:avx2",
+		"Haswell-noTSX-IBRS:avx2", "x86-64-v3:avx2")
 	unaware := node("s4", intel, true)
 	delete(unaware.Models, "Icelake-Server-noTSX")
 	zen := node("s3", amd, true, "EPYC-Genoa:avx512f", "EPYC-Milan:vaes")
@@ -55,7 +57,11 @@ func TestBaseline(t *testing.T) {
 		{"KVM on one alone", []Processor{old, tcg}, "GenuineIntel (s1) and emulated (s5)"},
 		{"one has not said", []Processor{old, {Node: "s7"}}, "s7 did not report its models"},
 		{"none", nil, "there are no nodes"},
-		{"something of each", []Processor{{Node: "s8", Vendor: intel, KVM: true, Models: map[string][]string{"qemu64": {"lm"}}}}, "GenuineIntel (s8)"},
+		{
+			"something of each",
+			[]Processor{{Node: "s8", Vendor: intel, KVM: true, Models: map[string][]string{"qemu64": {"lm"}}}},
+			"GenuineIntel (s8)",
+		},
 	} {
 		got, err := Baseline(tc.nodes)
 		if err != nil {
@@ -77,7 +83,9 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	features := []string{"aes", "avx", "avx2", "avx512f", "rdseed"}
 	one := func(i int) Processor {
-		p := Processor{Node: fmt.Sprint("s", i), Vendor: []string{intel, intel, intel, amd}[r.IntN(4)], KVM: r.IntN(12) > 0, Models: map[string][]string{}}
+		p := Processor{
+			Node: fmt.Sprint("s", i), Vendor: []string{intel, intel, intel, amd}[r.IntN(4)], KVM: r.IntN(12) > 0, Models: map[string][]string{},
+		}
 		for _, m := range Models() {
 			if r.IntN(20) == 0 {
 				continue
@@ -169,21 +177,39 @@ func TestCheckUsesStartedCPUModel(t *testing.T) {
 		want        string // text of the only finding; empty: no findings
 	}{
 		{"all of it is there", "EPYC", func(_, to *NodeFacts) { to.CPUFamily = 26 }, ""},
-		{"something is not", "EPYC", func(_, to *NodeFacts) { to.CPU = says(true, "sha-ni avx2", "") }, "but s2 lacks sha-ni, avx2; choose another node"},
+		{
+			"something is not", "EPYC", func(_, to *NodeFacts) {
+				to.CPU = says(true, "sha-ni avx2", "")
+			}, "but s2 lacks sha-ni, avx2; choose another node",
+		},
 		{"the source lacks it too", "EPYC", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "avx2", ""), says(true, "avx2", "") }, ""},
-		{"the source lacks another thing", "EPYC", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "avx", ""), says(true, "avx2", "") }, "lacks avx2"},
+		{
+			"the source lacks another thing", "EPYC", func(from, to *NodeFacts) {
+				from.CPU, to.CPU = says(true, "avx", ""), says(true, "avx2", "")
+			}, "lacks avx2",
+		},
 		{"an older QEMU", "EPYC-Milan", func(_, to *NodeFacts) { to.CPU = says(false, "", "") }, "which the QEMU of s2 does not know"},
 		{"a target that cannot say", "EPYC", func(_, to *NodeFacts) { to.CPU, to.CPUFamily = nil, 26 }, "both must support"},
 		{"of another vendor", "EPYC", func(_, to *NodeFacts) { to.CPUVendor = "Intel" }, "a running VM cannot migrate"},
-		{"host, of the same model", "host", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes avx vmx") }, ""},
-		{"host, of the same model, with less switched on", "host", func(from, to *NodeFacts) { from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes") }, "s2 lacks avx"},
+		{
+			"host, of the same model", "host", func(from, to *NodeFacts) {
+				from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes avx vmx")
+			}, "",
+		},
+		{
+			"host, of the same model, with less switched on", "host", func(from, to *NodeFacts) {
+				from.CPU, to.CPU = says(true, "", "aes avx"), says(true, "", "aes")
+			}, "s2 lacks avx",
+		},
 		{"host, of another model", "host", func(_, to *NodeFacts) { to.CPUModelNumber = 2 }, "model 2; set a CPU model that both support"},
 		{"emulated on both", "Haswell-noTSX", func(from, to *NodeFacts) { from.KVM, to.KVM, to.CPUVendor = false, false, "Intel" }, ""},
 		{"emulated, by a QEMU that can less", "max", func(from, to *NodeFacts) {
 			from.KVM, to.KVM, from.CPU, to.CPU = false, false, says(true, "", "aes avx"), says(true, "", "aes")
 		}, "s2 lacks avx"},
 	} {
-		from := NodeFacts{Name: "s1", CPUVendor: "AMD", CPUFamily: 25, KVM: true, FreeMemoryMiB: 2048, MachineTypes: []string{"q35"}, CPU: says(true, "", "")}
+		from := NodeFacts{
+			Name: "s1", CPUVendor: "AMD", CPUFamily: 25, KVM: true, FreeMemoryMiB: 2048, MachineTypes: []string{"q35"}, CPU: says(true, "", ""),
+		}
 		to := from
 		to.Name, to.CPU = "s2", says(true, "", "")
 		tc.change(&from, &to)

@@ -76,11 +76,13 @@ func Check(m Needs, from, to NodeFacts) []Finding {
 		all = append(all, Finding{s, what, fmt.Sprintf(format, args...)})
 	}
 	if from.KVM != to.KVM {
-		add(Fault, "processor", "%s runs VMs on %s and %s on %s; a running VM cannot migrate between them", from.Name, accelName(from), to.Name, accelName(to))
+		add(Fault, "processor", "%s runs VMs on %s and %s on %s; a running VM cannot migrate between them",
+			from.Name, accelName(from), to.Name, accelName(to))
 	}
 	checkCPU(m, from, to, add)
 	if to.FreeMemoryMiB < m.MemoryMiB {
-		add(Fault, "memory", "%s needs %d MiB, but %s has %d MiB free; free some memory or choose another node", m.Name, m.MemoryMiB, to.Name, to.FreeMemoryMiB)
+		add(Fault, "memory", "%s needs %d MiB, but %s has %d MiB free; free some memory or choose another node",
+			m.Name, m.MemoryMiB, to.Name, to.FreeMemoryMiB)
 	}
 	if m.Volume != "" && !slices.Contains(to.Volumes, m.Volume) {
 		add(Fault, "volume", "%s is on %s, which is not mounted on %s", m.Name, m.Volume, to.Name)
@@ -106,14 +108,17 @@ func Check(m Needs, from, to NodeFacts) []Finding {
 			}
 			add(Fault, "file", "%s uses %s, which %s does not have; copy it there with the same name%s", m.Name, f, to.Name, eject)
 		case known && had >= 0 && has != had:
-			add(Fault, "file", "%s uses %s, but on %s this is a different file, with %d bytes instead of %d; copy it there from %s", m.Name, f, to.Name, has, had, from.Name)
+			add(Fault, "file", "%s uses %s, but on %s this is a different file, with %d bytes instead of %d; copy it there from %s",
+				m.Name, f, to.Name, has, had, from.Name)
 		}
 	}
 	if !slices.Contains(to.MachineTypes, m.MachineType) {
-		add(Fault, "machine", "%s has the machine type %s, which the QEMU of %s does not support; upgrade QEMU there", m.Name, m.MachineType, to.Name)
+		add(Fault, "machine", "%s has the machine type %s, which the QEMU of %s does not support; upgrade QEMU there",
+			m.Name, m.MachineType, to.Name)
 	}
 	if slices.Compare(to.QEMU[:], from.QEMU[:]) < 0 {
-		add(Warning, "qemu", "%s has QEMU %s, older than %s on %s; the migration may fail, and the VM then stays where it is", to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name)
+		add(Warning, "qemu", "%s has QEMU %s, older than %s on %s; the migration may fail, and the VM then stays where it is",
+			to.Name, dotted(to.QEMU), dotted(from.QEMU), from.Name)
 	}
 	slices.SortStableFunc(all, func(a, b Finding) int { return int(b.Severity) - int(a.Severity) })
 	return all
@@ -134,19 +139,26 @@ func checkCPU(m Needs, from, to NodeFacts, add func(Severity, string, string, ..
 	switch {
 	case from.KVM != to.KVM: // this was reported already
 	case kvm && from.CPUVendor != to.CPUVendor:
-		add(Fault, "processor", "%s has a CPU from %s and %s has one from %s; a running VM cannot migrate between them", from.Name, from.CPUVendor, to.Name, to.CPUVendor)
+		add(Fault, "processor", "%s has a CPU from %s and %s has one from %s; a running VM cannot migrate between them",
+			from.Name, from.CPUVendor, to.Name, to.CPUVendor)
 	case kvm && own && (from.CPUFamily != to.CPUFamily || from.CPUModelNumber != to.CPUModelNumber):
-		add(Fault, "processor", "%s uses the host CPU of %s (family %d, model %d), but %s has family %d, model %d; set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber)
+		add(Fault, "processor", "%s uses the host CPU of %s (family %d, model %d), but %s has family %d, model %d; "+
+			"set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM",
+			m.Name, from.Name, from.CPUFamily, from.CPUModelNumber, to.Name, to.CPUFamily, to.CPUModelNumber)
 	case own && lacks != "":
-		add(Fault, "processor", "%s uses the host CPU of %s, but %s lacks %s; set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, to.Name, lacks)
+		add(Fault, "processor", "%s uses the host CPU of %s, but %s lacks %s; "+
+			"set a CPU model that both support (`clusterctl cluster cpu show`), then stop and start the VM", m.Name, from.Name, to.Name, lacks)
 	case own:
 	case to.CPU == nil && kvm && from.CPUFamily != to.CPUFamily:
-		add(Warning, "processor", "%s has a CPU of family %d and %s of family %d; both must support the VM's model %s", from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel)
+		add(Warning, "processor", "%s has a CPU of family %d and %s of family %d; both must support the VM's model %s",
+			from.Name, from.CPUFamily, to.Name, to.CPUFamily, m.CPUModel)
 	case to.CPU == nil:
 	case !to.CPU.Known:
-		add(Fault, "processor", "%s was started with the CPU model %s, which the QEMU of %s does not know; upgrade QEMU there, or choose another node", m.Name, m.CPUModel, to.Name)
+		add(Fault, "processor", "%s was started with the CPU model %s, which the QEMU of %s does not know; "+
+			"upgrade QEMU there, or choose another node", m.Name, m.CPUModel, to.Name)
 	case lacks != "":
-		add(Fault, "processor", "%s was started with the CPU model %s, but %s lacks %s; choose another node, or set a model that all nodes support (`clusterctl cluster cpu set auto`), then stop and start the VM", m.Name, m.CPUModel, to.Name, lacks)
+		add(Fault, "processor", "%s was started with the CPU model %s, but %s lacks %s; choose another node, or set a model that all nodes "+
+			"support (`clusterctl cluster cpu set auto`), then stop and start the VM", m.Name, m.CPUModel, to.Name, lacks)
 	}
 }
 

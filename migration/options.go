@@ -103,7 +103,8 @@ func (o SourceOptions) Validate() error {
 		faults = append(faults, fmt.Errorf("migration: a bandwidth is negative: Bandwidth %d, MaxBandwidth %d", o.Bandwidth, o.MaxBandwidth))
 	}
 	if o.AbortTimeout < o.KillTimeout {
-		faults = append(faults, fmt.Errorf("migration: AbortTimeout %v is less than KillTimeout %v, which it includes", o.AbortTimeout, o.KillTimeout))
+		faults = append(faults, fmt.Errorf("migration: AbortTimeout %v is less than KillTimeout %v, which it includes",
+			o.AbortTimeout, o.KillTimeout))
 	}
 	return errors.Join(faults...)
 }

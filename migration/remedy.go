@@ -77,7 +77,9 @@ func (r *remedies) next(now time.Time, round int64, limit time.Duration, o Sourc
 		case RemedyPause:
 			if limit < o.MaxPause {
 				limit = min(2*limit, o.MaxPause)
-				return []SourceEffect{SetPauseLimit{PauseLimit: limit}, Note{fmt.Sprintf("memory changes faster than it is copied: allowing a pause of %v", limit)}}
+				return []SourceEffect{
+					SetPauseLimit{PauseLimit: limit}, Note{fmt.Sprintf("memory changes faster than it is copied: allowing a pause of %v", limit)},
+				}
 			}
 		case RemedyBandwidth:
 			if r.rate > 0 && (o.MaxBandwidth == 0 || o.MaxBandwidth > r.rate) {
@@ -89,7 +91,10 @@ func (r *remedies) next(now time.Time, round int64, limit time.Duration, o Sourc
 			if r.throttleSteps < len(throttles) {
 				step := throttles[r.throttleSteps]
 				r.throttleSteps++
-				return []SourceEffect{SetThrottle{Percent: step}, Note{fmt.Sprintf("memory changes faster than it is copied: throttling the VM's CPUs by up to %d %%", step)}}
+				return []SourceEffect{
+					SetThrottle{Percent: step},
+					Note{fmt.Sprintf("memory changes faster than it is copied: throttling the VM's CPUs by up to %d %%", step)},
+				}
 			}
 		}
 	}

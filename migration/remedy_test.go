@@ -19,7 +19,10 @@ func copyOf(o SourceOptions, rounds int64) string {
 	var said []string
 	for round := range rounds {
 		at = at.Add(time.Second)
-		st := SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: round << 20, Remaining: 1 << 30, Total: 1 << 30, Rounds: round, Dirty: 1 << 30}}
+		st := SourceStatus{
+			Run: Running, Transfer: TransferActive,
+			Sample: Sample{Transferred: round << 20, Remaining: 1 << 30, Total: 1 << 30, Rounds: round, Dirty: 1 << 30},
+		}
 		for _, e := range s.Step(at, st) {
 			switch e := e.(type) {
 			case SetPauseLimit:
@@ -54,14 +57,22 @@ func TestRemediesInTheirOrder(t *testing.T) {
 		},
 		{
 			"a bandwidth that may be lifted",
-			SourceOptions{PauseLimit: 500 * time.Millisecond, Bandwidth: 1 << 20, MaxBandwidth: 3 << 20, Remedies: []Remedy{RemedyWait, RemedyBandwidth, RemedyPause}},
+			SourceOptions{
+				PauseLimit: 500 * time.Millisecond, Bandwidth: 1 << 20, MaxBandwidth: 3 << 20,
+				Remedies: []Remedy{RemedyWait, RemedyBandwidth, RemedyPause},
+			},
 			90,
 			"10:wait 20:rate=3145728",
 		},
 		{"no limit was set", SourceOptions{PauseLimit: 500 * time.Millisecond, Remedies: []Remedy{RemedyBandwidth}}, 90, ""},
 		{"the limit goes", SourceOptions{PauseLimit: 500 * time.Millisecond, Bandwidth: 1, Remedies: []Remedy{RemedyBandwidth}}, 90, "10:rate=0"},
 		{"nothing is wanted", SourceOptions{Remedies: []Remedy{}}, 90, ""},
-		{"long rounds", SourceOptions{PauseLimit: 250 * time.Millisecond, RaiseAfter: 3 * time.Second, Remedies: []Remedy{RemedyPause}}, 90, "3:pause=500ms"},
+		{
+			"long rounds",
+			SourceOptions{PauseLimit: 250 * time.Millisecond, RaiseAfter: 3 * time.Second, Remedies: []Remedy{RemedyPause}},
+			90,
+			"3:pause=500ms",
+		},
 	} {
 		if got := copyOf(c.o, c.rounds); got != c.want {
 			t.Errorf("%s:\n got %s\nwant %s", c.name, got, c.want)
@@ -110,7 +121,11 @@ func TestChoose(t *testing.T) {
 		{"nothing is known", 0, CompressAuto, 8192, Measured{}, Carriage{2, false}},
 		{"a gigabit", 0, CompressAuto, 8192, gigabit, Carriage{1, true}},
 		{"half of it", 0, CompressAuto, 8192, Measured{Link: 60 * mib, IdleHere: 1.9, IdleThere: 1.5}, Carriage{1, true}},
-		{"it is limited to half", 0, CompressAuto, 8192, Measured{Link: 3000 * mib, IdleHere: 1.9, IdleThere: 1.5, Limit: 60 * mib}, Carriage{1, true}},
+		{
+			"it is limited to half", 0, CompressAuto, 8192,
+			Measured{Link: 3000 * mib, IdleHere: 1.9, IdleThere: 1.5, Limit: 60 * mib},
+			Carriage{1, true},
+		},
 		{"two streams compress a gigabit", 2, CompressAuto, 8192, Measured{Link: 115 * mib, IdleHere: 4, IdleThere: 4}, Carriage{2, true}},
 		{"no time for it", 0, CompressAuto, 8192, Measured{Link: 60 * mib, IdleHere: 0.4, IdleThere: 4}, Carriage{0, false}},
 		{"a fast link", 0, CompressAuto, 8192, fast, Carriage{4, false}},

@@ -157,7 +157,10 @@ func (s *Source) ready(now time.Time, in SourceInput) []SourceEffect {
 	s.started = true
 	s.enter(now, stageCopying, PhaseCopy)
 	s.limit = s.o.PauseLimit
-	start := StartTransfer{PauseLimit: s.limit, Carriage: s.carriage, Bandwidth: s.remedy.rate, Throttle: slices.Contains(s.o.Remedies, RemedyThrottle) && !s.pauseFirst}
+	start := StartTransfer{
+		PauseLimit: s.limit, Carriage: s.carriage, Bandwidth: s.remedy.rate, Throttle: slices.Contains(s.o.Remedies, RemedyThrottle) &&
+			!s.pauseFirst,
+	}
 	if s.pauseFirst {
 		return []SourceEffect{PauseSource{}, start}
 	}
@@ -222,7 +225,8 @@ func (s *Source) failure(now time.Time, in SourceInput) string {
 		return fmt.Sprintf("the final transfer took longer than %v after the VM was paused", s.o.FinishTimeout)
 	}
 	if now.Sub(s.began) > s.o.Timeout {
-		return fmt.Sprintf("the migration did not finish within %v; the VM changes %d MiB/s, and %d MiB/s are copied", s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
+		return fmt.Sprintf("the migration did not finish within %v; the VM changes %d MiB/s, and %d MiB/s are copied",
+			s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
 	}
 	return ""
 }

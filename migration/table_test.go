@@ -113,7 +113,8 @@ var failures = []struct {
 		begun + "ProposeSwitch CloseRelay KillTarget ResumeSource SourceFinished:stayed",
 	},
 	{
-		"unknown: both stay paused", append(both, Answered{Answer: AnswerUnknown}, Cancel{"x"}, ControlLost{"x"}, sent, Tick{}, Answered{Answer: AnswerCommitted}),
+		"unknown: both stay paused",
+		append(both, Answered{Answer: AnswerUnknown}, Cancel{"x"}, ControlLost{"x"}, sent, Tick{}, Answered{Answer: AnswerCommitted}),
 		begun + "ProposeSwitch ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved-unseen",
 	},
 	{
@@ -125,7 +126,8 @@ var failures = []struct {
 		begun + "ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved-unseen",
 	},
 	{
-		"the source dies when the target has everything", append(copying, device, TargetLoaded{}, SourceLost{"x"}, Answered{Answer: AnswerCommitted}, TargetRunning{}),
+		"the source dies when the target has everything",
+		append(copying, device, TargetLoaded{}, SourceLost{"x"}, Answered{Answer: AnswerCommitted}, TargetRunning{}),
 		begun + "ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved",
 	},
 	{
@@ -138,17 +140,36 @@ var failures = []struct {
 	},
 	{
 		"paused first, and it goes well",
-		[]SourceInput{running, Begin{PauseFirst: true}, TargetReady{}, ItsTurn{}, status(Paused, TransferActive), sent, TargetLoaded{}, Answered{Answer: AnswerCommitted}, TargetRunning{}},
+		[]SourceInput{
+			running,
+			Begin{PauseFirst: true},
+			TargetReady{},
+			ItsTurn{},
+			status(Paused, TransferActive), sent,
+			TargetLoaded{},
+			Answered{Answer: AnswerCommitted},
+			TargetRunning{},
+		},
 		"PrepareTarget AwaitTurn PauseSource StartTransfer ProposeSwitch TellRun KillSource CloseRelay SourceFinished:moved",
 	},
 	{
 		"paused first, and the relay breaks",
-		[]SourceInput{running, Begin{PauseFirst: true}, TargetReady{}, ItsTurn{}, status(Paused, TransferFailed), status(Paused, TransferFailed), TargetGone{}, status(Running, TransferFailed)},
+		[]SourceInput{
+			running,
+			Begin{PauseFirst: true},
+			TargetReady{},
+			ItsTurn{},
+			status(Paused, TransferFailed), status(Paused, TransferFailed),
+			TargetGone{},
+			status(Running, TransferFailed),
+		},
 		"PrepareTarget AwaitTurn PauseSource StartTransfer CloseRelay KillTarget ResumeSource SourceFinished:stayed",
 	},
 	{
 		"paused first, and QEMU does not begin",
-		[]SourceInput{running, Begin{PauseFirst: true}, TargetReady{}, ItsTurn{}, TransferRefused{"x"}, status(Paused, TransferNone), TargetGone{}, running},
+		[]SourceInput{
+			running, Begin{PauseFirst: true}, TargetReady{}, ItsTurn{}, TransferRefused{"x"}, status(Paused, TransferNone), TargetGone{}, running,
+		},
 		"PrepareTarget AwaitTurn PauseSource StartTransfer CloseRelay KillTarget ResumeSource SourceFinished:stayed",
 	},
 	{
@@ -203,9 +224,13 @@ func TestPauseLimitIsRaised(t *testing.T) {
 	s := NewSource(SourceOptions{PauseLimit: 30 * time.Millisecond, MaxPause: 100 * time.Millisecond})
 	in := []SourceInput{SourceStatus{Run: Running}, Begin{}, TargetReady{}, ItsTurn{}}
 	for round := range int64(50) {
-		in = append(in, SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: round << 20, Remaining: 1 << 30, Total: 1 << 30, Rounds: round, Dirty: 1 << 30}})
+		in = append(in, SourceStatus{
+			Run: Running, Transfer: TransferActive,
+			Sample: Sample{Transferred: round << 20, Remaining: 1 << 30, Total: 1 << 30, Rounds: round, Dirty: 1 << 30},
+		})
 	}
-	if got := drive(s, in...); got != "PrepareTarget AwaitTurn StartTransfer SetPauseLimit Note SetPauseLimit Note SetThrottle Note SetThrottle Note" {
+	if got := drive(s, in...); got != "PrepareTarget AwaitTurn StartTransfer SetPauseLimit Note SetPauseLimit Note SetThrottle Note "+
+		"SetThrottle Note" {
 		t.Errorf("effects = %q, want the pause limit raised twice, then two throttling steps", got)
 	}
 	if s.Phase() != PhaseCopy || s.limit != 100*time.Millisecond {
@@ -215,7 +240,9 @@ func TestPauseLimitIsRaised(t *testing.T) {
 	if p.Rate != 10<<20 || p.Expected != -1 || p.Rounds != 49 {
 		t.Errorf("Progress = %+v, want 10 MiB/s, Expected -1 and 49 rounds", p)
 	}
-	drive(s, SourceStatus{Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: 51 << 20, Remaining: 1000, Total: 1 << 30, Rounds: 51}})
+	drive(s, SourceStatus{
+		Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: 51 << 20, Remaining: 1000, Total: 1 << 30, Rounds: 51},
+	})
 	if s.Phase() != PhaseSettle {
 		t.Errorf("phase %v", s.Phase())
 	}
@@ -346,14 +373,22 @@ func TestCheckRequiresTheVMsFiles(t *testing.T) {
 		from, to map[string]int64
 		want     string
 	}{
-		"both have it":          {map[string]int64{iso: 5}, map[string]int64{iso: 5}, ""},
-		"not on the target":     {map[string]int64{iso: 5}, map[string]int64{iso: -1}, "sql01 uses /root/install.iso, which s2 does not have; copy it there with the same name, or remove it from the drive: `clusterctl vm eject sql01`"},
-		"another on the target": {map[string]int64{iso: 5}, map[string]int64{iso: 7}, "sql01 uses /root/install.iso, but on s2 this is a different file, with 7 bytes instead of 5; copy it there from s1"},
-		"open, and removed":     {map[string]int64{iso: -1}, map[string]int64{iso: 5}, ""},
-		"an earlier version":    {map[string]int64{iso: 5}, nil, ""},
+		"both have it": {map[string]int64{iso: 5}, map[string]int64{iso: 5}, ""},
+		"not on the target": {
+			map[string]int64{iso: 5}, map[string]int64{iso: -1}, "sql01 uses /root/install.iso, which s2 does not have; " +
+				"copy it there with the same name, or remove it from the drive: `clusterctl vm eject sql01`",
+		},
+		"another on the target": {
+			map[string]int64{iso: 5},
+			map[string]int64{iso: 7},
+			"sql01 uses /root/install.iso, but on s2 this is a different file, with 7 bytes instead of 5; copy it there from s1",
+		},
+		"open, and removed":  {map[string]int64{iso: -1}, map[string]int64{iso: 5}, ""},
+		"an earlier version": {map[string]int64{iso: 5}, nil, ""},
 	} {
 		got := ""
-		for _, f := range Check(Needs{Name: "sql01", Files: []string{iso}, Medium: iso, MachineType: "q35"}, NodeFacts{Name: "s1", Files: c.from}, NodeFacts{Name: "s2", Files: c.to, MachineTypes: []string{"q35"}}) {
+		for _, f := range Check(Needs{Name: "sql01", Files: []string{iso}, Medium: iso, MachineType: "q35"},
+			NodeFacts{Name: "s1", Files: c.from}, NodeFacts{Name: "s2", Files: c.to, MachineTypes: []string{"q35"}}) {
 			if f.Severity != Fault || f.What != "file" {
 				t.Errorf("%s: finding = %+v, want a fault about a file", what, f)
 			}

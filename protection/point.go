@@ -126,7 +126,8 @@ var pointID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 // CheckID returns an error if id is not a valid restore point ID.
 func CheckID(id string) error {
 	if !pointID.MatchString(id) {
-		return fmt.Errorf("%q cannot name a restore point: use up to 64 letters, digits, dots, dashes and underscores, and begin with a letter or digit", id)
+		return fmt.Errorf("%q cannot name a restore point: use up to 64 letters, digits, dots, dashes and underscores, "+
+			"and begin with a letter or digit", id)
 	}
 	return nil
 }
@@ -136,8 +137,10 @@ const maxName = 255
 
 // CheckMachine returns an error if a VM's restore points cannot be stored under this name.
 func CheckMachine(name string) error {
-	if name == "" || len(name) > maxName || name[0] == '.' || !utf8.ValidString(name) || strings.ContainsRune(name, '/') || strings.ContainsFunc(name, unicode.IsControl) {
-		return fmt.Errorf("%q cannot name the backups of a VM: use up to %d bytes of text without a slash, and do not begin with a dot", name, maxName)
+	if name == "" || len(name) > maxName || name[0] == '.' || !utf8.ValidString(name) || strings.ContainsRune(name, '/') ||
+		strings.ContainsFunc(name, unicode.IsControl) {
+		return fmt.Errorf("%q cannot name the backups of a VM: use up to %d bytes of text without a slash, and do not begin with a dot",
+			name, maxName)
 	}
 	return nil
 }

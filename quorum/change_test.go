@@ -41,7 +41,9 @@ func TestChangesReachDesiredConfiguration(t *testing.T) {
 	}
 	check := func(now, want, lead uint8) bool {
 		voters, wish := subset(now|1), subset(want|2)
-		v := View{Now: Configuration{Voters: voters}, Leader: voters[int(lead)%len(voters)], Members: wish, Voters: wish, Ready: map[uint64]bool{}}
+		v := View{
+			Now: Configuration{Voters: voters}, Leader: voters[int(lead)%len(voters)], Members: wish, Voters: wish, Ready: map[uint64]bool{},
+		}
 		for id := range uint64(7) {
 			v.Ready[id] = true
 		}
@@ -75,7 +77,10 @@ func TestChangesReachDesiredConfiguration(t *testing.T) {
 }
 
 func TestNewMemberGetsNoVoteBeforeItHasCaughtUp(t *testing.T) {
-	v := View{Now: Configuration{Voters: []uint64{1}, Learners: []uint64{2}}, Leader: 1, Members: []uint64{1, 2}, Voters: []uint64{1, 2}, Ready: map[uint64]bool{}}
+	v := View{
+		Now: Configuration{Voters: []uint64{1}, Learners: []uint64{2}}, Leader: 1, Members: []uint64{1, 2}, Voters: []uint64{1, 2},
+		Ready: map[uint64]bool{},
+	}
 	if c := Next(v); c != nil {
 		t.Fatalf("unexpected changes %+v", c)
 	}
@@ -86,7 +91,10 @@ func TestNewMemberGetsNoVoteBeforeItHasCaughtUp(t *testing.T) {
 }
 
 func TestVoteIsNotTakenWhereItWouldStopTheCluster(t *testing.T) {
-	v := View{Now: Configuration{Voters: []uint64{1, 2, 3}}, Leader: 1, Members: []uint64{1, 2}, Voters: []uint64{1, 2}, Ready: map[uint64]bool{3: true}}
+	v := View{
+		Now: Configuration{Voters: []uint64{1, 2, 3}}, Leader: 1, Members: []uint64{1, 2}, Voters: []uint64{1, 2},
+		Ready: map[uint64]bool{3: true},
+	}
 	if c := Next(v); c != nil {
 		t.Fatalf("2 is not heard, yet 3 loses its vote: %+v", c)
 	}
@@ -162,7 +170,10 @@ func TestStandingMatchesBruteForce(t *testing.T) {
 // member that is being removed.
 func TestLeavingMemberIsNotPromoted(t *testing.T) {
 	ready := map[uint64]bool{1: true, 2: true, 3: true, 4: true, 5: true}
-	v := View{Now: Configuration{Voters: []uint64{5}, Learners: []uint64{1, 2, 3, 4}}, Leader: 5, Members: []uint64{1, 2, 3, 4}, Voters: []uint64{1, 2, 4}, Ready: ready}
+	v := View{
+		Now: Configuration{Voters: []uint64{5}, Learners: []uint64{1, 2, 3, 4}}, Leader: 5, Members: []uint64{1, 2, 3, 4},
+		Voters: []uint64{1, 2, 4}, Ready: ready,
+	}
 	if got, want := Next(v), []Change{{Promote, 1}, {Promote, 2}, {Promote, 4}, {Promote, 3}}; !slices.Equal(got, want) {
 		t.Fatalf("where nobody leaves: %v, want %v", got, want)
 	}

@@ -93,7 +93,8 @@ func Choose(nodes int, candidates []Candidate) Choice {
 	}
 	return Choice{
 		Mode: NodeAndDiskMajority, Witness: best.ID,
-		Why: fmt.Sprintf("%d nodes have an even number of votes, so a witness is needed; %s is the smallest suitable LUN that all nodes see", nodes, best.Name),
+		Why: fmt.Sprintf("%d nodes have an even number of votes, so a witness is needed; %s is the smallest suitable LUN that all nodes see",
+			nodes, best.Name),
 	}
 }
 

@@ -88,8 +88,12 @@ func TestWitnessIsTakenOnlyAfterItsWindow(t *testing.T) {
 		"the leader let it be": {still, 13, Situation{Self: 1, Leader: 3, Wanted: true}, Decision{Take: true, Challenged: true, Since: t0}},
 		"not wanted":           {still, 50, Situation{Self: 1}, Decision{}},
 		"own, after a restart": {still, 1, Situation{Self: 2, Wanted: true}, Decision{Take: true}},
-		"released to leader":   {func(int) Beat { return Beat{Generation: 3, Host: 2, Released: true} }, 1, Situation{Self: 1, Leader: 1, Wanted: true}, Decision{Take: true}},
-		"never hosted":         {func(int) Beat { return Beat{} }, 1, alone, Decision{Take: true}},
+		"released to leader": {
+			func(int) Beat { return Beat{Generation: 3, Host: 2, Released: true} }, 1,
+			Situation{Self: 1, Leader: 1, Wanted: true},
+			Decision{Take: true},
+		},
+		"never hosted": {func(int) Beat { return Beat{} }, 1, alone, Decision{Take: true}},
 	} {
 		a := NewArbiter(timing)
 		watch(a, t0, c.n, c.beat)

@@ -32,7 +32,8 @@ func CheckLabel(name string) error {
 	case name == "":
 		return errors.New("it is empty")
 	case n > maxLabel || len(name) > maxLabelBytes:
-		return fmt.Errorf("it has %d characters in %d bytes; at most %d characters in %d bytes are allowed", n, len(name), maxLabel, maxLabelBytes)
+		return fmt.Errorf("it has %d characters in %d bytes; at most %d characters in %d bytes are allowed",
+			n, len(name), maxLabel, maxLabelBytes)
 	case strings.HasSuffix(name, " ") || strings.Contains(name, "  "):
 		return errors.New("it ends with a space, or has two spaces in a row")
 	}

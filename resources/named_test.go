@@ -24,7 +24,8 @@ func TestNamesDifferInMoreThanCase(t *testing.T) {
 		if counts && !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Z, unicode.C) {
 			t.Fatalf("%U may become any letter", r)
 		}
-		if other := unicode.SimpleFold(r); unicode.Version == "15.0.0" && SameLabel(string(r), string(other)) != strings.EqualFold(string(r), string(other)) {
+		if other := unicode.SimpleFold(r); unicode.Version == "15.0.0" &&
+			SameLabel(string(r), string(other)) != strings.EqualFold(string(r), string(other)) {
 			t.Fatalf("%c and %c", r, other)
 		}
 	}

@@ -211,7 +211,8 @@ func comparePreference(a, b *Candidate) int {
 		return 0
 	}
 	return cmp.Or(
-		is(a.Failed)-is(b.Failed), is(a.Last != "")-is(b.Last != ""), cmp.Compare(len(a.Apart), len(b.Apart)), cmp.Compare(a.rank(), b.rank()), cmp.Compare(len(b.Together), len(a.Together)),
+		is(a.Failed)-is(b.Failed), is(a.Last != "")-is(b.Last != ""), cmp.Compare(len(a.Apart), len(b.Apart)), cmp.Compare(a.rank(), b.rank()),
+		cmp.Compare(len(b.Together), len(a.Together)),
 	)
 }
 

@@ -20,7 +20,9 @@ func TestPlace(t *testing.T) {
 	if p.Node != 5 || len(p.Rejected) != 5 {
 		t.Fatalf("Place = %+v, want node 5 and 5 rejections", p)
 	}
-	for _, want := range []string{"s1: it is down", "s2: it does not reach Volume1", "s3: 500 MiB are free, 1000 are needed", "s6: it failed there"} {
+	for _, want := range []string{
+		"s1: it is down", "s2: it does not reach Volume1", "s3: 500 MiB are free, 1000 are needed", "s6: it failed there",
+	} {
 		if !strings.Contains(p.Explain(), want) {
 			t.Errorf("%q lacks %q", p.Explain(), want)
 		}
@@ -36,7 +38,8 @@ func TestPlaceByPolicy(t *testing.T) {
 	node := func(id uint64, name string, free uint64) Candidate {
 		return Candidate{ID: id, Name: name, Up: true, MemoryMiB: free}
 	}
-	big, failed, apart, second, first, with := node(1, "big", 9000), node(2, "failed", 100), node(3, "apart", 100), node(4, "second", 100), node(5, "first", 100), node(6, "with", 100)
+	big, failed, apart, second, first, with := node(1, "big", 9000), node(2, "failed", 100), node(3, "apart", 100), node(4, "second", 100),
+		node(5, "first", 100), node(6, "with", 100)
 	failed.Failed, failed.Rank = true, 1
 	apart.Apart, apart.Rank = []string{"a", "b"}, 1
 	second.Rank, first.Rank = 2, 1

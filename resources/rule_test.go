@@ -7,7 +7,8 @@ import (
 )
 
 func TestRulesRoundTrip(t *testing.T) {
-	text := "hot: when sql* processor over 80% for 5m move to big\nidle: when vWS08-SQL01 memory under 10% for 1h30m move to small\nstuck: when * pressure over 25% for 90s move to quiet"
+	text := "hot: when sql* processor over 80% for 5m move to big\nidle: when vWS08-SQL01 memory under 10% for 1h30m move to small\nstuck: " +
+		"when * pressure over 25% for 90s move to quiet"
 	rules, err := ParseRules("# of the databases\n\n" + text + "\n")
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +29,8 @@ func TestRulesRoundTrip(t *testing.T) {
 func TestRulesAsPeopleTypeThem(t *testing.T) {
 	const want = "a: when db processor over 80% for 5m move to big"
 	for _, line := range []string{
-		"a: when db processor over 80 % for 5 min move to big", "a:when db Processor OVER 80 for 300s Move To big", "a: when\tdb  processor over 80%\u00a0for 5\u00a0minutes move to big\r",
+		"a: when db processor over 80 % for 5 min move to big",
+		"a:when db Processor OVER 80 for 300s Move To big", "a: when\tdb  processor over 80%\u00a0for 5\u00a0minutes move to big\r",
 		"# ours\ra: when db processor over 80% for 5m move to big\r",
 	} {
 		if r, err := ParseRules(line); err != nil || r[0].String() != want {

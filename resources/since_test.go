@@ -20,7 +20,9 @@ func TestSettingsAsOfAFormat(t *testing.T) {
 		Disks []disk
 	}
 	all := settings{"web", time.Minute, true, []disk{{"a", "nvme"}}}
-	for format, want := range map[uint32]settings{8: {Name: "web", Disks: []disk{{Path: "a"}}}, 11: {Name: "web", Wait: time.Minute, Disks: []disk{{Path: "a"}}}, 12: all} {
+	for format, want := range map[uint32]settings{
+		8: {Name: "web", Disks: []disk{{Path: "a"}}}, 11: {Name: "web", Wait: time.Minute, Disks: []disk{{Path: "a"}}}, 12: all,
+	} {
 		if got := AsOf(all, format); !reflect.DeepEqual(got, want) {
 			t.Errorf("as of format %d: %+v, want %+v", format, got, want)
 		}

@@ -98,32 +98,79 @@ var Types = []Type{
 	{Name: TypeAddress, Says: "an IPv4 or IPv6 address in one of the cluster's networks", Settings: []Setting{
 		{Name: "ip", Use: UseAddress, Unique: true, Brief: true, Harmless: true, Says: "the address", Must: true, read: readIP, check: checkIP},
 	}},
-	{Name: TypeDisk, Places: true, Says: "a file system that is checked and mounted on the group's node: an image on a shared volume, or a LUN of its own", check: checkDisk, Settings: []Setting{
-		{Name: "mount", Use: UseMount, Unique: true, Brief: true, Says: "the mount point", Must: true, check: func(value string) error { return checkDirectory("mount", value) }},
-		{Name: "volume", Use: UseVolume, Fixed: true, Brief: true, Says: "the volume for the image; all disks of a group that are on volumes must be on the same one"},
-		{Name: "size", Fixed: true, Says: "size of the image, as in 20GiB; it is formatted with ext4", read: readDiskSize, check: func(value string) error { _, err := DiskSize(value); return err }},
-		{Name: "lun", Use: UseLUN, Fixed: true, Unique: true, Brief: true, Says: "an available disk from clusterctl disk list, instead of a volume. An existing ext4 or XFS file system is used as it is"},
-		{Name: "format", Fixed: true, Says: "ext4 or xfs: the file system to create on an empty LUN", read: func(value string) (string, error) { return strings.ToLower(value), nil }, check: checkFormat},
-	}},
-	{Name: TypeName, Needs: TypeAddress, Says: "a host name for the addresses that it needs: in DNS, with signed dynamic updates (RFC 2136), or only within the cluster", check: checkName, Settings: []Setting{
-		{Name: "host", Unique: true, AnyCase: true, Brief: true, Harmless: true, Says: "the full name, as in shop.example.com", Must: true, check: checkHost},
-		{Name: "server", Harmless: true, Says: "address of the zone's primary DNS server, with or without a port; without it the name is known only in the cluster (clusterctl group names)"},
-		{Name: "zone", Harmless: true, Says: "the zone; by default the name without its first label"},
-		{Name: "key", Harmless: true, Says: "[ALGORITHM:]NAME:SECRET, as created by tsig-keygen", Secret: true},
-	}},
-	{Name: TypeOCF, Says: "an OCF resource agent (Debian's resource-agents); all other settings are parameters of the agent", Free: true, Settings: []Setting{
-		{Name: "agent", Brief: true, Says: "PROVIDER:NAME, as in heartbeat:pgsql", Must: true, check: checkAgent},
-		{Name: "OCF_CHECK_LEVEL", Says: "level of the agent's thorough check, as in 10; by default 0, because many agents need parameters for higher levels"},
-	}},
+	{
+		Name: TypeDisk, Places: true, Says: "a file system that is checked and mounted on the group's node: an image on a shared volume, " +
+			"or a LUN of its own", check: checkDisk, Settings: []Setting{
+			{
+				Name: "mount", Use: UseMount, Unique: true, Brief: true, Says: "the mount point", Must: true, check: func(value string) error {
+					return checkDirectory("mount", value)
+				},
+			},
+			{
+				Name: "volume", Use: UseVolume, Fixed: true, Brief: true,
+				Says: "the volume for the image; all disks of a group that are on volumes must be on the same one",
+			},
+			{
+				Name: "size", Fixed: true, Says: "size of the image, as in 20GiB; it is formatted with ext4", read: readDiskSize,
+				check: func(value string) error { _, err := DiskSize(value); return err },
+			},
+			{
+				Name: "lun", Use: UseLUN, Fixed: true, Unique: true, Brief: true,
+				Says: "an available disk from clusterctl disk list, instead of a volume. An existing ext4 or XFS file system is used as it is",
+			},
+			{
+				Name: "format", Fixed: true, Says: "ext4 or xfs: the file system to create on an empty LUN", read: func(value string) (string, error) {
+					return strings.ToLower(value), nil
+				}, check: checkFormat,
+			},
+		},
+	},
+	{
+		Name: TypeName, Needs: TypeAddress, Says: "a host name for the addresses that it needs: " +
+			"in DNS, with signed dynamic updates (RFC 2136), or only within the cluster", check: checkName, Settings: []Setting{
+			{
+				Name: "host", Unique: true, AnyCase: true, Brief: true, Harmless: true, Says: "the full name, as in shop.example.com", Must: true,
+				check: checkHost,
+			},
+			{
+				Name: "server", Harmless: true, Says: "address of the zone's primary DNS server, with or without a port; " +
+					"without it the name is known only in the cluster (clusterctl group names)",
+			},
+			{Name: "zone", Harmless: true, Says: "the zone; by default the name without its first label"},
+			{Name: "key", Harmless: true, Says: "[ALGORITHM:]NAME:SECRET, as created by tsig-keygen", Secret: true},
+		},
+	},
+	{
+		Name: TypeOCF, Says: "an OCF resource agent (Debian's resource-agents); all other settings are parameters of the agent", Free: true,
+		Settings: []Setting{
+			{Name: "agent", Brief: true, Says: "PROVIDER:NAME, as in heartbeat:pgsql", Must: true, check: checkAgent},
+			{
+				Name: "OCF_CHECK_LEVEL",
+				Says: "level of the agent's thorough check, as in 10; by default 0, because many agents need parameters for higher levels",
+			},
+		},
+	},
 	{Name: TypeService, Says: "a systemd unit, or commands that start and stop a service", check: checkService, Settings: []Setting{
-		{Name: "unit", Use: UseUnit, Unique: true, Brief: true, Says: "a systemd service, as in nginx.service; from then on only the cluster starts it", check: checkUnit},
+		{
+			Name: "unit", Use: UseUnit, Unique: true, Brief: true,
+			Says: "a systemd service, as in nginx.service; from then on only the cluster starts it", check: checkUnit,
+		},
 		{Name: "start", Says: "a command for /bin/sh that starts the service and returns when it runs, instead of a unit"},
 		{Name: "stop", Says: "a command that stops the service and returns when it has ended; by default its processes get SIGTERM"},
-		{Name: "check", Says: "a command that fails if the service does not work; by default the state of the unit, or whether a process is running"},
+		{
+			Name: "check",
+			Says: "a command that fails if the service does not work; by default the state of the unit, or whether a process is running",
+		},
 	}},
 	{Name: TypeShare, Places: true, Says: "a directory that the node's NFS server exports (Debian's nfs-kernel-server)", Settings: []Setting{
-		{Name: "path", Use: UsePath, Unique: true, Brief: true, Says: "the directory, usually on a disk of the group", Must: true, check: func(value string) error { return checkDirectory("path", value) }},
-		{Name: "clients", Says: "clients that may mount it, as in 192.168.100.0/24,*.example.com, or * for all", Must: true, check: func(value string) error { _, err := ShareClients(value); return err }},
+		{
+			Name: "path", Use: UsePath, Unique: true, Brief: true, Says: "the directory, usually on a disk of the group", Must: true,
+			check: func(value string) error { return checkDirectory("path", value) },
+		},
+		{
+			Name: "clients", Says: "clients that may mount it, as in 192.168.100.0/24,*.example.com, or * for all", Must: true,
+			check: func(value string) error { _, err := ShareClients(value); return err },
+		},
 		{Name: "options", Says: "options of exports(5); by default " + ShareOptions, check: checkShareOptions},
 	}},
 }
@@ -358,8 +405,10 @@ func ShareClients(value string) ([]string, error) {
 	for i, client := range all {
 		address, length, _ := strings.Cut(client, "/")
 		ip, err := netip.ParseAddr(address)
-		if bits, bad := strconv.Atoi(cmp.Or(length, "0")); !shareClient.MatchString(client) && (err != nil || ip.Zone() != "" || bad != nil || bits < 0 || bits > ip.BitLen()) {
-			return nil, fmt.Errorf("clients=%s contains %q, which is not a valid client: write addresses, networks and names separated by commas, as in 192.168.100.0/24,*.example.com", value, client)
+		if bits, bad := strconv.Atoi(cmp.Or(length, "0")); !shareClient.MatchString(client) &&
+			(err != nil || ip.Zone() != "" || bad != nil || bits < 0 || bits > ip.BitLen()) {
+			return nil, fmt.Errorf("clients=%s contains %q, which is not a valid client: write addresses, networks and names separated by commas, "+
+				"as in 192.168.100.0/24,*.example.com", value, client)
 		}
 		if slices.Contains(all[:i], client) {
 			return nil, fmt.Errorf("clients=%s contains %s twice", value, client)
@@ -384,10 +433,12 @@ var agentName = regexp.MustCompile(`^(ocf:)?[A-Za-z0-9][A-Za-z0-9_.-]*:[A-Za-z0-
 
 func checkAgent(value string) error {
 	if !agentName.MatchString(value) {
-		return fmt.Errorf("agent=%s is not a valid agent: write PROVIDER:NAME, as in heartbeat:pgsql, for an agent in /usr/lib/ocf/resource.d", value)
+		return fmt.Errorf("agent=%s is not a valid agent: write PROVIDER:NAME, as in heartbeat:pgsql, for an agent in /usr/lib/ocf/resource.d",
+			value)
 	}
 	if name := value[strings.LastIndex(value, ":")+1:]; slices.Contains(unfenceableAgents, name) {
-		return fmt.Errorf("agent=%s is not supported: its effects outlast its processes, so it could not be stopped in time when the node loses its lease. Use another resource type", value)
+		return fmt.Errorf("agent=%s is not supported: its effects outlast its processes, so it could not be stopped in time when the node "+
+			"loses its lease. Use another resource type", value)
 	}
 	return nil
 }
@@ -397,8 +448,10 @@ func checkAgent(value string) error {
 //
 //nolint:misspell // these are the agents' names
 var unfenceableAgents = []string{
-	"AoEtarget", "CTDB", "Filesystem", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "LVM", "LVM-activate", "LinuxSCSI", "ManageVE", "Raid1", "Route", "VIPArip", "VirtualDomain", "Xen", "ZFS",
-	"clvm", "crypt", "docker", "docker-compose", "exportfs", "iSCSILogicalUnit", "iSCSITarget", "iface-bridge", "iface-macvlan", "iface-vlan", "ipsec", "lxc", "mdraid", "nfsserver",
+	"AoEtarget", "CTDB", "Filesystem", "IPaddr", "IPaddr2", "IPsrcaddr", "IPv6addr", "LVM", "LVM-activate", "LinuxSCSI", "ManageVE", "Raid1",
+	"Route", "VIPArip", "VirtualDomain", "Xen", "ZFS",
+	"clvm", "crypt", "docker", "docker-compose", "exportfs", "iSCSILogicalUnit", "iSCSITarget", "iface-bridge", "iface-macvlan", "iface-vlan",
+	"ipsec", "lxc", "mdraid", "nfsserver",
 	"nvmet-namespace", "nvmet-port", "nvmet-subsystem", "podman", "portblock", "rkt", "scsi2reservation", "sg_persist", "vdo-vol",
 }
 
@@ -411,7 +464,8 @@ func checkService(settings map[string]string) error {
 	case unit != "" && (start != "" || settings["stop"] != ""):
 		return fmt.Errorf("systemd starts and stops %s: leave out start= and stop=", unit)
 	case slices.Contains(strings.Fields(start), "systemctl"):
-		return errors.New("start= makes systemd run the service, so it would not end with the node's lease: name the unit instead, as in unit=nginx.service")
+		return errors.New("start= makes systemd run the service, so it would not end with the node's lease: " +
+			"name the unit instead, as in unit=nginx.service")
 	}
 	return nil
 }

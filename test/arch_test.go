@@ -53,7 +53,10 @@ var pure = map[string][]string{
 	"migration":  {"quorate/internal/shell"},
 	"csv":        nil,
 	"csv/volume": {"quorate/csv", "quorate/disk"},
-	"cluster":    {"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb", "quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/"},
+	"cluster": {
+		"quorate/quorum", "quorate/resources", "quorate/migration", "quorate/csv", "quorate/disk", "quorate/cluster/clusterpb",
+		"quorate/internal/shell", "quorate/internal/quantity", "quorate/protection/schedule", "google.golang.org/protobuf/",
+	},
 
 	"protection":          nil,
 	"protection/schedule": {"quorate/internal/quantity", "golang.org/x/text/unicode/norm"},
@@ -67,7 +70,9 @@ var pure = map[string][]string{
 }
 
 // impure lists the standard packages that give access to I/O, randomness or concurrency.
-var impure = []string{"os", "os/exec", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "syscall", "sync", "unsafe"}
+var impure = []string{
+	"os", "os/exec", "net", "net/http", "math/rand", "math/rand/v2", "crypto/rand", "log", "log/slog", "syscall", "sync", "unsafe",
+}
 
 func TestDecisionLogicIsPure(t *testing.T) {
 	for _, p := range packages(t) {
@@ -128,7 +133,10 @@ var posixName = regexp.MustCompile(`^(E[A-Z0-9]+|S_I[A-Z]+|Errno)$`)
 // TestNoClockInPurePackages looks for calls that read the clock, wait or begin a
 // goroutine.
 func TestNoClockInPurePackages(t *testing.T) {
-	forbidden := map[string]bool{"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "Tick": true, "NewTimer": true, "NewTicker": true, "AfterFunc": true}
+	forbidden := map[string]bool{
+		"Now": true, "Since": true, "Until": true, "Sleep": true, "After": true, "Tick": true, "NewTimer": true, "NewTicker": true,
+		"AfterFunc": true,
+	}
 	for _, p := range packages(t) {
 		if _, ok := pure[strings.TrimPrefix(p.ImportPath, module)]; !ok {
 			continue
@@ -157,8 +165,11 @@ func TestNoClockInPurePackages(t *testing.T) {
 // layers lists clusterd's packages from the lowest to the highest. Each may import adapters and the layers
 // before it. noded's package is independent of them.
 var layers = []string{
-	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink", "cluster/listen",
-	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer", "cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys", "cluster/seed", "cluster/api", "cluster/node",
+	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink",
+	"cluster/listen",
+	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer",
+	"cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
+	"cluster/seed", "cluster/api", "cluster/node",
 }
 
 func TestClusterdLayersAreInOrder(t *testing.T) {
@@ -178,7 +189,12 @@ func TestClusterdLayersAreInOrder(t *testing.T) {
 }
 
 // tools are packages of internal that any other may import.
-var tools = []string{"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs", "internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit", "internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse", "internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr"}
+var tools = []string{
+	"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs",
+	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
+	"internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse",
+	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr",
+}
 
 // TestAdaptersKnowNoOtherAdapter checks that an adapter imports only its parent, disk and its subpackages,
 // generated code and the shared tools.
@@ -190,7 +206,8 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 	for _, p := range packages(t) {
 		rel := strings.TrimPrefix(p.ImportPath, module)
 		top, _, below := strings.Cut(rel, "/")
-		if !below || rel == "cluster/keeper" || slices.Contains(layers, rel) || top == "cmd" || top == "test" || top == "internal" || pure[rel] != nil {
+		if !below || rel == "cluster/keeper" || slices.Contains(layers, rel) || top == "cmd" || top == "test" || top == "internal" ||
+			pure[rel] != nil {
 			continue
 		}
 		for _, imp := range p.Imports {

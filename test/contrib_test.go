@@ -158,7 +158,9 @@ func TestDashboardShowsCurrentStatus(t *testing.T) {
 		t.Errorf("%d tests, want two for each of %v", len(tests), want)
 	}
 	dir := t.TempDir()
-	text, err := yaml.Marshal(map[string]any{"tests": []any{map[string]any{"interval": "1m", "input_series": input, "promql_expr_test": tests}}})
+	text, err := yaml.Marshal(map[string]any{
+		"tests": []any{map[string]any{"interval": "1m", "input_series": input, "promql_expr_test": tests}},
+	})
 	if err == nil {
 		err = os.WriteFile(filepath.Join(dir, "dashboard.yml"), text, 0o600)
 	}

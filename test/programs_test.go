@@ -73,7 +73,9 @@ func installed(t *testing.T, names []string) map[string]bool {
 			names = append(names, name)
 		}
 	}
-	args := []string{"depends", "--recurse", "--no-recommends", "--no-suggests", "--no-conflicts", "--no-breaks", "--no-replaces", "--no-enhances"}
+	args := []string{
+		"depends", "--recurse", "--no-recommends", "--no-suggests", "--no-conflicts", "--no-breaks", "--no-replaces", "--no-enhances",
+	}
 	depends, err := exec.Command("apt-cache", append(args, names...)...).Output()
 	if err != nil {
 		t.Fatal(err)

@@ -69,12 +69,16 @@ func refusal(procedure string, allowed *accesspb.Callers, caller Caller) error {
 		if !(Caller{Role: Operator}).allowedBy(allowed) {
 			needs = "admin"
 		}
-		return fmt.Errorf("%s is not allowed for %s, only for users with the role %s: ask root on a node, who gives roles with `clusterctl user add`", name, caller, needs)
+		return fmt.Errorf("%s is not allowed for %s, only for users with the role %s: "+
+			"ask root on a node, who gives roles with `clusterctl user add`", name, caller, needs)
 	}
 	var may []string
 	for _, role := range []Role{Root, Node, Creator, Administrator} {
 		if (Caller{Role: role}).allowedBy(allowed) {
-			may = append(may, map[Role]string{Root: "root on the node", Node: "the other nodes", Creator: "the client that enrols the node", Administrator: "users from other computers"}[role])
+			may = append(may, map[Role]string{
+				Root: "root on the node", Node: "the other nodes", Creator: "the client that enrols the node",
+				Administrator: "users from other computers",
+			}[role])
 		}
 	}
 	return fmt.Errorf("%s is not allowed for %s, only for %s", name, caller, strings.Join(may, ", "))

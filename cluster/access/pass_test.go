@@ -25,7 +25,8 @@ func TestRequesterIsForwarded(t *testing.T) {
 		services := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { got = CallerOf(r.Context()).AskedBy("s2") })
 		s := httptest.NewServer(Guard(services, func(*http.Request) (Caller, error) { return c.next, nil }))
 		hc := http.Client{Transport: PassOn{Transport: &http.Transport{}, Node: "s1"}}
-		r, err := http.NewRequestWithContext(withCaller(t.Context(), c.first), http.MethodPost, s.URL+"/quorate.api.v1.ClusterService/VmShow", nil)
+		r, err := http.NewRequestWithContext(withCaller(t.Context(), c.first), http.MethodPost, s.URL+"/quorate.api.v1.ClusterService/VmShow",
+			nil)
 		if err != nil {
 			t.Fatal(err)
 		}

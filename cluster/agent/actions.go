@@ -45,7 +45,9 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 		return a.attach(ctx, act)
 	case cluster.Coordinate:
 		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
-			_, err := a.Keeper.Coordinate(ctx, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: act.Volume, Epoch: act.Epoch, Evicted: act.Evicted, Until: act.Until, Supplant: act.Supplant}))
+			_, err := a.Keeper.Coordinate(ctx, connect.NewRequest(&keeperpb.CoordinateRequest{
+				Volume: act.Volume, Epoch: act.Epoch, Evicted: act.Evicted, Until: act.Until, Supplant: act.Supplant,
+			}))
 			return err
 		})
 	case cluster.CloseVolume:
@@ -252,7 +254,8 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 	if act.Directory != "" {
 		return a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 			_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
-				Volume: act.Volume, Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Epoch: act.Epoch, Directory: act.Directory, Id: act.DirectoryID,
+				Volume: act.Volume, Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Epoch: act.Epoch, Directory: act.Directory,
+				Id: act.DirectoryID,
 			}))
 			return err
 		})
@@ -268,7 +271,8 @@ func (a *Agent) attach(ctx context.Context, act cluster.Attach) error {
 	err := a.callWithTimeout(ctx, AttachTimeout, func(ctx context.Context) error {
 		_, err := a.Keeper.Attach(ctx, connect.NewRequest(&keeperpb.AttachRequest{
 			Volume: act.Volume, Id: act.Disk, Lun: a.Lun(url), Path: filepath.Join(a.Server.Opt.StorageDir, act.Volume), Key: act.Key,
-			Type: uint32(disk.WriteExclusiveRegistrantsOnly), Coordinator: &keeperpb.Coordinator{NodeId: act.Coordinator, Addrs: addrs}, Epoch: act.Epoch,
+			Type: uint32(disk.WriteExclusiveRegistrantsOnly), Coordinator: &keeperpb.Coordinator{NodeId: act.Coordinator, Addrs: addrs},
+			Epoch: act.Epoch,
 		}))
 		return err
 	})
@@ -309,14 +313,18 @@ func (a *Agent) Lun(url string) *keeperpb.Lun {
 func (a *Agent) fence(ctx context.Context, act cluster.FenceDisk) error {
 	return a.callWithTimeout(ctx, fenceTimeout, func(ctx context.Context) error {
 		began := a.now()
-		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch}))
+		res, err := a.Keeper.FenceKey(ctx, connect.NewRequest(&keeperpb.FenceKeyRequest{
+			Volume: act.Volume, VictimKey: act.VictimKey, VictimNode: act.Node, VictimEpoch: act.Epoch,
+		}))
 		if err != nil {
 			return err
 		}
 		a.Log.Info("fenced", zap.String("volume", act.Volume), zap.Uint64("node", act.Node), zap.Duration("took", a.since(began)))
-		_, err = a.Propose(ctx, &pb.Command{Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: act.Node, Epoch: act.Epoch, Proof: &pb.Proof{
-			Kind: pb.ProofKind_PROOF_KIND_KEYS_REMOVED, Disk: act.Disk, Generation: res.Msg.Generation, AtMs: a.wallMS(),
-		}}}})
+		_, err = a.Propose(ctx, &pb.Command{
+			Kind: &pb.Command_FenceProof{FenceProof: &pb.FenceProof{Node: act.Node, Epoch: act.Epoch, Proof: &pb.Proof{
+				Kind: pb.ProofKind_PROOF_KIND_KEYS_REMOVED, Disk: act.Disk, Generation: res.Msg.Generation, AtMs: a.wallMS(),
+			}}},
+		})
 		return err
 	})
 }
@@ -380,7 +388,8 @@ func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) erro
 	began := a.now()
 	err = a.startProcess(ctx, folder, act, res.Number)
 	if err == nil {
-		a.Log.Info("VM started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved), zap.Duration("took", a.since(began)))
+		a.Log.Info("VM started", zap.String("name", act.Group), zap.Uint64("epoch", act.Epoch), zap.Uint64("saved", act.Saved),
+			zap.Duration("took", a.since(began)))
 		_, err = a.Propose(ctx, a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_ONLINE, ""))
 		return err
 	}

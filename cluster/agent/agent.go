@@ -164,7 +164,8 @@ type Agent struct {
 func New(ctx context.Context, conf Config) (*Agent, error) {
 	a := &Agent{
 		Config: conf, Ctx: ctx, wake: make(chan struct{}), keys: map[string]uint64{},
-		machines: map[string]Machine{}, failing: map[string]string{}, byGuest: map[string]bool{}, resumes: map[string]retry{}, unreached: map[string]string{},
+		machines: map[string]Machine{}, failing: map[string]string{}, byGuest: map[string]bool{}, resumes: map[string]retry{},
+		unreached: map[string]string{},
 	}
 	a.Moves, a.Storage, a.guests, a.Roles = newMoves(a), newStorageMoves(a), newGuests(a), &roles{a: a, all: map[string]*role{}}
 	var err error
@@ -195,7 +196,8 @@ func (a *Agent) Start() {
 	a.wg.Go(a.auditMachines)
 	a.wg.Go(a.reportTaskProgress)
 	a.wg.Go(a.announceAfterReturns)
-	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) }) // fills the cache so that no migration waits for it; retried later on failure
+	// fills the cache so that no migration waits for it; retried later on failure
+	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) })
 }
 
 // Close stops the incoming migrations. Everything else stops some time after Ctx is cancelled; see Wait.
@@ -331,7 +333,10 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 
 // poll collects the local state of the node.
 func (a *Agent) poll(ctx context.Context) cluster.Local {
-	l := cluster.Local{Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{}, Machines: map[string]cluster.LocalMachine{}}
+	l := cluster.Local{
+		Node: a.ID.NodeID, Ticked: a.Ticked(), WallMS: a.wallMS(), Volumes: map[string]cluster.LocalVolume{},
+		Machines: map[string]cluster.LocalMachine{},
+	}
 	l.BootID, l.Claims = a.bootID, a.Claims.Tokens()
 	a.pollNoded(ctx, &l)
 	a.trash.countAsFree(l.Volumes)
@@ -388,7 +393,10 @@ func (a *Agent) reachesVolume(l cluster.Local, group string) (reached bool) {
 }
 
 func localVolume(v *keeperpb.VolumeStatus, key uint64) cluster.LocalVolume {
-	lv := cluster.LocalVolume{State: v.State, Reason: v.Reason, Epoch: v.Epoch, Coordinating: v.Coordinator, Size: v.Size, Used: v.Used, Free: v.Free, Key: key, Released: v.ReleasedEpoch, Session: v.Session, Pauses: pausesOf(v.Pauses)}
+	lv := cluster.LocalVolume{
+		State: v.State, Reason: v.Reason, Epoch: v.Epoch, Coordinating: v.Coordinator, Size: v.Size, Used: v.Used, Free: v.Free, Key: key,
+		Released: v.ReleasedEpoch, Session: v.Session, Pauses: pausesOf(v.Pauses),
+	}
 	if v.State == csv.Paused.String() && v.Reason == string(csv.ReasonPathLost) {
 		lv.State = cluster.PathLost
 	}
@@ -491,7 +499,10 @@ func (a *Agent) pollMachines(ctx context.Context, all []Machine) []cluster.Local
 // pollMachine returns the status of a VM. It waits for a hung QEMU only once, for qmpTimeout. After that the
 // QEMU is polled in the background until it responds, so that it does not delay the node's other work.
 func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachine {
-	lm := cluster.LocalMachine{Incoming: mc.Incoming(), CPUModel: mc.Settings().CPUModel, CPUFrom: mc.Settings().CPUFrom, Networks: NetworksOf(mc.Settings()), Hardware: mc.Settings().Emulated(), Size: machineSize(mc.Settings())}
+	lm := cluster.LocalMachine{
+		Incoming: mc.Incoming(), CPUModel: mc.Settings().CPUModel, CPUFrom: mc.Settings().CPUFrom, Networks: NetworksOf(mc.Settings()),
+		Hardware: mc.Settings().Emulated(), Size: machineSize(mc.Settings()),
+	}
 	a.mu.Lock()
 	hangs := a.hanging[mc]
 	a.mu.Unlock()

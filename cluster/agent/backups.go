@@ -10,10 +10,12 @@ import (
 
 // backupData gives backup jobs access to this server's VMs.
 func (a *Agent) backupData() backupjob.Data {
-	return backupjob.Server{Targets: backupjob.Targets{RunDir: a.Server.Opt.RunDir}, Host: a.Host, Home: a.HomeOf, Machine: func(name string) *vm.Machine {
-		mc, _ := a.Machine(name).(*vm.Machine)
-		return mc
-	}}
+	return backupjob.Server{
+		Targets: backupjob.Targets{RunDir: a.Server.Opt.RunDir}, Host: a.Host, Home: a.HomeOf, Machine: func(name string) *vm.Machine {
+			mc, _ := a.Machine(name).(*vm.Machine)
+			return mc
+		},
+	}
 }
 
 func (a *Agent) newBackups() *backupjob.Runner {
@@ -28,7 +30,10 @@ func (a *Agent) TrialHost() (*vm.Host, error) {
 	if logs != "" {
 		logs = filepath.Join(logs, ".trials") // not a valid VM name
 	}
-	return vm.NewHost(vm.Options{RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: logs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine, Log: a.Log.Named("trial")})
+	return vm.NewHost(vm.Options{
+		RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: logs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine,
+		Log: a.Log.Named("trial"),
+	})
 }
 
 // Furnished returns the settings with which a VM would start on this node.

@@ -68,7 +68,9 @@ func MigrationRoutes(s *pb.State, from, to *pb.Node) []Route {
 
 // FindRoute returns the first route that accepts a connection. skipped lists the routes that failed, with the
 // reasons.
-func (a *Agent) FindRoute(ctx context.Context, to uint64, port uint64, ways []Route) (r Route, dial func(context.Context) (net.Conn, error), skipped []string, err error) {
+func (a *Agent) FindRoute(
+	ctx context.Context, to uint64, port uint64, ways []Route,
+) (r Route, dial func(context.Context) (net.Conn, error), skipped []string, err error) {
 	for _, w := range ways {
 		addr := net.JoinHostPort(w.address, strconv.FormatUint(port, 10))
 		dial := func(ctx context.Context) (net.Conn, error) { return a.Dial(ctx, to, addr, peer.ALPNMigrate) }
@@ -85,7 +87,8 @@ func (a *Agent) FindRoute(ctx context.Context, to uint64, port uint64, ways []Ro
 		skipped = append(skipped, fmt.Sprintf("%s cannot be used: %v", w.Network, err))
 	}
 	if len(ways) == 0 {
-		return Route{}, nil, nil, fmt.Errorf("the two nodes share no network for migration: see `clusterctl network list`, and `network set --migration-order`")
+		return Route{}, nil, nil, fmt.Errorf("the two nodes share no network for migration: see `clusterctl network list`, " +
+			"and `network set --migration-order`")
 	}
 	return Route{}, nil, skipped, fmt.Errorf("no network for migration reaches the target: %s", strings.Join(skipped, "; "))
 }
@@ -114,7 +117,9 @@ const DefaultPause = 15 * time.Millisecond
 
 // Carriage chooses the streams and compression for migrating a VM with the given memory, and explains the
 // choice. The path is measured if that can affect the choice, and always for a forecast.
-func (a *Agent) Carriage(ctx context.Context, memoryMiB int64, forecast bool, o *pb.MigrationOptions, dial func(context.Context) (net.Conn, error)) (c migration.Carriage, seen migration.Measured, why string, err error) {
+func (a *Agent) Carriage(
+	ctx context.Context, memoryMiB int64, forecast bool, o *pb.MigrationOptions, dial func(context.Context) (net.Conn, error),
+) (c migration.Carriage, seen migration.Measured, why string, err error) {
 	want, err := migration.ParseCompression(o.GetCompression())
 	if err != nil {
 		return c, seen, "", err

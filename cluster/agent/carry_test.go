@@ -25,7 +25,9 @@ func TestOptionsOf(t *testing.T) {
 		},
 		"more": {
 			&pb.MigrationOptions{Compression: proto.String("off"), MaxPauseMs: proto.Uint32(700)},
-			&pb.MigrationOptions{Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: proto.String("off"), MaxPauseMs: proto.Uint32(700)},
+			&pb.MigrationOptions{
+				Streams: proto.Uint32(4), Bandwidth: proto.Uint64(1 << 20), Compression: proto.String("off"), MaxPauseMs: proto.Uint32(700),
+			},
 		},
 	} {
 		if got := OptionsOf(s, test.own); !proto.Equal(got, test.want) {

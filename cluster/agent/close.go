@@ -21,7 +21,10 @@ func (a *Agent) closeVolume(ctx context.Context, act cluster.CloseVolume) error 
 		}
 		return err
 	})
-	rep := &pb.VolumeReport{Name: act.Volume, Node: a.ID.NodeID, NodeEpoch: act.NodeEpoch, CloseEpoch: act.CloseEpoch, Status: &pb.VolumeStatus{State: cluster.Closed}}
+	rep := &pb.VolumeReport{
+		Name: act.Volume, Node: a.ID.NodeID, NodeEpoch: act.NodeEpoch, CloseEpoch: act.CloseEpoch,
+		Status: &pb.VolumeStatus{State: cluster.Closed},
+	}
 	if act.Abandon {
 		rep.Status = &pb.VolumeStatus{State: cluster.Abandoned, Reason: "its LUN is gone"}
 	}

@@ -29,12 +29,16 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Agent, *pb.Resource) {
 	a.DB.View(func(s *pb.State) { // no other goroutine uses the state yet
 		s.Cluster = &pb.Cluster{Id: "c", Sensitivity: "normal"}
 		s.Nodes = map[uint64]*pb.Node{2: {Id: 2, Epoch: 7}}
-		s.Disks = map[string]*pb.Disk{"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}}}
+		s.Disks = map[string]*pb.Disk{
+			"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}},
+		}
 	})
 	if err := os.WriteFile(k.File, make([]byte, 1<<20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return k, a, &pb.Resource{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")}}
+	return k, a, &pb.Resource{
+		Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")},
+	}
 }
 
 // TestUnusableLUNIsDetached checks that a LUN without a file system is released for other nodes, and that a
@@ -45,7 +49,8 @@ func TestUnusableLUNIsDetached(t *testing.T) {
 	if err := it.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "has no file system") {
 		t.Errorf("started: %v", err)
 	}
-	if q := k.Asked; q.Name != "shop:data" || q.Id != "naa.1" || q.Lun.Url != "/dev/here" || q.NodeEpoch != 7 || q.Key == 0 || q.PatienceMs == 0 || q.Empty || q.Force {
+	if q := k.Asked; q.Name != "shop:data" || q.Id != "naa.1" || q.Lun.Url != "/dev/here" || q.NodeEpoch != 7 || q.Key == 0 ||
+		q.PatienceMs == 0 || q.Empty || q.Force {
 		t.Errorf("noded was asked for %v", q)
 	}
 	if k.Disk != nil || !k.Forced {

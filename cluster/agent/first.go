@@ -19,7 +19,9 @@ type firstTarget struct {
 
 // begin waits while another migration prepares the first target. copying is true if a copy is in progress.
 // The caller must call done when its target is ready or has failed; done is idempotent.
-func (f *firstTarget) begin(ctx context.Context, copying bool, wait func(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error) (done func()) {
+func (f *firstTarget) begin(
+	ctx context.Context, copying bool, wait func(ctx context.Context, d time.Duration, changed, or <-chan struct{}) error,
+) (done func()) {
 	f.mu.Lock()
 	before := f.ready
 	if before == nil && !copying {

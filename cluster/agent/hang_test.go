@@ -25,7 +25,10 @@ func TestHungQEMUIsPolledInBackground(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	a := &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{})}
+	a := &Agent{
+		Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{},
+		wake: make(chan struct{}),
+	}
 	a.World.Machines = machines{a}
 	a.Adopt(mc)
 	if err := unix.Kill(mc.PID(), unix.SIGSTOP); err != nil {

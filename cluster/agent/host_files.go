@@ -151,7 +151,8 @@ func kindOfFile(m fs.FileMode) string {
 func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 	if !f.containsLexically(path) {
 		if !writableOnlyByRoot(folder) {
-			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s", path, f.storage, folder, chownAdvice(folder))
+			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s",
+				path, f.storage, folder, chownAdvice(folder))
 		}
 		file, _, err := openNamed(path)
 		return file, err
@@ -203,7 +204,8 @@ func (f hostFiles) checkForeignFile(folder, lies string) error {
 	if !on || IsBelow(home, lies) || IsBelow(mediaFolder, inVolume) || !strings.Contains(inVolume, "/") {
 		return nil
 	}
-	return fmt.Errorf("%s is outside the directory %s, whose settings can be written by users other than root: %s", lies, folder, chownAdvice(folder))
+	return fmt.Errorf("%s is outside the directory %s, whose settings can be written by users other than root: %s",
+		lies, folder, chownAdvice(folder))
 }
 
 // chownAdvice returns the commands with which root takes ownership of a VM's settings.
@@ -215,7 +217,8 @@ func chownAdvice(folder string) string {
 // a link.
 func linkOfRoot(folder, path string) string {
 	info, err := os.Lstat(path)
-	if err != nil || info.Mode()&fs.ModeSymlink == 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() || filepath.Dir(filepath.Clean(path)) != filepath.Clean(folder) {
+	if err != nil || info.Mode()&fs.ModeSymlink == 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() ||
+		filepath.Dir(filepath.Clean(path)) != filepath.Clean(folder) {
 		return ""
 	}
 	to, _ := os.Readlink(path) // empty if the link has disappeared

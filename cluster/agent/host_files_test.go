@@ -24,13 +24,20 @@ type hostTree struct {
 func newHostTree(t *testing.T) hostTree {
 	t.Helper()
 	root := t.TempDir()
-	h := hostTree{hostFiles{storage: filepath.Join(root, "ClusterStorage"), media: filepath.Join(root, "iso")}, root, filepath.Join(root, "secret")}
-	for _, dir := range []string{"ClusterStorage/Volume1/web", "ClusterStorage/Volume1/.media", "ClusterStorage/Volume1/web2", "ClusterStorageX", "iso", "srv"} {
+	h := hostTree{
+		hostFiles{storage: filepath.Join(root, "ClusterStorage"), media: filepath.Join(root, "iso")}, root, filepath.Join(root, "secret"),
+	}
+	for _, dir := range []string{
+		"ClusterStorage/Volume1/web", "ClusterStorage/Volume1/.media", "ClusterStorage/Volume1/web2", "ClusterStorageX", "iso", "srv",
+	} {
 		if err := os.MkdirAll(filepath.Join(root, dir), 0o750); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, file := range []string{"secret", "ClusterStorage/Volume1/.media/a.iso", "ClusterStorage/Volume1/web/web.yaml", "ClusterStorage/Volume1/web/disk0.raw", "ClusterStorage/Volume1/web2/disk0.raw", "ClusterStorage/Volume1/b.iso", "ClusterStorageX/a.iso", "iso/Диск 1.iso", "srv/b.iso"} {
+	for _, file := range []string{
+		"secret", "ClusterStorage/Volume1/.media/a.iso", "ClusterStorage/Volume1/web/web.yaml", "ClusterStorage/Volume1/web/disk0.raw",
+		"ClusterStorage/Volume1/web2/disk0.raw", "ClusterStorage/Volume1/b.iso", "ClusterStorageX/a.iso", "iso/Диск 1.iso", "srv/b.iso",
+	} {
 		h.write(t, file, file)
 	}
 	return h
@@ -84,7 +91,8 @@ func TestFilesOverTheNetwork(t *testing.T) {
 		if (err == nil) != (want == "") || err != nil && (!strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), path)) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
-		if elsewhere := strings.Contains(want, "not below"); elsewhere && (connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "clusterctl media add FILE")) {
+		if elsewhere := strings.Contains(want, "not below"); elsewhere &&
+			(connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "clusterctl media add FILE")) {
 			t.Errorf("%s: error %v has no remedy", path, err)
 		}
 	}
@@ -97,7 +105,10 @@ func TestNoPathLeadsOut(t *testing.T) {
 	h.link(t, "..", "ClusterStorage/Volume1/up")
 	h.link(t, h.root, "ClusterStorage/Volume1/all")
 	h.link(t, "../../secret", "ClusterStorage/Volume1/.media/b.iso")
-	parts := []string{"ClusterStorage", "Volume1", ".media", "web", "disk0.raw", "a.iso", "b.iso", "up", "all", "..", ".", "", "secret", "iso", "srv", "Диск 1.iso"}
+	parts := []string{
+		"ClusterStorage", "Volume1", ".media", "web", "disk0.raw", "a.iso", "b.iso", "up", "all", "..", ".", "", "secret", "iso", "srv",
+		"Диск 1.iso",
+	}
 	rapid.Check(t, func(t *rapid.T) {
 		path := h.root + "/" + strings.Join(rapid.SliceOfN(rapid.SampledFrom(parts), 1, 9).Draw(t, "parts"), "/")
 		f, err := h.openShared(path)
@@ -127,7 +138,10 @@ func TestFilesThatSettingsName(t *testing.T) {
 		}
 		return err
 	}
-	always, never := []string{folder + "/disk0.raw", filepath.Join(h.storage, "Volume1/.media/a.iso"), filepath.Join(h.storage, "Volume1/b.iso"), filepath.Join(h.media, "Диск 1.iso")}, []string{folder + "/over.raw", filepath.Join(h.storage, "Volume1/out.raw")}
+	always, never := []string{
+		folder + "/disk0.raw", filepath.Join(h.storage, "Volume1/.media/a.iso"), filepath.Join(h.storage, "Volume1/b.iso"),
+		filepath.Join(h.media, "Диск 1.iso"),
+	}, []string{folder + "/over.raw", filepath.Join(h.storage, "Volume1/out.raw")}
 	roots := []string{h.secret, "/dev/null", folder + "/linked.raw", folder + "/../web2/disk0.raw"}
 	check := func(what string, byRoot bool) {
 		t.Helper()
@@ -161,13 +175,15 @@ func TestFilesThatSettingsName(t *testing.T) {
 			t.Skip("it takes root:", err)
 		}
 		check(what, false)
-		if err := errors.Join(os.Chown(folder, 0, 0), os.Chown(vm.SettingsPath(folder), 0, 0), os.Chmod(folder, 0o750), os.Chmod(vm.SettingsPath(folder), 0o640)); err != nil {
+		if err := errors.Join(os.Chown(folder, 0, 0), os.Chown(vm.SettingsPath(folder), 0, 0), os.Chmod(folder, 0o750),
+			os.Chmod(vm.SettingsPath(folder), 0o640)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	check("settings of root's again", true)
 	// If a file server maps all files to another user, that user owns the volume too.
-	if err := errors.Join(os.Chown(filepath.Dir(folder), 65534, 65534), os.Chown(folder, 65534, 65534), os.Chown(vm.SettingsPath(folder), 65534, 65534)); err != nil {
+	if err := errors.Join(os.Chown(filepath.Dir(folder), 65534, 65534), os.Chown(folder, 65534, 65534),
+		os.Chown(vm.SettingsPath(folder), 65534, 65534)); err != nil {
 		t.Fatal(err)
 	}
 	if err := open(folder + "/../web2/disk0.raw"); err != nil {

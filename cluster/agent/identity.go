@@ -27,7 +27,8 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	names := slices.Sorted(maps.Keys(others))
 	for _, other := range names { // checked first, because a new identity does not resolve a shared disk
 		if disk := (vm.Place{Settings: settings, Folder: folder}).SharedDisk(others[other]); disk != "" {
-			return settings, rpcerr.Refusedf("%s uses %s, and so does %s: copy that disk, and name the copy in %s", name, disk, other, vm.SettingsPath(folder))
+			return settings, rpcerr.Refusedf("%s uses %s, and so does %s: copy that disk, and name the copy in %s",
+				name, disk, other, vm.SettingsPath(folder))
 		}
 	}
 	if renew && !a.Known(name) {
@@ -40,7 +41,8 @@ func (a *Agent) Identified(name, folder string, renew bool) (vm.Settings, error)
 	}
 	for _, other := range names {
 		if both := (vm.Place{Settings: settings, Folder: folder}).Shares(others[other]); both != "" {
-			return settings, rpcerr.Refusedf("%s has %s, which %s has too: if it is a copy, `clusterctl vm add %s --new-identity` gives it a UUID and addresses of its own", name, both, other, shell.Quote(name))
+			return settings, rpcerr.Refusedf("%s has %s, which %s has too: if it is a copy, `clusterctl vm add %s --new-identity` gives it a UUID "+
+				"and addresses of its own", name, both, other, shell.Quote(name))
 		}
 	}
 	return settings, nil
@@ -65,7 +67,8 @@ func (a *Agent) Machines() map[string]vm.Place {
 	folders := map[string]map[string]string{} // by volume and VM
 	a.DB.View(func(s *pb.State) {
 		for _, g := range s.Groups {
-			if state := s.Volumes[g.Volume].GetStatus()[a.ID.NodeID].GetState(); g.Type == cluster.TypeVM && (state == "direct" || state == "redirected") {
+			if state := s.Volumes[g.Volume].GetStatus()[a.ID.NodeID].GetState(); g.Type == cluster.TypeVM &&
+				(state == "direct" || state == "redirected") {
 				if folders[g.Volume] == nil {
 					folders[g.Volume] = map[string]string{}
 				}

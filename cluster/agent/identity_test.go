@@ -20,7 +20,11 @@ import (
 // because it shares a disk.
 func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	root := t.TempDir()
-	a := &Agent{Config: Config{Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}}
+	a := &Agent{
+		Config: Config{
+			Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New(),
+		},
+	}
 	a.DB.View(func(s *pb.State) {
 		s.Volumes = map[string]*pb.Volume{"Volume1": {Name: "Volume1", Status: map[uint64]*pb.VolumeStatus{1: {State: "direct"}}}}
 		s.Groups = map[string]*pb.Group{"web1": {Name: "web1", Type: cluster.TypeVM, Volume: "Volume1", Folder: "web1"}}
@@ -28,7 +32,8 @@ func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(root, "Volume1"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := vm.Create(t.Context(), filepath.Join(root, "Volume1"), vm.Spec{Name: "web1", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}); err != nil {
+	if _, err := vm.Create(t.Context(), filepath.Join(root, "Volume1"),
+		vm.Spec{Name: "web1", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20}); err != nil {
 		t.Fatal(err)
 	}
 	original, folder := a.Folder("Volume1", "web1"), a.Folder("Volume1", "copy")
@@ -46,7 +51,8 @@ func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	}
 	shares := strings.Replace(string(text), "path: disk0", "path: "+original+"/disk0", 1)
 	write(shares)
-	if _, err := a.Identified("copy", folder, true); err == nil || !strings.Contains(err.Error(), "copy that disk, and name the copy in "+vm.SettingsPath(folder)) {
+	if _, err := a.Identified("copy", folder, true); err == nil ||
+		!strings.Contains(err.Error(), "copy that disk, and name the copy in "+vm.SettingsPath(folder)) {
 		t.Errorf("with the disk of web1: %v", err)
 	}
 	if now, err := os.ReadFile(vm.SettingsPath(folder)); err != nil || string(now) != shares {

@@ -67,7 +67,9 @@ func (a *Agent) ReportJob(job, subject string, err error) {
 	if subject == "" {
 		subject = a.ID.NodeName
 	}
-	note := &pb.Note{Level: cluster.Warning, Kind: "job-failed", Subject: subject, Text: fmt.Sprintf("%s has failed on %s: %v", job, a.ID.NodeName, err)}
+	note := &pb.Note{
+		Level: cluster.Warning, Kind: "job-failed", Subject: subject, Text: fmt.Sprintf("%s has failed on %s: %v", job, a.ID.NodeName, err),
+	}
 	a.clock().Go(func() {
 		if _, err := a.Propose(a.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}}); err != nil {
 			a.jobs.reported.Delete(job) // the next failure retries the event

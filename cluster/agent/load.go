@@ -53,7 +53,10 @@ func loadFrom(r *apipb.LoadResponse) cluster.NodeLoad {
 	use := func(u *apipb.Use) resources.Load {
 		return resources.Load{CPUMilli: u.GetCpuMilli(), MemoryMiB: u.GetMemoryMib()}
 	}
-	out := cluster.NodeLoad{Used: use(r.Used), CPUStalled: r.CpuStalled, MemoryStalled: r.MemoryStalled, IOStalled: r.IoStalled, Machines: map[string]resources.Load{}}
+	out := cluster.NodeLoad{
+		Used: use(r.Used), CPUStalled: r.CpuStalled, MemoryStalled: r.MemoryStalled, IOStalled: r.IoStalled,
+		Machines: map[string]resources.Load{},
+	}
 	for name, u := range r.Machines {
 		out.Machines[name] = use(u)
 	}

@@ -46,7 +46,10 @@ func TestStartingVMIsNotReportedOff(t *testing.T) {
 // started meanwhile, which a migration is using.
 func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	host, settings, root := smallMachine(t)
-	a := &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{})}
+	a := &Agent{
+		Config: Config{ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop()}, Ctx: t.Context(), Host: host, machines: map[string]Machine{},
+		wake: make(chan struct{}),
+	}
 	a.World.Machines = machines{a}
 	found, _, err := a.findMachines()
 	if err != nil || len(found) > 0 {

@@ -64,7 +64,9 @@ func restoreDisk(t *testing.T, db *replica.Database, lun string) {
 	data, err := proto.Marshal(&pb.State{
 		Cluster: &pb.Cluster{},
 		Nodes:   map[uint64]*pb.Node{1: {Id: 1}, 2: {Id: 2, Facts: &pb.NodeFacts{UnreachedDisks: []string{"naa.1", "naa.gone"}}}},
-		Disks:   map[string]*pb.Disk{"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "one"}, "naa.2": {Id: "naa.2", Name: "Cluster Disk 2", Url: "two"}},
+		Disks: map[string]*pb.Disk{
+			"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "one"}, "naa.2": {Id: "naa.2", Name: "Cluster Disk 2", Url: "two"},
+		},
 		Groups: map[string]*pb.Group{"db": {Name: "db", Owner: 1, Resources: []*pb.Resource{
 			{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": lun}},
 		}}},

@@ -112,15 +112,18 @@ func (a *Agent) MediumNamed(name, volume string) (MediaPlace, media.Medium, erro
 		for _, p := range at {
 			paths = append(paths, filepath.Join(p.Folder, base))
 		}
-		return MediaPlace{}, found, rpcerr.Invalidf("there are several images named %q: specify one by its path, %s", name, strings.Join(paths, " or "))
+		return MediaPlace{}, found, rpcerr.Invalidf("there are several images named %q: specify one by its path, %s",
+			name, strings.Join(paths, " or "))
 	case fault != nil:
 		return MediaPlace{}, found, fault
 	case len(alike) == 1:
 		return alike[0], same, nil
 	case len(alike) > 1:
-		return MediaPlace{}, found, rpcerr.NotFoundf("there is no image %q, but several names differ from it only in case: write the name exactly as `clusterctl media list` shows it", name)
+		return MediaPlace{}, found, rpcerr.NotFoundf("there is no image %q, but several names differ from it only in case: "+
+			"write the name exactly as `clusterctl media list` shows it", name)
 	}
-	return MediaPlace{}, found, rpcerr.NotFoundf("there is no image %q: see `clusterctl media list`, and upload one with `clusterctl media add FILE`", name)
+	return MediaPlace{}, found,
+		rpcerr.NotFoundf("there is no image %q: see `clusterctl media list`, and upload one with `clusterctl media add FILE`", name)
 }
 
 // pathOf resolves a file given for a VM, which is an absolute path or the name of an image in a media
@@ -148,7 +151,8 @@ func (a *Agent) OpenNamed(named string, root bool) (*os.File, string, error) {
 	}
 	f, _, err := openNamed(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = rpcerr.NotFoundf("there is no file %s on %s: give an existing file or an uploaded image (`clusterctl media list`)", path, a.ID.NodeName)
+		err = rpcerr.NotFoundf("there is no file %s on %s: give an existing file or an uploaded image (`clusterctl media list`)",
+			path, a.ID.NodeName)
 	}
 	return f, path, err
 }
@@ -289,9 +293,11 @@ func (a *Agent) Unused(path string) error {
 	by, unknown := a.MediaUsers()
 	switch names := by[path]; {
 	case len(names) > 0:
-		return rpcerr.Refusedf("%s is used by %s: eject it first with `clusterctl vm eject %s`", path, strings.Join(names, ", "), shell.Quote(names[0]))
+		return rpcerr.Refusedf("%s is used by %s: eject it first with `clusterctl vm eject %s`",
+			path, strings.Join(names, ", "), shell.Quote(names[0]))
 	case len(unknown) > 0:
-		return rpcerr.Refusedf("VMs on %s may use %s, and their settings cannot be read now: see `clusterctl csv list`", strings.Join(unknown, ", "), path)
+		return rpcerr.Refusedf("VMs on %s may use %s, and their settings cannot be read now: see `clusterctl csv list`",
+			strings.Join(unknown, ", "), path)
 	}
 	return nil
 }
@@ -304,7 +310,8 @@ func (a *Agent) withoutUnreachableISO(s vm.Settings, folder string) vm.Settings 
 	if away == "" || IsBelow(filepath.Join(a.Server.Opt.StorageDir, away), folder) || !s.Boots(folder) {
 		return s
 	}
-	a.Log.Warn("the ISO image is on a volume that this node cannot reach: the VM starts without it", zap.String("machine", s.Name), zap.String("medium", s.ISO), zap.String("volume", away))
+	a.Log.Warn("the ISO image is on a volume that this node cannot reach: the VM starts without it", zap.String("machine", s.Name),
+		zap.String("medium", s.ISO), zap.String("volume", away))
 	s.ISO = ""
 	return s
 }

@@ -176,7 +176,9 @@ func (v *moves) Renounce(ctx context.Context, name string, o *migrationpb.Offer)
 		id = g.Migration.GetId()
 	}
 	reason := o.Source + " does not respond, although the VM was copied completely to the target"
-	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: o.Vm, Id: id, Reason: reason}}})
+	_, err := v.a.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: o.Vm, Id: id, Reason: reason}},
+	})
 	return err
 }
 
@@ -215,7 +217,8 @@ func (v *moves) run(ctx context.Context, act cluster.MoveMachine) error {
 		return v.requeue(ctx, act, attempt.yields.Backup)
 	}
 	v.a.Log.Info("migration ended", zap.String("machine", act.Group), zap.String("to", src.To()), zap.Stringer("outcome", res.Outcome),
-		zap.String("reason", res.Reason), zap.Duration("total", res.Total), zap.Duration("pause", res.Pause), zap.Stringer("carriage", res.Carriage))
+		zap.String("reason", res.Reason), zap.Duration("total", res.Total), zap.Duration("pause", res.Pause),
+		zap.Stringer("carriage", res.Carriage))
 	v.result(act.Migration, res)
 	if v.a.Moved != nil {
 		v.a.Moved(res)
@@ -359,7 +362,9 @@ func (v *moves) end(ctx context.Context, act cluster.MoveMachine, reason string)
 	} else {
 		v.mu.Unlock()
 	}
-	_, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: act.Group, Id: act.Migration, Reason: reason}}})
+	_, err := v.a.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: act.Group, Id: act.Migration, Reason: reason}},
+	})
 	return err
 }
 
@@ -381,7 +386,9 @@ func (v *moves) failedUpdate(up *apipb.MigrationUpdate, act cluster.MoveMachine,
 // switcher returns a function that proposes the change of ownership. Retries propose the same command, which
 // is applied once. The function reports a refusal only after a linearizable read has confirmed it.
 func (v *moves) switcher(act cluster.MoveMachine) func(context.Context) (migration.Answer, error) {
-	cmd := &pb.Command{Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: act.Group, Id: act.Migration, Epoch: act.Epoch}}}
+	cmd := &pb.Command{
+		Kind: &pb.Command_MigrationSwitch{MigrationSwitch: &pb.MigrationSwitch{Group: act.Group, Id: act.Migration, Epoch: act.Epoch}},
+	}
 	first := true
 	return func(ctx context.Context) (migration.Answer, error) {
 		var err error

@@ -46,7 +46,9 @@ func (t transfers) Send(ctx context.Context, act cluster.MoveMachine, mc Machine
 }
 
 // Recover implements Transfers.
-func (transfers) Recover(ctx context.Context, mc Machine, incoming bool, owner func(context.Context) (migration.Owner, error)) (migration.Action, error) {
+func (transfers) Recover(
+	ctx context.Context, mc Machine, incoming bool, owner func(context.Context) (migration.Owner, error),
+) (migration.Action, error) {
 	return migrator.Recover(ctx, mc.(migrator.QEMU), incoming, owner)
 }
 
@@ -89,7 +91,8 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	}
 	found, err := v.a.Suits(ctx, settings, volume, act.To)
 	if err != nil {
-		return nil, fmt.Errorf("cannot check whether %s can run the VM. Retry the migration when `clusterctl node list` shows %s up: %w", p.to, p.to, err)
+		return nil, fmt.Errorf("cannot check whether %s can run the VM. Retry the migration when `clusterctl node list` shows %s up: %w",
+			p.to, p.to, err)
 	}
 	if bad := faults(found); len(bad) > 0 {
 		return nil, errors.New(strings.Join(bad, "; "))
@@ -110,7 +113,8 @@ func (v *moves) plan(ctx context.Context, act cluster.MoveMachine, mc Machine) (
 	if err != nil {
 		return nil, err
 	}
-	v.a.Log.Info("migration", zap.String("machine", act.Group), zap.String("to", p.to), zap.String("network", way.Network), zap.Stringer("carriage", c), zap.String("why", why))
+	v.a.Log.Info("migration", zap.String("machine", act.Group), zap.String("to", p.to), zap.String("network", way.Network),
+		zap.Stringer("carriage", c), zap.String("why", why))
 	v.change(act.Migration, func(up *apipb.MigrationUpdate) {
 		up.Network, up.Carriage, up.Note = way.Network, c.String(), strings.Join(skipped, "; ")
 	})

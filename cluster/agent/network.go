@@ -42,7 +42,9 @@ func hostAddresses(except string) ([]hostAddress, error) {
 			if ip = ip.Unmap(); !ok || !ip.IsGlobalUnicast() || addr.Flags&unix.IFA_F_SECONDARY != 0 || ip.String() == except {
 				continue
 			}
-			out = append(out, hostAddress{&pb.NodeAddress{Network: netip.PrefixFrom(ip, ones).Masked().String(), Host: ip.String(), Mac: a.HardwareAddr.String()}, a.MTU})
+			out = append(out, hostAddress{
+				&pb.NodeAddress{Network: netip.PrefixFrom(ip, ones).Masked().String(), Host: ip.String(), Mac: a.HardwareAddr.String()}, a.MTU,
+			})
 		}
 	}
 	return out, nil

@@ -83,7 +83,9 @@ func (a *Agent) powerOn(ctx context.Context, act cluster.SwitchOn) error {
 
 // reportPowerFailure commits that an attempt to switch a node's power has failed.
 func (a *Agent) reportPowerFailure(ctx context.Context, node, epoch uint64, what string, err error) error {
-	_, perr := a.Propose(ctx, &pb.Command{Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: node, Epoch: epoch, Why: fmt.Sprintf("%s: %v", what, err)}}})
+	_, perr := a.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_PowerFailed{PowerFailed: &pb.PowerFailed{Node: node, Epoch: epoch, Why: fmt.Sprintf("%s: %v", what, err)}},
+	})
 	return errors.Join(err, perr)
 }
 

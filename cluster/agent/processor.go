@@ -80,8 +80,10 @@ func (s *Server) cpuModels(ctx context.Context) (out []*pb.CpuModel, guards []st
 // FactsBefore returns the facts of a node that is not a member yet.
 func FactsBefore(d *apipb.NodeDescription) *pb.NodeFacts {
 	f := &pb.NodeFacts{
-		Version: d.Version, Format: d.Format, CpuVendor: d.CpuVendor, CpuFamily: d.CpuFamily, CpuModel: d.CpuModel, Cpus: d.Cpus, MemoryMib: d.MemoryMib,
-		Accelerator: d.Accelerator, AcceleratorNote: d.AcceleratorNote, QemuVersion: d.QemuVersion, CpuGuards: d.CpuGuards, Bridges: bridgesBefore(d.Bridges),
+		Version: d.Version, Format: d.Format, CpuVendor: d.CpuVendor, CpuFamily: d.CpuFamily, CpuModel: d.CpuModel, Cpus: d.Cpus,
+		MemoryMib:   d.MemoryMib,
+		Accelerator: d.Accelerator, AcceleratorNote: d.AcceleratorNote, QemuVersion: d.QemuVersion, CpuGuards: d.CpuGuards,
+		Bridges: bridgesBefore(d.Bridges),
 	}
 	for _, m := range d.CpuModels {
 		f.CpuModels = append(f.CpuModels, &pb.CpuModel{Name: m.Name, Missing: m.Missing})
@@ -125,7 +127,8 @@ func (a *Agent) effectiveSettings(ctx context.Context, s vm.Settings) vm.Setting
 		return s
 	}
 	if fit := p.Fit(s.CPUModel); fit != s.CPUModel {
-		a.Log.Warn("this node lacks some of a VM's CPU features", zap.String("machine", s.Name), zap.String("model", s.CPUModel), zap.String("started with", fit))
+		a.Log.Warn("this node lacks some of a VM's CPU features", zap.String("machine", s.Name), zap.String("model", s.CPUModel),
+			zap.String("started with", fit))
 		s.CPUModel = fit
 	}
 	return s
@@ -168,18 +171,21 @@ func LacksOfMachines(s *pb.State, n *pb.Node) string {
 		if len(lacks) == 0 {
 			return ""
 		}
-		return fmt.Sprintf("VMs get the CPU model %s, and %s: running VMs with that model cannot migrate to %s; see `clusterctl cluster cpu show`", model, strings.Join(lacks, "; "), n.Name)
+		return fmt.Sprintf("VMs get the CPU model %s, and %s: running VMs with that model cannot migrate to %s; "+
+			"see `clusterctl cluster cpu show`", model, strings.Join(lacks, "; "), n.Name)
 	}
 	var barred []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if g := s.Groups[name]; g.Type == cluster.TypeVM && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && cluster.CannotRun(g, n) != "" {
+		if g := s.Groups[name]; g.Type == cluster.TypeVM && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE &&
+			cluster.CannotRun(g, n) != "" {
 			barred = append(barred, name)
 		}
 	}
 	if len(barred) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s lacks features of the CPU model used by %s: they cannot migrate there until they are stopped and started, which gives them %s; see `clusterctl cluster cpu show`", n.Name, migration.Some(barred), model)
+	return fmt.Sprintf("%s lacks features of the CPU model used by %s: they cannot migrate there until they are stopped and started, "+
+		"which gives them %s; see `clusterctl cluster cpu show`", n.Name, migration.Some(barred), model)
 }
 
 // ChosenModel returns the cluster setting for the CPU model that an administrator named. Unless force is set,
@@ -201,7 +207,8 @@ func ChosenModel(s *pb.State, name string, force bool) (string, error) {
 		return "", err
 	}
 	if lacks := migration.Lacking(name, nodes); len(lacks) > 0 && !force {
-		return "", fmt.Errorf("not every node supports the CPU model %s: %s. Choose another (`clusterctl cluster cpu show`), or use --force to set it anyway", name, strings.Join(lacks, "; "))
+		return "", fmt.Errorf("not every node supports the CPU model %s: %s. Choose another (`clusterctl cluster cpu show`), "+
+			"or use --force to set it anyway", name, strings.Join(lacks, "; "))
 	}
 	return name, nil
 }

@@ -39,7 +39,9 @@ func (a *Agent) NewQuick(group string, save, from, to uint64) *quick {
 
 // Look returns the status of the migration.
 func (q *quick) Look() *apipb.MigrationUpdate {
-	up := &apipb.MigrationUpdate{Id: q.Move, Vm: q.group, AtMs: q.began.UnixMilli(), TotalMs: q.a.since(q.began).Milliseconds(), Carriage: "saved state", Bytes: q.bytes}
+	up := &apipb.MigrationUpdate{
+		Id: q.Move, Vm: q.group, AtMs: q.began.UnixMilli(), TotalMs: q.a.since(q.began).Milliseconds(), Carriage: "saved state", Bytes: q.bytes,
+	}
 	q.a.DB.View(func(s *pb.State) {
 		up.From, up.To = cluster.NodeName(s, q.from), cluster.NodeName(s, q.to)
 		g := s.Groups[q.group]

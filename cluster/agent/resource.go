@@ -57,7 +57,9 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 	case res.Type == resources.TypeService && set["unit"] != "":
 		return service.Unit{Host: r.Host, Group: group, Resource: res.Name, Name: set["unit"], CheckWith: set["check"]}
 	case res.Type == resources.TypeService:
-		return service.Command{Host: r.Host, Group: group, Resource: res.Name, StartWith: set["start"], StopWith: set["stop"], CheckWith: set["check"]}
+		return service.Command{
+			Host: r.Host, Group: group, Resource: res.Name, StartWith: set["start"], StopWith: set["stop"], CheckWith: set["check"],
+		}
 	case res.Type == resources.TypeOCF:
 		return OcfAgent(r.Host, group, res)
 	}
@@ -83,7 +85,10 @@ func (a *Agent) ImageOf(group string, res *pb.Resource) string {
 // OcfAgent returns the runner of an OCF resource. All settings except the agent's name and the check level
 // become parameters.
 func OcfAgent(h service.Host, group string, res *pb.Resource) service.Agent {
-	out := service.Agent{Host: h, Group: group, Resource: res.Name, Name: res.Settings["agent"], Parameters: maps.Clone(res.Settings), CheckLevel: res.Settings[service.CheckLevelSetting]}
+	out := service.Agent{
+		Host: h, Group: group, Resource: res.Name, Name: res.Settings["agent"], Parameters: maps.Clone(res.Settings),
+		CheckLevel: res.Settings[service.CheckLevelSetting],
+	}
 	delete(out.Parameters, "agent")
 	delete(out.Parameters, service.CheckLevelSetting)
 	return out
@@ -126,7 +131,8 @@ func (h addressRunner) Start(ctx context.Context) error {
 	var subnet string
 	var silenced []string
 	h.a.DB.View(func(s *pb.State) { subnet, silenced = cluster.SubnetOf(s, h.ip), cluster.SilencedMACs(s) })
-	_, err := h.a.Keeper.HoldAddress(ctx, connect.NewRequest(&keeperpb.HoldAddressRequest{Address: h.ip, Subnet: subnet, ToleratedMacs: silenced, NodeEpoch: h.nodeEpoch}))
+	_, err := h.a.Keeper.HoldAddress(ctx,
+		connect.NewRequest(&keeperpb.HoldAddressRequest{Address: h.ip, Subnet: subnet, ToleratedMacs: silenced, NodeEpoch: h.nodeEpoch}))
 	return Plain(err)
 }
 

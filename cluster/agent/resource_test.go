@@ -23,7 +23,9 @@ type holdingKeeper struct {
 	addresses []string
 }
 
-func (k *holdingKeeper) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) (*connect.Response[keeperpb.StatusResponse], error) {
+func (k *holdingKeeper) Status(
+	context.Context, *connect.Request[keeperpb.StatusRequest],
+) (*connect.Response[keeperpb.StatusResponse], error) {
 	return connect.NewResponse(&keeperpb.StatusResponse{Addresses: k.addresses}), nil
 }
 
@@ -32,7 +34,10 @@ func (k *holdingKeeper) Status(context.Context, *connect.Request[keeperpb.Status
 func TestNameWithoutAServerIsWhereItsAddressIs(t *testing.T) {
 	k := &holdingKeeper{addresses: []string{"192.0.2.1"}}
 	r := &roles{a: &Agent{Config: Config{ID: &trust.Identity{NodeID: 1}, DB: replica.New()}, Keeper: k}}
-	named := &pb.Resource{Name: "dns", Type: resources.TypeName, Settings: map[string]string{"host": "shop.example.com"}, Needs: []*pb.AnyOf{{Resources: []string{"ip", "ip6"}}}}
+	named := &pb.Resource{
+		Name: "dns", Type: resources.TypeName, Settings: map[string]string{"host": "shop.example.com"},
+		Needs: []*pb.AnyOf{{Resources: []string{"ip", "ip6"}}},
+	}
 	all := []*pb.Resource{
 		named,
 		{Name: "ip", Type: resources.TypeAddress, Settings: map[string]string{"ip": "192.0.2.5"}},
@@ -61,7 +66,8 @@ func TestOCFAgentGetsMonitorInterval(t *testing.T) {
 		Policy: &pb.ResourcePolicy{IsAliveMs: 90_000},
 	}
 	for op, want := range map[resources.Op]time.Duration{
-		resources.Probe: 0, resources.Start: 0, resources.Stop: 0, resources.Force: 0, resources.LooksAlive: cluster.LooksAlive, resources.IsAlive: 90 * time.Second,
+		resources.Probe: 0, resources.Start: 0, resources.Stop: 0, resources.Force: 0, resources.LooksAlive: cluster.LooksAlive,
+		resources.IsAlive: 90 * time.Second,
 	} {
 		agent := withInterval((&roles{}).Runner("shop", res, nil, 1), res, op).(service.Agent)
 		if agent.Interval != want || agent.CheckLevel != "10" || len(agent.Parameters) != 1 || agent.Parameters["pgport"] != "5433" {

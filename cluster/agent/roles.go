@@ -160,7 +160,8 @@ func (r *roles) startStep(one *role, s resources.Step) {
 			return // the next clusterd checks the resource
 		}
 		if err != nil {
-			r.a.Log.Warn("resource operation failed", zap.String("group", one.name), zap.String("resource", s.Resource), zap.String("op", string(s.Op)), zap.Error(err))
+			r.a.Log.Warn("resource operation failed", zap.String("group", one.name), zap.String("resource", s.Resource),
+				zap.String("op", string(s.Op)), zap.Error(err))
 		}
 		r.mu.Lock()
 		one.machine.Done(s, runs, err, r.a.now())
@@ -245,7 +246,8 @@ func (a *Agent) IsRole(group string) (is bool) {
 func (a *Agent) startRole(ctx context.Context, act cluster.StartMachine) error {
 	cmd := a.groupReport(act.Group, act.Epoch, pb.GroupState_GROUP_STATE_STARTING, "")
 	a.DB.View(func(s *pb.State) {
-		if st := s.Groups[act.Group].GetStatus(); st.GetEpoch() == act.Epoch && st.GetNode() == a.ID.NodeID && st.State == pb.GroupState_GROUP_STATE_ONLINE {
+		if st := s.Groups[act.Group].GetStatus(); st.GetEpoch() == act.Epoch && st.GetNode() == a.ID.NodeID &&
+			st.State == pb.GroupState_GROUP_STATE_ONLINE {
 			cmd.GetGroupReport().Status = proto.Clone(st).(*pb.GroupStatus)
 		}
 	})

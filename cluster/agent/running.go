@@ -143,7 +143,8 @@ func (a *Agent) runsUndisturbed(name string) (is bool) {
 	a.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
 		state, access := g.GetStatus().GetState(), s.Volumes[g.GetVolume()].GetStatus()[a.ID.NodeID].GetState()
-		is = (state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED) && (access == "direct" || access == "redirected")
+		is = (state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED) &&
+			(access == "direct" || access == "redirected")
 	})
 	return is
 }

@@ -65,7 +65,8 @@ func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
 	case err != nil:
 		return fmt.Errorf("save %s: %w", act.Group, err)
 	}
-	a.Log.Info("VM saved", zap.String("name", act.Group), zap.Uint64("save", act.Save), zap.Int64("bytes", cmd.GetGroupSaved().Size), zap.Duration("took", a.since(began)))
+	a.Log.Info("VM saved", zap.String("name", act.Group), zap.Uint64("save", act.Save), zap.Int64("bytes", cmd.GetGroupSaved().Size),
+		zap.Duration("took", a.since(began)))
 	return mc.Kill(ctx)
 }
 
@@ -101,7 +102,8 @@ func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMach
 	case wctx.Err() != nil && ctx.Err() == nil:
 		return nil, context.Cause(wctx)
 	case errors.Is(err, unix.ENOSPC):
-		return nil, fmt.Errorf("%s ran out of space: the VM's memory needs up to %d MiB, and the volume has other users too: %w", act.Volume, settings.MemoryMiB, err)
+		return nil, fmt.Errorf("%s ran out of space: the VM's memory needs up to %d MiB, and the volume has other users too: %w",
+			act.Volume, settings.MemoryMiB, err)
 	case err != nil:
 		return nil, err
 	}
@@ -139,7 +141,8 @@ func (a *Agent) checkStateSpace(folder, volume string, memoryMiB int64) error {
 		return fmt.Errorf("determine the free space for the VM's state: %w", err)
 	}
 	if free < memoryMiB {
-		return fmt.Errorf("%s has too little space: the state can be as large as the memory, %d MiB, and %d MiB are free", volume, memoryMiB, free)
+		return fmt.Errorf("%s has too little space: the state can be as large as the memory, %d MiB, and %d MiB are free",
+			volume, memoryMiB, free)
 	}
 	return nil
 }
@@ -241,15 +244,19 @@ func (a *Agent) Unsuited(ctx context.Context, name, volume string, by *pb.SavedB
 	if err != nil {
 		return nil, err
 	}
-	needs := migration.Needs{Name: name, MemoryMiB: int64(memory), CPUModel: by.GetCpuModel(), MachineType: by.GetMachineType(), Volume: volume, Networks: by.GetNetworks()}
+	needs := migration.Needs{
+		Name: name, MemoryMiB: int64(memory), CPUModel: by.GetCpuModel(), MachineType: by.GetMachineType(), Volume: volume,
+		Networks: by.GetNetworks(),
+	}
 	return faults(migration.Check(needs, factsOfSave(by), factsOf(there))), nil
 }
 
 // factsOfSave describes the node that has saved a state, as it was then.
 func factsOfSave(by *pb.SavedBy) migration.NodeFacts {
 	return factsOf(&apipb.MigrationFactsResponse{
-		Name: by.GetNode(), Kvm: by.GetKvm(), CpuVendor: by.GetCpuVendor(), CpuFamily: by.GetCpuFamily(), CpuModelNumber: by.GetCpuModelNumber(), QemuVersion: by.GetQemuVersion(),
-		Cpu: &apipb.CpuVerdict{Known: true, Missing: by.GetCpuMissing(), Features: by.GetCpuFeatures()},
+		Name: by.GetNode(), Kvm: by.GetKvm(), CpuVendor: by.GetCpuVendor(), CpuFamily: by.GetCpuFamily(), CpuModelNumber: by.GetCpuModelNumber(),
+		QemuVersion: by.GetQemuVersion(),
+		Cpu:         &apipb.CpuVerdict{Known: true, Missing: by.GetCpuMissing(), Features: by.GetCpuFeatures()},
 	})
 }
 

@@ -102,7 +102,8 @@ func (z *sizes) readOne(name, folder string) {
 	was := z.all[name]
 	z.mu.Unlock()
 	file, err := os.Stat(vm.SettingsPath(folder))
-	if err != nil || was.folder == folder && os.SameFile(file, was.file) && file.ModTime().Equal(was.file.ModTime()) && file.Size() == was.file.Size() {
+	if err != nil || was.folder == folder && os.SameFile(file, was.file) && file.ModTime().Equal(was.file.ModTime()) &&
+		file.Size() == was.file.Size() {
 		return
 	}
 	s, err := vm.Load(folder)

@@ -44,7 +44,8 @@ func (a *Agent) settingsNow(ctx context.Context, name string) vm.Settings {
 func (a *Agent) LongestStop(ctx context.Context, volume string) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, SettingsRead)
 	defer cancel()
-	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) }) // on error the default applies; the VMs stop or hang regardless
+	// on error the default applies; the VMs stop or hang regardless
+	places, _ := Awaited(ctx, func() ([]vm.Place, error) { return a.placesOn(volume) })
 	longest := vm.DefaultStopTime
 	for _, p := range places {
 		longest = max(longest, p.StopTime())
@@ -87,7 +88,8 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		may, hard, wanted := settled, false, false
 		a.DB.View(func(s *pb.State) {
 			g := s.Groups[mc.Name()]
-			may, hard, wanted = max(may, time.Duration(g.GetStopTimeoutMs())*time.Millisecond), g.GetHardStop(), g.GetDesire() == pb.Desire_DESIRE_STARTED
+			may, hard, wanted = max(may, time.Duration(g.GetStopTimeoutMs())*time.Millisecond), g.GetHardStop(),
+				g.GetDesire() == pb.Desire_DESIRE_STARTED
 		})
 		left := may - a.since(began)
 		if hard {

@@ -37,8 +37,10 @@ func stopRig(t *testing.T) (a *Agent, folder string, group *pb.Group) {
 	}
 	group = &pb.Group{Name: "web", Type: "vm", Volume: "Volume1", Folder: "web", Owner: 1, Epoch: 1}
 	a = &Agent{
-		Config: Config{Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()},
-		Ctx:    t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{}),
+		Config: Config{
+			Server: &Server{Opt: options.Node{StorageDir: root}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New(),
+		},
+		Ctx: t.Context(), Host: host, machines: map[string]Machine{}, wake: make(chan struct{}),
 	}
 	a.World.Machines = machines{a}
 	a.DB.View(func(s *pb.State) { s.Groups = map[string]*pb.Group{"web": group} })
@@ -151,7 +153,9 @@ func TestChangedSettingsAreRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := &Agent{
-		Config: Config{Server: &Server{Opt: options.Node{StorageDir: filepath.Dir(root)}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New()}, Ctx: t.Context(),
+		Config: Config{
+			Server: &Server{Opt: options.Node{StorageDir: filepath.Dir(root)}}, ID: &trust.Identity{NodeID: 1}, Log: zap.NewNop(), DB: replica.New(),
+		}, Ctx: t.Context(),
 	}
 	volume := filepath.Base(root)
 	a.DB.View(func(s *pb.State) {

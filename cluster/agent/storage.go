@@ -113,7 +113,9 @@ func (v *storageMoves) move(ctx context.Context, act cluster.MoveStorage) error 
 		return nil //nolint:nilerr // the move was cancelled
 	}
 	defer done()
-	if _, err := v.a.Propose(ctx, &pb.Command{Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: act.Group, Id: act.Move}}}); err != nil {
+	if _, err := v.a.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_StorageMoveBegin{StorageMoveBegin: &pb.StorageMoveBegin{Group: act.Group, Id: act.Move}},
+	}); err != nil {
 		return err
 	}
 	v.mu.Lock()
@@ -158,7 +160,9 @@ func (v *storageMoves) copyAndSwitch(ctx, wanted context.Context, act cluster.Mo
 	}
 	from, to := v.home(act.From, act.Folder), v.home(act.To, act.Folder)
 	mc := v.a.Machine(act.Group)
-	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) { v.updateProgress(act.Group, func(c *copied) { c.done += n }) })
+	home, err := v.a.World.Machines.NewHome(wanted, from, to, act, mc, func(n int64) {
+		v.updateProgress(act.Group, func(c *copied) { c.done += n })
+	})
 	if err != nil {
 		return err
 	}
@@ -322,7 +326,9 @@ func (v *storageMoves) hold(name string, on bool) {
 // commit commits that the VM is on the new volume, and retries until the outcome is known. An error other
 // than the context's means that the switch was not committed.
 func (v *storageMoves) commit(ctx context.Context, act cluster.MoveStorage) error {
-	cmd := &pb.Command{Kind: &pb.Command_StorageMoveSwitch{StorageMoveSwitch: &pb.StorageMoveSwitch{Group: act.Group, Id: act.Move, Epoch: act.Epoch}}}
+	cmd := &pb.Command{
+		Kind: &pb.Command_StorageMoveSwitch{StorageMoveSwitch: &pb.StorageMoveSwitch{Group: act.Group, Id: act.Move, Epoch: act.Epoch}},
+	}
 	_, err := v.a.Propose(ctx, cmd)
 	for err != nil && !replica.IsRefused(err) && ctx.Err() == nil {
 		v.a.Log.Warn("it is not yet known which volume the VM is on", zap.String("machine", act.Group), zap.Error(err))
@@ -361,7 +367,8 @@ func (v *storageMoves) endMirror(ctx context.Context, mc Machine, move uint64, l
 	case !errors.Is(err, vm.ErrSplit):
 		return err
 	}
-	v.a.Moves.TellEvent(cluster.Error, "storage-move-split", mc.Name(), fmt.Sprintf("%s was killed and will restart, because not all of its disks were moved: %v", mc.Name(), err))
+	v.a.Moves.TellEvent(cluster.Error, "storage-move-split", mc.Name(),
+		fmt.Sprintf("%s was killed and will restart, because not all of its disks were moved: %v", mc.Name(), err))
 	return mc.Kill(ctx)
 }
 

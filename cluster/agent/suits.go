@@ -169,7 +169,10 @@ func factsOf(f *apipb.MigrationFactsResponse) migration.NodeFacts {
 
 // Suits compares the facts of this node and the target, and returns the obstacles to migrating a VM.
 func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint64) ([]migration.Finding, error) {
-	needs := migration.Needs{Name: s.Name, MemoryMiB: s.MemoryMiB, CPUModel: s.CPUModel, MachineType: s.MachineType, Volume: volume, Networks: NetworksOf(s), Files: s.FilesBeside(), Medium: s.ISO}
+	needs := migration.Needs{
+		Name: s.Name, MemoryMiB: s.MemoryMiB, CPUModel: s.CPUModel, MachineType: s.MachineType, Volume: volume, Networks: NetworksOf(s),
+		Files: s.FilesBeside(), Medium: s.ISO,
+	}
 	ask := &apipb.MigrationFactsRequest{Networks: needs.Networks, CpuModel: needs.CPUModel, Files: needs.Files}
 	r, done, err := a.RemoteTo(to)
 	if err != nil {
@@ -188,7 +191,9 @@ func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint
 		return nil, fault
 	}
 	if connect.CodeOf(err) == connect.CodeUnimplemented {
-		return []migration.Finding{{Severity: migration.Warning, What: "qemu", Text: "the version of the target is too old to report its properties: upgrade it"}}, nil
+		return []migration.Finding{
+			{Severity: migration.Warning, What: "qemu", Text: "the version of the target is too old to report its properties: upgrade it"},
+		}, nil
 	}
 	if err != nil {
 		return nil, err

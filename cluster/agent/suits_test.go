@@ -40,8 +40,10 @@ func TestAwaitedReturnsOnCancel(t *testing.T) {
 // TestTypeOfNewMachines checks that a new VM gets a machine type that the node's QEMU supports.
 func TestTypeOfNewMachines(t *testing.T) {
 	for said, want := range map[string]string{
-		"q35                  Standard PC (Q35 + ICH9, 2009) (alias of pc-q35-9.2)\npc-q35-7.2           Standard PC (Q35 + ICH9, 2009)": vm.DefaultMachineType,
-		"q35                  RHEL-9.4.0 PC (Q35 + ICH9, 2009) (alias of pc-q35-rhel9.4.0)\npc-q35-rhel9.4.0     RHEL-9.4.0 PC":          "pc-q35-rhel9.4.0",
+		"q35                  Standard PC (Q35 + ICH9, 2009) (alias of pc-q35-9.2)\n" +
+			"pc-q35-7.2           Standard PC (Q35 + ICH9, 2009)": vm.DefaultMachineType,
+		"q35                  RHEL-9.4.0 PC (Q35 + ICH9, 2009) (alias of pc-q35-rhel9.4.0)\n" +
+			"pc-q35-rhel9.4.0     RHEL-9.4.0 PC": "pc-q35-rhel9.4.0",
 	} {
 		qemu := filepath.Join(t.TempDir(), "qemu-kvm")
 		if err := os.WriteFile(qemu, []byte("#!/bin/sh\ncat <<END\nSupported machines are:\n"+said+"\nEND\n"), 0o700); err != nil {

@@ -204,7 +204,8 @@ func (a *Agent) watchTrash() {
 		tends := map[string]bool{} // for each responsive volume: whether this node manages its trash
 		a.DB.View(func(s *pb.State) {
 			for name, v := range s.Volumes {
-				if state := v.Status[a.ID.NodeID].GetState(); cluster.FormatOf(s) >= cluster.TrashFormat && (state == "direct" || state == "redirected") {
+				if state := v.Status[a.ID.NodeID].GetState(); cluster.FormatOf(s) >= cluster.TrashFormat &&
+					(state == "direct" || state == "redirected") {
 					tends[name] = cluster.TendsTrash(s, v, a.ID.NodeID)
 				}
 			}

@@ -29,7 +29,10 @@ func TestAwaitTurn(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		v := &moves{a: a, sourcesChanged: make(chan struct{}, 1), sources: map[string]*outgoingMigration{"sql": {}, "web": {}}, coming: map[string]int64{"old": 2048, "new": 512}}
+		v := &moves{
+			a: a, sourcesChanged: make(chan struct{}, 1), sources: map[string]*outgoingMigration{"sql": {}, "web": {}},
+			coming: map[string]int64{"old": 2048, "new": 512},
+		}
 		state(&pb.Group{Name: "sql", Migration: &pb.Migration{Id: 1}}, &pb.Group{Name: "web", Migration: &pb.Migration{Id: 2}})
 		turns := make(map[string]chan error)
 		for name, id := range map[string]uint64{"sql": 1, "web": 2} {

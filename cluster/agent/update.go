@@ -73,7 +73,9 @@ func (a *Agent) runUpdate(ctx context.Context, act cluster.RunUpdate) error {
 
 // reportCommandResult commits the result of an update's command.
 func (a *Agent) reportCommandResult(ctx context.Context, act cluster.RunUpdate, exit int32, fault string) error {
-	ran := &pb.UpdateRan{Id: act.ID, Node: a.ID.NodeID, Run: act.Run, Exit: exit, Output: a.World.Commands.Output(act.ID, act.Run), Fault: fault}
+	ran := &pb.UpdateRan{
+		Id: act.ID, Node: a.ID.NodeID, Run: act.Run, Exit: exit, Output: a.World.Commands.Output(act.ID, act.Run), Fault: fault,
+	}
 	_, err := a.Propose(ctx, &pb.Command{Kind: &pb.Command_UpdateRan{UpdateRan: ran}})
 	return err
 }

@@ -87,7 +87,8 @@ func NotDirect(volume, state string) error {
 	if state == "direct" {
 		return nil
 	}
-	return rpcerr.Refusedf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node", volume, cmp.Or(state, "not mounted"))
+	return rpcerr.Refusedf("%s is %s on this node now: see `clusterctl csv list`, and run this command on another node",
+		volume, cmp.Or(state, "not mounted"))
 }
 
 // CardsOf returns the networks and emulated hardware that a VM with these settings needs on its node.

@@ -25,7 +25,8 @@ func (a *Agent) useServerWorld() (err error) {
 	a.sizes = newSizes(a)
 	a.Roles.Host, a.Roles.Err = service.Find(opt.RunDir, opt.ServicesDir())
 	a.Host, err = vm.NewHost(vm.Options{
-		RunDir: opt.MachinesDir(), LogDir: opt.MachineLogs, Accel: opt.Accel, Binary: opt.QEMU, Bridges: a.bridge, VLANs: a.vlans, Open: a.Server.openForMachine, Log: a.Log.Named("vm"),
+		RunDir: opt.MachinesDir(), LogDir: opt.MachineLogs, Accel: opt.Accel, Binary: opt.QEMU, Bridges: a.bridge, VLANs: a.vlans,
+		Open: a.Server.openForMachine, Log: a.Log.Named("vm"),
 	})
 	if err != nil {
 		return err
@@ -41,8 +42,9 @@ func (a *Agent) useServerWorld() (err error) {
 		Owner: a.Moves.Owner, Renounce: a.Moves.Renounce, Finished: a.Moves.Finished, Log: a.Log.Named("migration"),
 	})
 	a.World = World{
-		Clock: wallClock{}, Services: a.Roles, Guest: a.guests.observe, Machines: machines{a}, Transfers: transfers{a.Moves}, Commands: commands(opt.UpdatesDir()),
-		Power: func(p *pb.PowerSwitch) PowerSwitch { return SwitchOf(p) }, Backups: a.backupData(),
+		Clock: wallClock{}, Services: a.Roles, Guest: a.guests.observe, Machines: machines{a}, Transfers: transfers{a.Moves},
+		Commands: commands(opt.UpdatesDir()),
+		Power:    func(p *pb.PowerSwitch) PowerSwitch { return SwitchOf(p) }, Backups: a.backupData(),
 	}
 	if a.Server.Replace != nil {
 		a.Server.Replace(&a.World)

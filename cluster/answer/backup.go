@@ -82,7 +82,8 @@ func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 	for _, b := range all {
 		switch {
 		case b.Unscheduled != "":
-			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled), "Data that the VM writes there cannot be restored from a backup.",
+			add(Weak, "backup", b.Machine, cluster.UnscheduledText(b.Machine, b.Unscheduled),
+				"Data that the VM writes there cannot be restored from a backup.",
 				"Add a schedule in "+b.Unscheduled+", or exclude the VM from the other cluster's schedule: clusterctl backup schedule")
 		case b.Overdue != "":
 			late = append(late, b)
@@ -104,7 +105,8 @@ func backupProblems(all []*apipb.BackupStanding, add problemAdder) {
 		} else if len(some) == 1 {
 			subject = who
 		}
-		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed), "Data written since the last restore point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
+		add(Weak, "backup", subject, fmt.Sprintf(text, who)+reason(some[0].Failed),
+			"Data written since the last restore point cannot be restored.", "See clusterctl backup status, and run: clusterctl backup run NAME")
 	}
 	tell(late, "there is no recent backup of %s")
 	tell(failed, "the last backup of %s has failed")
@@ -119,8 +121,10 @@ var outcomes = map[pb.BackupOutcome]string{
 func BackupJobs(s *pb.State, now time.Time) (out []*apipb.BackupJobInfo) {
 	add := func(j *pb.BackupJob, machine, state, reason string) {
 		out = append(out, &apipb.BackupJobInfo{
-			Id: j.Id, Machine: machine, Target: j.Target, Schedule: j.Schedule, State: state, Reason: reason, Node: cluster.NodeName(s, j.Node), Attempts: j.Attempts,
-			QueuedMs: j.QueuedMs, BegunMs: j.BegunMs, EndedMs: j.EndedMs, Point: j.Point.GetId(), Stored: j.Point.GetStored(), Full: j.Point.GetFull(),
+			Id: j.Id, Machine: machine, Target: j.Target, Schedule: j.Schedule, State: state, Reason: reason, Node: cluster.NodeName(s, j.Node),
+			Attempts: j.Attempts,
+			QueuedMs: j.QueuedMs, BegunMs: j.BegunMs, EndedMs: j.EndedMs, Point: j.Point.GetId(), Stored: j.Point.GetStored(),
+			Full: j.Point.GetFull(),
 		})
 	}
 	for _, j := range s.EndedBackups {
@@ -149,5 +153,6 @@ func backupWaits(s *pb.State, g *pb.Group, j *pb.BackupJob) string {
 	if g.Backups.Attempt.GetJob() == j.Id {
 		return cluster.BackupWaits(s, g)
 	}
-	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g), cluster.BackupWaitsForPeer(s, g, j))
+	return cmp.Or(cluster.WaitsFor(s, g.Name, pb.Operation_OPERATION_BACKUP, 0), cluster.BackupWaits(s, g),
+		cluster.BackupWaitsForPeer(s, g, j))
 }

@@ -12,7 +12,8 @@ import (
 func Balance(s *pb.State, load map[uint64]cluster.NodeLoad, now time.Time) *apipb.BalanceInfo {
 	set := s.Cluster.GetBalance()
 	out := &apipb.BalanceInfo{
-		Level: cluster.BalanceLevelOf(set.GetLevel()), Hours: cluster.BalanceHoursOf(set.GetHours()), AfterMs: cluster.BalanceAfter(set).Milliseconds(), Open: cluster.BalanceOpen(set, now),
+		Level: cluster.BalanceLevelOf(set.GetLevel()), Hours: cluster.BalanceHoursOf(set.GetHours()),
+		AfterMs: cluster.BalanceAfter(set).Milliseconds(), Open: cluster.BalanceOpen(set, now),
 	}
 	for _, r := range set.GetRules() {
 		out.Rules = append(out.Rules, cluster.BalanceRuleOf(r))

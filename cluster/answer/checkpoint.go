@@ -59,10 +59,13 @@ func checkpointProblem(g *apipb.GroupInfo, add problemAdder) {
 	see := "clusterctl checkpoint list " + shell.Quote(g.Name)
 	switch {
 	case g.MergeFault != "":
-		add(Weak, "checkpoint", g.Name, "deleted checkpoints of "+g.Name+" cannot be merged: "+g.MergeFault, means, "Fix the cause. The merge is retried every minute: "+see)
+		add(Weak, "checkpoint", g.Name, "deleted checkpoints of "+g.Name+" cannot be merged: "+g.MergeFault, means,
+			"Fix the cause. The merge is retried every minute: "+see)
 	case g.CheckpointBytes > 0:
-		add(Weak, "checkpoint", g.Name, "the checkpoints of "+g.Name+" take more than half the size of its disks", means, "Delete those that you do not need: "+see)
+		add(Weak, "checkpoint", g.Name, "the checkpoints of "+g.Name+" take more than half the size of its disks", means,
+			"Delete those that you do not need: "+see)
 	case g.OldCheckpoint != "":
-		add(Weak, "checkpoint", g.Name, "the checkpoint "+g.OldCheckpoint+" of "+g.Name+" is more than a week old", "Checkpoints take space on the VM's volume and slow its disks down.", "Delete it if you do not need it: "+see)
+		add(Weak, "checkpoint", g.Name, "the checkpoint "+g.OldCheckpoint+" of "+g.Name+" is more than a week old",
+			"Checkpoints take space on the VM's volume and slow its disks down.", "Delete it if you do not need it: "+see)
 	}
 }

@@ -12,7 +12,9 @@ import (
 
 // CPU describes the CPUs of the nodes and the CPU models of the VMs.
 func CPU(s *pb.State) *apipb.ClusterCpuResponse {
-	out := &apipb.ClusterCpuResponse{Model: cluster.CPUModelOf(s), Set: s.Cluster.CpuModel != "", Auto: cluster.IsAutoCPU(s), Models: migration.Models()}
+	out := &apipb.ClusterCpuResponse{
+		Model: cluster.CPUModelOf(s), Set: s.Cluster.CpuModel != "", Auto: cluster.IsAutoCPU(s), Models: migration.Models(),
+	}
 	baseline, err := migration.Baseline(cluster.Processors(s))
 	if out.Baseline = baseline; err != nil {
 		out.WhyNone = err.Error()
@@ -23,7 +25,9 @@ func CPU(s *pb.State) *apipb.ClusterCpuResponse {
 	}
 	for i, n := range cluster.SortedNodes(s) {
 		f := n.GetFacts()
-		c := &apipb.CpuNode{Name: n.Name, Vendor: f.GetCpuVendor(), Family: f.GetCpuFamily(), Processor: f.GetCpuModel(), Accelerator: f.GetAccelerator()}
+		c := &apipb.CpuNode{
+			Name: n.Name, Vendor: f.GetCpuVendor(), Family: f.GetCpuFamily(), Processor: f.GetCpuModel(), Accelerator: f.GetAccelerator(),
+		}
 		c.Most, _ = migration.Baseline(all[i : i+1])
 		c.LacksOf, c.Lacks = migration.LacksOfOthers(all, i)
 		if len(all[i].Models) > 0 {

@@ -117,7 +117,8 @@ func (f *EventFilter) Unknown(s *pb.State) string {
 // After returns the matching events that follow the event with the given ID.
 func (f *EventFilter) After(s *pb.State, id uint64) (out []*apipb.Event) {
 	for _, e := range notify.After(s.Events, id) {
-		if e.AtMs >= f.since && slices.Index(notify.Levels, e.Level) >= f.level && !slices.ContainsFunc(f.about, func(of subject) bool { return !of.matches(e) }) {
+		if e.AtMs >= f.since && slices.Index(notify.Levels, e.Level) >= f.level &&
+			!slices.ContainsFunc(f.about, func(of subject) bool { return !of.matches(e) }) {
 			out = append(out, &apipb.Event{Id: e.Id, AtMs: e.AtMs, Level: e.Level, Kind: e.Kind, Subject: e.Subject, Text: e.Text, By: e.By})
 		}
 	}

@@ -24,7 +24,8 @@ func Failover(s *pb.State, r *pb.FailoverRecord, named cluster.Profile) *apipb.F
 	}
 	for _, g := range r.Groups {
 		out.Groups = append(out.Groups, &apipb.FailoverGroupInfo{
-			Name: g.Name, To: cluster.NodeName(s, g.To), PlacedMs: g.Placed.GetAtMs(), StartingMs: g.Starting.GetAtMs(), OnlineMs: g.Online.GetAtMs(),
+			Name: g.Name, To: cluster.NodeName(s, g.To), PlacedMs: g.Placed.GetAtMs(), StartingMs: g.Starting.GetAtMs(),
+			OnlineMs: g.Online.GetAtMs(),
 			Standing: cluster.FailoverStanding(s, g),
 		})
 	}

@@ -12,12 +12,16 @@ import (
 // password is not secret.
 func secretOption(name string) bool {
 	name = strings.ToLower(name)
-	return !strings.HasSuffix(name, "_script") && slices.ContainsFunc([]string{"passw", "secret", "token", "community", "hexadecimal_kg"}, func(part string) bool { return strings.Contains(name, part) })
+	return !strings.HasSuffix(name, "_script") && slices.ContainsFunc([]string{"passw", "secret", "token", "community", "hexadecimal_kg"},
+		func(part string) bool { return strings.Contains(name, part) })
 }
 
 // Fence describes a node's fence agent, with secrets hidden.
 func Fence(n *pb.Node) *apipb.FenceInfo {
-	f := &apipb.FenceInfo{Node: n.Name, Agent: n.Power.GetAgent(), Always: n.Power.GetAlways(), StayOff: n.Power.GetStayOff(), TimeoutMs: n.Power.GetTimeoutMs(), Options: map[string]string{}}
+	f := &apipb.FenceInfo{
+		Node: n.Name, Agent: n.Power.GetAgent(), Always: n.Power.GetAlways(), StayOff: n.Power.GetStayOff(), TimeoutMs: n.Power.GetTimeoutMs(),
+		Options: map[string]string{},
+	}
 	for name, value := range n.Power.GetOptions() {
 		if secretOption(name) {
 			value = "(hidden)"

@@ -10,7 +10,10 @@ import (
 
 // Network describes a cluster network and which nodes can reach each other over it.
 func Network(s *pb.State, n *pb.Network) *apipb.NetworkInfo {
-	out := &apipb.NetworkInfo{Name: n.Name, Subnet: n.Subnet, Role: cluster.NetworkRoleOf(n.Role), Metric: n.Metric, State: "unavailable", MigrationOrder: n.MigrationOrder}
+	out := &apipb.NetworkInfo{
+		Name: n.Name, Subnet: n.Subnet, Role: cluster.NetworkRoleOf(n.Role), Metric: n.Metric, State: "unavailable",
+		MigrationOrder: n.MigrationOrder,
+	}
 	for _, node := range cluster.SortedNodes(s) {
 		for _, a := range node.Addresses {
 			if a.Network != n.Subnet {

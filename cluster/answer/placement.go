@@ -11,7 +11,9 @@ import (
 // Placement describes the committed capacity of each node, and the node failures that could not be absorbed.
 func Placement(s *pb.State) *apipb.PlacementInfo {
 	p := s.Cluster.GetPlacement()
-	out := &apipb.PlacementInfo{MemoryPercent: cluster.MemoryShare(s), CpuPercent: p.GetCpuPercent(), Reserve: p.GetReserve(), Refuse: p.GetRefuse()}
+	out := &apipb.PlacementInfo{
+		MemoryPercent: cluster.MemoryShare(s), CpuPercent: p.GetCpuPercent(), Reserve: p.GetReserve(), Refuse: p.GetRefuse(),
+	}
 	machines := map[uint64]uint32{}
 	for _, g := range s.Groups {
 		if g.Type == cluster.TypeVM {
@@ -19,7 +21,10 @@ func Placement(s *pb.State) *apipb.PlacementInfo {
 		}
 	}
 	for _, c := range cluster.Candidates(s) {
-		info := &apipb.RoomInfo{Node: c.Name, State: "up", MemoryMib: c.MemoryMiB, MemoryGivenMib: c.CommittedMiB, Cpus: c.CPUs, CpusGiven: c.CommittedCPUs, Machines: machines[c.ID]}
+		info := &apipb.RoomInfo{
+			Node: c.Name, State: "up", MemoryMib: c.MemoryMiB, MemoryGivenMib: c.CommittedMiB, Cpus: c.CPUs, CpusGiven: c.CommittedCPUs,
+			Machines: machines[c.ID],
+		}
 		switch {
 		case !c.Up:
 			info.State = "down"

@@ -40,20 +40,25 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 	}
 	for _, n := range s.Networks {
 		if n.State != "up" && n.State != "" {
-			add(Weak, "network", n.Name, fmt.Sprintf("network %s is %s%s", n.Name, n.State, reason(n.Detail)), "The nodes use another network, if there is one.", "Check cables, switches and firewalls: clusterctl network list")
+			add(Weak, "network", n.Name, fmt.Sprintf("network %s is %s%s", n.Name, n.State, reason(n.Detail)),
+				"The nodes use another network, if there is one.", "Check cables, switches and firewalls: clusterctl network list")
 		}
 	}
 	sanPathProblems(s.SanPaths, add)
 	backupProblems(s.Backups, add)
 	replicaProblems(s, add)
 	for _, x := range s.Shortages {
-		add(Weak, "reserve", "", x.Text, "These VMs would not start after that failure.", "Add memory or nodes, or stop VMs: clusterctl placement show")
+		add(Weak, "reserve", "", x.Text, "These VMs would not start after that failure.",
+			"Add memory or nodes, or stop VMs: clusterctl placement show")
 	}
 	if d := s.Disarmed; d != nil {
-		add(Critical, "disarmed", "", fmt.Sprintf("the cluster is disarmed for another %v%s", (time.Duration(d.LeftMs)*time.Millisecond).Round(time.Second), reason(d.Why)), "Nothing is started, migrated or fenced automatically.", "When the work is done: clusterctl arm")
+		add(Critical, "disarmed", "", fmt.Sprintf("the cluster is disarmed for another %v%s",
+			(time.Duration(d.LeftMs)*time.Millisecond).Round(time.Second), reason(d.Why)), "Nothing is started, migrated or fenced automatically.",
+			"When the work is done: clusterctl arm")
 	}
 	if u := s.Update; u.GetState() == "stopped" {
-		add(Weak, "update", "", "the update has stopped"+reason(u.Why), "The other nodes are not updated.", "Solve the problem, and run: clusterctl update run --resume")
+		add(Weak, "update", "", "the update has stopped"+reason(u.Why), "The other nodes are not updated.",
+			"Solve the problem, and run: clusterctl update run --resume")
 	}
 	slices.SortStableFunc(out, func(a, b *apipb.ProblemInfo) int { return cmp.Compare(a.Severity, b.Severity) }) // error, warning
 	return out
@@ -82,9 +87,12 @@ func quorumProblems(s *apipb.StatusResponse, add problemAdder) {
 		add(Weak, "quorum", "", s.AnsweredBy+" has not reached a leader yet, although "+votes+" are present",
 			"The node has just started, or a leader is being elected. The following may be stale.", "Wait a few seconds, or use another node.")
 	case s.Stale || q.GetState() == "lost":
-		add(Critical, "quorum", "", "there is no quorum: "+votes+fmt.Sprintf(", and %d are needed", q.GetNeeded()), "Nothing can be changed, and VMs stop within seconds. The following may be stale.", "Start the missing nodes, or the SAN with the witness. If they are permanently lost: clusterctl quorum force")
+		add(Critical, "quorum", "", "there is no quorum: "+votes+fmt.Sprintf(", and %d are needed", q.GetNeeded()),
+			"Nothing can be changed, and VMs stop within seconds. The following may be stale.", "Start the missing nodes, "+
+				"or the SAN with the witness. If they are permanently lost: clusterctl quorum force")
 	case q.GetState() == "at-risk":
-		add(Weak, "quorum", "", "one more loss ends the quorum: "+votes, "All VMs would then stop.", "Bring back the missing voters: clusterctl quorum show")
+		add(Weak, "quorum", "", "one more loss ends the quorum: "+votes, "All VMs would then stop.",
+			"Bring back the missing voters: clusterctl quorum show")
 	}
 	if w := q.GetWitness(); w.GetState() == "offline" {
 		add(Weak, "witness", cmp.Or(w.Disk, w.Share), "the witness is offline", "Its vote is missing.",
@@ -103,18 +111,24 @@ func nodeProblem(n *apipb.NodeInfo, add problemAdder) {
 		add(Weak, "node", n.Name, n.Name+" is offline"+why, "Nothing ran there, so nothing has failed.",
 			"Start the node when the work is done. It rejoins automatically.")
 	case "down":
-		add(Critical, "node", n.Name, n.Name+" is down"+why, "Its VMs run on other nodes.", "Repair and start the node. It rejoins automatically.")
+		add(Critical, "node", n.Name, n.Name+" is down"+why, "Its VMs run on other nodes.",
+			"Repair and start the node. It rejoins automatically.")
 	case "fencing":
-		add(Critical, "node", n.Name, n.Name+" is being fenced"+why, "Its VMs start on other nodes as soon as it is certain that the node can no longer write.", "Wait a few seconds. If this persists: clusterctl explain node "+name)
+		add(Critical, "node", n.Name, n.Name+" is being fenced"+why, "Its VMs start on other nodes as soon as it is certain that the node can "+
+			"no longer write.", "Wait a few seconds. If this persists: clusterctl explain node "+name)
 	case "silent":
-		add(Critical, "node", n.Name, n.Name+" does not answer"+why, "No action is taken, because the cluster is disarmed.", "If no maintenance is in progress: clusterctl arm")
+		add(Critical, "node", n.Name, n.Name+" does not answer"+why, "No action is taken, because the cluster is disarmed.",
+			"If no maintenance is in progress: clusterctl arm")
 	case "unmonitored":
-		add(Weak, "node", n.Name, "clusterd does not answer on "+n.Name+why, "Its VMs keep running, but are not restarted if they fail.", "On "+n.Name+": systemctl status clusterd")
+		add(Weak, "node", n.Name, "clusterd does not answer on "+n.Name+why, "Its VMs keep running, but are not restarted if they fail.",
+			"On "+n.Name+": systemctl status clusterd")
 	case "quarantined":
-		add(Weak, "node", n.Name, n.Name+" is quarantined"+why, "It gets only groups that no other node can run.", "Repair it, and run: clusterctl node quarantine clear "+name)
+		add(Weak, "node", n.Name, n.Name+" is quarantined"+why, "It gets only groups that no other node can run.",
+			"Repair it, and run: clusterctl node quarantine clear "+name)
 	}
 	if isRelease(n.KeeperVersion) && isRelease(n.Version) && n.KeeperVersion != n.Version && n.State == "up" {
-		add(Weak, "version", n.Name, fmt.Sprintf("noded on %s still has version %s, and clusterd has %s", n.Name, n.KeeperVersion, n.Version), "Features that need the new noded do not work on this node yet.",
+		add(Weak, "version", n.Name, fmt.Sprintf("noded on %s still has version %s, and clusterd has %s", n.Name, n.KeeperVersion, n.Version),
+			"Features that need the new noded do not work on this node yet.",
 			"When you can, run on "+n.Name+", which drains and resumes it: systemctl restart noded")
 	}
 	if n.DiskFault != "" {
@@ -123,7 +137,8 @@ func nodeProblem(n *apipb.NodeInfo, add problemAdder) {
 			"Free space on the disk, or repair it. The node recovers automatically.")
 	}
 	if w := n.Watchdog; w.GetFault() != "" {
-		add(Weak, "watchdog", n.Name, "the watchdog of "+n.Name+" does not run: "+w.Fault, "If noded hangs there, nothing resets the node.", "See clusterctl node show "+name)
+		add(Weak, "watchdog", n.Name, "the watchdog of "+n.Name+" does not run: "+w.Fault, "If noded hangs there, nothing resets the node.",
+			"See clusterctl node show "+name)
 	}
 }
 
@@ -157,10 +172,12 @@ func volumeProblems(v *apipb.VolumeInfo, add problemAdder) {
 		}
 	}
 	if len(redirected) > 0 {
-		add(Weak, "path", v.Name, fmt.Sprintf("%s has no path to the LUN of %s", strings.Join(redirected, " and "), v.Name), "Data goes through another node, which is slower.", "Check cables and switches of the SAN: "+show)
+		add(Weak, "path", v.Name, fmt.Sprintf("%s has no path to the LUN of %s", strings.Join(redirected, " and "), v.Name),
+			"Data goes through another node, which is slower.", "Check cables and switches of the SAN: "+show)
 	}
 	if v.Size > 0 && v.State == "online" && v.Used*100 >= v.Size*fullPercent {
-		add(Weak, "space", v.Name, fmt.Sprintf("%s is %d %% full", v.Name, v.Used*100/v.Size), "VMs whose disks grow are paused when the volume is full.", "Delete or move something, or make the LUN larger and run: clusterctl csv grow "+shell.Quote(v.Name))
+		add(Weak, "space", v.Name, fmt.Sprintf("%s is %d %% full", v.Name, v.Used*100/v.Size), "VMs whose disks grow are paused when the "+
+			"volume is full.", "Delete or move something, or make the LUN larger and run: clusterctl csv grow "+shell.Quote(v.Name))
 	}
 }
 
@@ -177,7 +194,8 @@ func groupProblem(g *apipb.GroupInfo, add problemAdder) {
 	why := reason(g.Detail)
 	switch {
 	case g.State == "failed":
-		add(Critical, noun, g.Name, g.Name+" has failed"+why, "The start is retried after a few seconds, and then on another node.", "If this persists: "+see)
+		add(Critical, noun, g.Name, g.Name+" has failed"+why, "The start is retried after a few seconds, and then on another node.",
+			"If this persists: "+see)
 	case g.State == "paused":
 		add(Critical, noun, g.Name, g.Name+" is paused"+why, "It is suspended, and no data is lost.", "It resumes when its storage is back: "+see)
 	case g.State == "pending" || g.Desired == "started" && g.State == "offline":

@@ -15,7 +15,9 @@ import (
 
 // Peer describes a cluster at another site.
 func Peer(s *pb.State, p *pb.Peer) *apipb.PeerInfo {
-	out := &apipb.PeerInfo{Name: p.Name, Addresses: p.Addresses, Volume: p.Volume, Bandwidth: p.Bandwidth, Silent: p.Silent, SilentMs: p.SilentMs}
+	out := &apipb.PeerInfo{
+		Name: p.Name, Addresses: p.Addresses, Volume: p.Volume, Bandwidth: p.Bandwidth, Silent: p.Silent, SilentMs: p.SilentMs,
+	}
 	for _, r := range s.Replicas {
 		switch {
 		case r.Peer != p.Name:
@@ -75,22 +77,29 @@ func Replicas(s *pb.State, now time.Time) (out []*apipb.ReplicaInfo) {
 func replicaProblems(s *apipb.StatusResponse, add problemAdder) {
 	for _, p := range s.Peers {
 		if p.Unconfirmed {
-			add(Critical, "peer", p.Name, "this cluster was down, and "+p.Name+" has not confirmed whether it has taken over any VMs"+reason(p.Silent),
-				"VMs that are replicated to this peer do not start.", "Repair the link. If you know that the peer runs none of them: clusterctl replica peer confirm "+shell.Quote(p.Name))
+			add(Critical, "peer", p.Name,
+				"this cluster was down, and "+p.Name+" has not confirmed whether it has taken over any VMs"+reason(p.Silent),
+				"VMs that are replicated to this peer do not start.", "Repair the link. If you know that the peer runs none of them: "+
+					"clusterctl replica peer confirm "+shell.Quote(p.Name))
 		} else if p.Silent != "" {
-			add(Weak, "peer", p.Name, "the peer "+p.Name+" cannot be reached"+reason(p.Silent), "Replicas fall behind. VMs keep running.", "Check the link and the other cluster: clusterctl replica peer list")
+			add(Weak, "peer", p.Name, "the peer "+p.Name+" cannot be reached"+reason(p.Silent), "Replicas fall behind. VMs keep running.",
+				"Check the link and the other cluster: clusterctl replica peer list")
 		}
 	}
 	for _, r := range s.Replicas {
 		name := shell.Quote(r.Machine)
 		switch r.State {
 		case "conflict":
-			add(Critical, "replica", r.Machine, r.Machine+" was failed over in both clusters", "The VM may be running twice, and is not replicated.", "In the cluster whose data you want to keep: clusterctl replica failover "+name+" --force")
+			add(Critical, "replica", r.Machine, r.Machine+" was failed over in both clusters", "The VM may be running twice, "+
+				"and is not replicated.", "In the cluster whose data you want to keep: clusterctl replica failover "+name+" --force")
 		case "leaving":
-			add(Weak, "replica", r.Machine, r.Machine+" is being handed over to "+r.Peer, "The VM is stopped, and does not start here.", "If this persists, repeat the failover there, or keep the VM here: clusterctl replica enable "+name)
+			add(Weak, "replica", r.Machine, r.Machine+" is being handed over to "+r.Peer, "The VM is stopped, and does not start here.",
+				"If this persists, repeat the failover there, or keep the VM here: clusterctl replica enable "+name)
 		case "late":
-			add(Weak, "replica", r.Machine, fmt.Sprintf("the replica of %s is %v behind%s", r.Machine, (time.Duration(r.LagMs)*time.Millisecond).Round(time.Second), reason(r.Detail)),
-				"A forced failover would lose the data written in that time.", "Check the link, and the volume at the other site: clusterctl replica list")
+			add(Weak, "replica", r.Machine, fmt.Sprintf("the replica of %s is %v behind%s",
+				r.Machine, (time.Duration(r.LagMs)*time.Millisecond).Round(time.Second), reason(r.Detail)),
+				"A forced failover would lose the data written in that time.", "Check the link, and the volume at the other site: "+
+					"clusterctl replica list")
 		}
 	}
 }

@@ -18,7 +18,9 @@ func SanPaths(s *pb.State) (out []*apipb.SanPathInfo) {
 		n, from := s.Nodes[id], len(out)
 		for _, p := range n.Facts.GetSanPaths() {
 			if d := s.Disks[p.Lun]; d != nil && n.State == pb.NodeState_NODE_STATE_UP {
-				out = append(out, &apipb.SanPathInfo{Node: n.Name, Disk: d.Name, Portal: p.Portal, State: p.State, Access: p.Access, LatencyUs: p.LatencyUs, Reason: p.Reason})
+				out = append(out, &apipb.SanPathInfo{
+					Node: n.Name, Disk: d.Name, Portal: p.Portal, State: p.State, Access: p.Access, LatencyUs: p.LatencyUs, Reason: p.Reason,
+				})
 			}
 		}
 		slices.SortStableFunc(out[from:], func(a, b *apipb.SanPathInfo) int {

@@ -47,8 +47,10 @@ func withoutDuration(reason string) string {
 // Node describes a node for operators.
 func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	out := &apipb.NodeInfo{
-		Id: n.Id, Name: n.Name, Epoch: n.Epoch, Vote: vote, Version: n.Facts.GetVersion(), KeeperVersion: n.Facts.GetKeeperVersion(), Accelerator: n.Facts.GetAccelerator(),
-		AcceleratorNote: n.Facts.GetAcceleratorNote(), MemoryMib: n.Facts.GetMemoryMib(), Cpus: n.Facts.GetCpus(), CpuModel: n.Facts.GetCpuModel(), Site: n.Site, Classes: n.Classes,
+		Id: n.Id, Name: n.Name, Epoch: n.Epoch, Vote: vote, Version: n.Facts.GetVersion(), KeeperVersion: n.Facts.GetKeeperVersion(),
+		Accelerator:     n.Facts.GetAccelerator(),
+		AcceleratorNote: n.Facts.GetAcceleratorNote(), MemoryMib: n.Facts.GetMemoryMib(), Cpus: n.Facts.GetCpus(),
+		CpuModel: n.Facts.GetCpuModel(), Site: n.Site, Classes: n.Classes,
 		Format: cluster.FormatOfNode(n), DiskFault: n.DiskFault,
 	}
 	switch {
@@ -66,7 +68,9 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 	}
 	if w := n.Facts.GetWatchdog(); w != nil {
 		p, err := cluster.ProfileOf(s)
-		out.Watchdog = &apipb.WatchdogInfo{Device: w.Device, TimeoutMs: w.TimeoutMs, Fault: w.Fault, Late: err == nil && w.TimeoutMs >= p.Lease.Milliseconds()}
+		out.Watchdog = &apipb.WatchdogInfo{
+			Device: w.Device, TimeoutMs: w.TimeoutMs, Fault: w.Fault, Late: err == nil && w.TimeoutMs >= p.Lease.Milliseconds(),
+		}
 	}
 	out.Reason = withoutDuration(n.Fence.GetReason())
 	if _, without := cluster.FencedWhereReached(s, n); len(without) > 0 {
@@ -161,7 +165,9 @@ func DirectoryState(s *pb.State, v *pb.Volume) string {
 }
 
 func volumeOnNode(node string, st *pb.VolumeStatus) *apipb.VolumeOnNode {
-	out := &apipb.VolumeOnNode{Node: node, State: st.State, Reason: st.Reason, LastPauseMs: st.Pauses.GetLastMs(), LongestPauseMs: st.Pauses.GetLongestMs()}
+	out := &apipb.VolumeOnNode{
+		Node: node, State: st.State, Reason: st.Reason, LastPauseMs: st.Pauses.GetLastMs(), LongestPauseMs: st.Pauses.GetLongestMs(),
+	}
 	for i, n := range st.Pauses.GetCounts() {
 		c := &apipb.PauseCount{Count: n}
 		if i < len(csv.PauseBounds) {
@@ -181,7 +187,9 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 		NextMemoryMib: g.Next.GetMemoryMib(), NextCpus: g.Next.GetCpus(),
 	}
 	if g.Status.GetState() == pb.GroupState_GROUP_STATE_OFFLINE {
-		out.Ended = map[pb.Ending]string{pb.Ending_ENDING_GUEST: "guest", pb.Ending_ENDING_ASKED: "asked", pb.Ending_ENDING_LATE: "late"}[g.Status.Ending]
+		out.Ended = map[pb.Ending]string{
+			pb.Ending_ENDING_GUEST: "guest", pb.Ending_ENDING_ASKED: "asked", pb.Ending_ENDING_LATE: "late",
+		}[g.Status.Ending]
 	}
 	if g.Desire == pb.Desire_DESIRE_STARTED {
 		out.Desired = "started"
@@ -192,7 +200,8 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	case g.Status.GetEpoch() != g.Epoch && g.Desire == pb.Desire_DESIRE_STARTED:
 		out.State = "pending"
 	}
-	if held := cluster.StartHeld(s, g); held != "" && out.Desired == "started" && (out.State == "offline" || out.State == "failed" || out.State == "pending") {
+	if held := cluster.StartHeld(s, g); held != "" && out.Desired == "started" &&
+		(out.State == "offline" || out.State == "failed" || out.State == "pending") {
 		out.Detail = strings.TrimPrefix(out.Detail+"; not started: "+held, "; ")
 	}
 	if g.Migration != nil {

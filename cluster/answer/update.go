@@ -25,9 +25,15 @@ func Update(s *pb.State) *apipb.UpdateInfo {
 	if u == nil {
 		return &apipb.UpdateInfo{}
 	}
-	out := &apipb.UpdateInfo{Id: u.Id, State: enumWord(updateStates, int32(u.State)), Why: u.Why, Waits: cluster.UpdateWaits(s), Command: u.Command, SinceMs: u.SinceMs, EndedMs: u.EndedMs}
+	out := &apipb.UpdateInfo{
+		Id: u.Id, State: enumWord(updateStates, int32(u.State)), Why: u.Why, Waits: cluster.UpdateWaits(s), Command: u.Command,
+		SinceMs: u.SinceMs, EndedMs: u.EndedMs,
+	}
 	for _, n := range u.Nodes {
-		out.Nodes = append(out.Nodes, &apipb.UpdateNodeInfo{Node: cluster.NodeName(s, n.Node), Step: enumWord(updateSteps, int32(n.Step)), SinceMs: n.SinceMs, Runs: n.Runs, Exit: n.Exit, Output: n.Output})
+		out.Nodes = append(out.Nodes, &apipb.UpdateNodeInfo{
+			Node: cluster.NodeName(s, n.Node), Step: enumWord(updateSteps, int32(n.Step)), SinceMs: n.SinceMs, Runs: n.Runs, Exit: n.Exit,
+			Output: n.Output,
+		})
 	}
 	return out
 }

@@ -16,7 +16,9 @@ const (
 )
 
 // WatchActs maps the values of --watch-action to the actions for an unhealthy VM.
-var WatchActs = map[string]pb.WatchAct{"event": pb.WatchAct_WATCH_ACT_EVENT, "reset": pb.WatchAct_WATCH_ACT_RESET, "move": pb.WatchAct_WATCH_ACT_MOVE}
+var WatchActs = map[string]pb.WatchAct{
+	"event": pb.WatchAct_WATCH_ACT_EVENT, "reset": pb.WatchAct_WATCH_ACT_RESET, "move": pb.WatchAct_WATCH_ACT_MOVE,
+}
 
 // Over sets *what to *by, unless by is nil.
 func Over[T any](what, by *T) {

@@ -8,7 +8,8 @@ import (
 
 func TestAddressOfTheClusterAsPeopleWriteIt(t *testing.T) {
 	for text, want := range map[string]string{
-		"192.168.100.200": "192.168.100.200", " 192.168.100.200/24": "192.168.100.200", "2001:DB8:0::200": "2001:db8::200", "[2001:db8::200]": "2001:db8::200", "::ffff:192.168.100.200": "192.168.100.200",
+		"192.168.100.200": "192.168.100.200", " 192.168.100.200/24": "192.168.100.200", "2001:DB8:0::200": "2001:db8::200",
+		"[2001:db8::200]": "2001:db8::200", "::ffff:192.168.100.200": "192.168.100.200",
 	} {
 		if got, err := readAddress(text); err != nil || got != want {
 			t.Errorf("%q is %q, %v, want %q", text, got, err, want)

@@ -91,7 +91,9 @@ func balanceIn(r *apipb.BalanceSetRequest) (*pb.BalanceSet, error) {
 }
 
 // BalanceRun implements the service.
-func (h *API) BalanceRun(ctx context.Context, r *connect.Request[apipb.BalanceRunRequest]) (*connect.Response[apipb.BalanceRunResponse], error) {
+func (h *API) BalanceRun(
+	ctx context.Context, r *connect.Request[apipb.BalanceRunRequest],
+) (*connect.Response[apipb.BalanceRunResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -117,7 +119,9 @@ func (h *API) BalanceRun(ctx context.Context, r *connect.Request[apipb.BalanceRu
 }
 
 // BalanceTest implements the service.
-func (h *API) BalanceTest(_ context.Context, r *connect.Request[apipb.BalanceTestRequest]) (*connect.Response[apipb.BalanceTestResponse], error) {
+func (h *API) BalanceTest(
+	_ context.Context, r *connect.Request[apipb.BalanceTestRequest],
+) (*connect.Response[apipb.BalanceTestResponse], error) {
 	set, err := balanceIn(r.Msg.Settings)
 	if err != nil {
 		return nil, err

@@ -104,7 +104,8 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
 		case !saved || r.GetSet() != nil:
 		default:
-			err = fmt.Errorf("%s is saved, and will resume with its current devices: start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
+			err = fmt.Errorf("%s is saved, and will resume with its current devices: "+
+				"start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))
 		}
 	})
 	if err != nil {

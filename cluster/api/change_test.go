@@ -49,8 +49,13 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []*apipb.VmChangeRequest{
-		{Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{MemoryMib: proto.Int64(96), OnShutdown: proto.String("Stay Off"), StopTimeoutMs: proto.Int64(90_000)}}},
-		addDisk(&apipb.VmDiskAdd{Size: 1<<30 + 1}), addDisk(&apipb.VmDiskAdd{Path: "old.raw", Bus: "SATA"}), addDisk(&apipb.VmDiskAdd{Size: 1 << 20}),
+		{
+			Change: &apipb.VmChangeRequest_Set{
+				Set: &apipb.VmSet{MemoryMib: proto.Int64(96), OnShutdown: proto.String("Stay Off"), StopTimeoutMs: proto.Int64(90_000)},
+			},
+		},
+		addDisk(&apipb.VmDiskAdd{Size: 1<<30 + 1}), addDisk(&apipb.VmDiskAdd{Path: "old.raw", Bus: "SATA"}),
+		addDisk(&apipb.VmDiskAdd{Size: 1 << 20}),
 		{Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: &apipb.VmDiskGrow{Disk: "Disk0", Size: 2 << 20}}},
 		{Change: &apipb.VmChangeRequest_SetDisk{SetDisk: &apipb.VmDiskSet{Disk: "disk0", Bus: "scsi"}}},
 		{Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: &apipb.VmDiskRemove{Disk: "disk2.raw", Delete: true}}},
@@ -64,7 +69,9 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []*apipb.VmDiskInfo{
-		{Path: "disk0.raw", Format: "raw", Size: 2 << 20, Bus: "scsi"}, {Path: "disk1.raw", Format: "raw", Size: 1<<30 + 4096, Bus: "virtio"}, {Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata"},
+		{Path: "disk0.raw", Format: "raw", Size: 2 << 20, Bus: "scsi"},
+		{Path: "disk1.raw", Format: "raw", Size: 1<<30 + 4096, Bus: "virtio"},
+		{Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata"},
 	}
 	if !proto.Equal(&apipb.VmShowResponse{Disks: res.Msg.Disks}, &apipb.VmShowResponse{Disks: want}) {
 		t.Errorf("VmShow returned the wrong disks: %v", res.Msg.Disks)
@@ -88,7 +95,8 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 // remedy.
 func TestRefusedChangeChangesNothing(t *testing.T) {
 	r := newMediaRig(t)
-	if _, err := vm.Create(t.Context(), filepath.Join(r.storage, "Volume2"), vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}}); err != nil {
+	if _, err := vm.Create(t.Context(), filepath.Join(r.storage, "Volume2"),
+		vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}}); err != nil {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(r.storage, "Volume2/web")
@@ -111,16 +119,21 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 	for _, path := range []string{r.secret, "../other/disk0.raw", "web.yaml", ".hidden", "saved-1.state", "link.raw", "none.raw", "."} {
 		refused(addDisk(&apipb.VmDiskAdd{Path: path}), connect.CodeFailedPrecondition, "cannot be changed like this")
 	}
-	refused(&apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: &apipb.VmDiskGrow{Disk: "disk0", Size: 4096}}}, connect.CodeFailedPrecondition, "cannot shrink")
+	refused(&apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: &apipb.VmDiskGrow{Disk: "disk0", Size: 4096}}},
+		connect.CodeFailedPrecondition, "cannot shrink")
 	after, err := os.ReadDir(folder)
 	if err != nil || len(after) != len(before) {
 		t.Errorf("there is %v now, %v", after, err)
 	}
 	r.state(func(s *pb.State) {
-		s.Groups = map[string]*pb.Group{"web": {Name: "web", Type: cluster.TypeVM, Owner: 1, Volume: "Volume2", Folder: "web", Saved: &pb.SavedState{}}}
+		s.Groups = map[string]*pb.Group{
+			"web": {Name: "web", Type: cluster.TypeVM, Owner: 1, Volume: "Volume2", Folder: "web", Saved: &pb.SavedState{}},
+		}
 	})
 	refused(addDisk(&apipb.VmDiskAdd{Size: 1 << 30}), connect.CodeFailedPrecondition, "discard-state web")
-	if res, err := r.change(t, &apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Cpus: proto.Int32(2)}}}); err != nil || !res.Saved || len(res.Waits) != 1 {
+	if res, err := r.change(t, &apipb.VmChangeRequest{
+		Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Cpus: proto.Int32(2)}},
+	}); err != nil || !res.Saved || len(res.Waits) != 1 {
 		t.Errorf("changing a saved VM = %v, %v; want one pending change", res, err)
 	}
 }
@@ -154,10 +167,13 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 	if err := mc.Close(); err != nil { // the monitor serves only one client
 		t.Fatal(err)
 	}
-	if res, err := r.change(t, addDisk(&apipb.VmDiskAdd{Size: 1 << 20})); err != nil || !res.Running || len(res.Waits) != 0 || res.Device != "disk1.raw" {
+	if res, err := r.change(t, addDisk(&apipb.VmDiskAdd{Size: 1 << 20})); err != nil || !res.Running || len(res.Waits) != 0 ||
+		res.Device != "disk1.raw" {
 		t.Errorf("a disk: %v, %v", res, err)
 	}
-	if res, err := r.change(t, &apipb.VmChangeRequest{Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{MemoryMib: proto.Int64(96)}}}); err != nil || len(res.Waits) != 1 {
+	if res, err := r.change(t, &apipb.VmChangeRequest{
+		Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{MemoryMib: proto.Int64(96)}},
+	}); err != nil || len(res.Waits) != 1 {
 		t.Errorf("memory: %v, %v", res, err)
 	}
 	res, err := r.root.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))

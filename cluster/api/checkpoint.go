@@ -23,24 +23,32 @@ func byMember[T any](h *API, answer func(*member.Member) (*T, error)) (*connect.
 }
 
 // CheckpointList implements the service.
-func (h *API) CheckpointList(ctx context.Context, r *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {
+func (h *API) CheckpointList(
+	ctx context.Context, r *connect.Request[apipb.CheckpointListRequest],
+) (*connect.Response[apipb.CheckpointListResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.CheckpointListResponse, error) {
 		return m.ListCheckpoints(ctx, r.Msg.Name, !askedByNode(ctx))
 	})
 }
 
 // CheckpointCreate implements the service.
-func (h *API) CheckpointCreate(ctx context.Context, r *connect.Request[apipb.CheckpointCreateRequest]) (*connect.Response[apipb.CheckpointInfo], error) {
+func (h *API) CheckpointCreate(
+	ctx context.Context, r *connect.Request[apipb.CheckpointCreateRequest],
+) (*connect.Response[apipb.CheckpointInfo], error) {
 	return byMember(h, func(m *member.Member) (*apipb.CheckpointInfo, error) { return m.CreateCheckpoint(ctx, r.Msg) })
 }
 
 // CheckpointRevert implements the service.
-func (h *API) CheckpointRevert(ctx context.Context, r *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
+func (h *API) CheckpointRevert(
+	ctx context.Context, r *connect.Request[apipb.CheckpointRevertRequest],
+) (*connect.Response[apipb.CheckpointRevertResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.CheckpointRevertResponse, error) { return m.RevertCheckpoint(ctx, r.Msg) })
 }
 
 // CheckpointDelete implements the service.
-func (h *API) CheckpointDelete(ctx context.Context, r *connect.Request[apipb.CheckpointDeleteRequest]) (*connect.Response[apipb.CheckpointDeleteResponse], error) {
+func (h *API) CheckpointDelete(
+	ctx context.Context, r *connect.Request[apipb.CheckpointDeleteRequest],
+) (*connect.Response[apipb.CheckpointDeleteResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.CheckpointDeleteResponse, error) {
 		had := m.CheckpointsNow(ctx, r.Msg.Name)
 		names, err := m.DeleteCheckpoints(ctx, r.Msg)

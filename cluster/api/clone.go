@@ -102,7 +102,9 @@ func (h *API) offMachine(ctx context.Context, m *member.Member, name string, may
 
 // VmTemplate implements the service. A template is removed from the cluster: it is never started, and is not
 // considered a VM.
-func (h *API) VmTemplate(ctx context.Context, r *connect.Request[apipb.VmTemplateRequest]) (*connect.Response[apipb.VmTemplateResponse], error) {
+func (h *API) VmTemplate(
+	ctx context.Context, r *connect.Request[apipb.VmTemplateRequest],
+) (*connect.Response[apipb.VmTemplateResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -133,7 +135,9 @@ func (h *API) templateFolder(ctx context.Context, m *member.Member, name string)
 	return m.Folder(volume, name), nil
 }
 
-func (h *API) setTemplate(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmTemplateRequest]) (*apipb.VmTemplateResponse, error) {
+func (h *API) setTemplate(
+	ctx context.Context, m *member.Member, r *connect.Request[apipb.VmTemplateRequest],
+) (*apipb.VmTemplateResponse, error) {
 	folder, err := h.templateFolder(ctx, m, r.Msg.Name)
 	if err == nil {
 		ctx, err = m.Claims.Commit(ctx)

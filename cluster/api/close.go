@@ -14,13 +14,19 @@ import (
 )
 
 // CsvMaintenance implements the service.
-func (h *API) CsvMaintenance(ctx context.Context, r *connect.Request[apipb.CsvMaintenanceRequest]) (*connect.Response[apipb.CsvMaintenanceResponse], error) {
+func (h *API) CsvMaintenance(
+	ctx context.Context, r *connect.Request[apipb.CsvMaintenanceRequest],
+) (*connect.Response[apipb.CsvMaintenanceResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
 	name := r.Msg.Volume
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: name, On: r.Msg.On, Stop: r.Msg.Stop, Save: r.Msg.Save}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VolumeMaintenance{
+			VolumeMaintenance: &pb.VolumeMaintenance{Name: name, On: r.Msg.On, Stop: r.Msg.Stop, Save: r.Msg.Save},
+		},
+	}); err != nil {
 		return nil, err
 	}
 	if r.Msg.On {
@@ -32,7 +38,8 @@ func (h *API) CsvMaintenance(ctx context.Context, r *connect.Request[apipb.CsvMa
 		}, r.Msg.Save)
 		if why := m.NotSavedFor(name); err != nil && why != "" {
 			_, off := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeMaintenance{VolumeMaintenance: &pb.VolumeMaintenance{Name: name}}})
-			return nil, connect.NewError(connect.CodeFailedPrecondition, errors.Join(fmt.Errorf("%s; the maintenance of %s is cancelled", why, name), off))
+			return nil, connect.NewError(connect.CodeFailedPrecondition,
+				errors.Join(fmt.Errorf("%s; the maintenance of %s is cancelled", why, name), off))
 		}
 	} else {
 		err = m.UntilMounted(ctx, name)
@@ -54,7 +61,9 @@ func (h *API) CsvSet(ctx context.Context, r *connect.Request[apipb.CsvSetRequest
 	if err != nil {
 		return nil, err
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: r.Msg.Volume, WarnAt: r.Msg.WarnAt}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: r.Msg.Volume, WarnAt: r.Msg.WarnAt}},
+	}); err != nil {
 		return nil, err
 	}
 	s := m.DB.Clone()
@@ -66,7 +75,9 @@ func (h *API) CsvSet(ctx context.Context, r *connect.Request[apipb.CsvSetRequest
 }
 
 // CsvRemove implements the service.
-func (h *API) CsvRemove(ctx context.Context, r *connect.Request[apipb.CsvRemoveRequest]) (*connect.Response[apipb.CsvRemoveResponse], error) {
+func (h *API) CsvRemove(
+	ctx context.Context, r *connect.Request[apipb.CsvRemoveRequest],
+) (*connect.Response[apipb.CsvRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -23,7 +23,8 @@ func TestMachineWithCloudInit(t *testing.T) {
 	}
 	for name, iso := range map[string]string{"web1": "", "web2": "install.iso"} {
 		res, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
-			Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso, CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n")},
+			Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso,
+			CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n")},
 		}))
 		if err != nil || !res.Msg.CloudInit {
 			t.Fatalf("VmCreate = %v, %v; want a VM with cloud-init", res, err)

@@ -46,7 +46,8 @@ func (h *API) NodeAdd(ctx context.Context, r *connect.Request[apipb.NodeAddReque
 		return err
 	}
 	if len(others) == 0 {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("all named servers are already nodes of this cluster: see `clusterctl node list`. If one was reinstalled, evict it with `clusterctl node evict`, and then add it"))
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("all named servers are already nodes of this cluster: "+
+			"see `clusterctl node list`. If one was reinstalled, evict it with `clusterctl node evict`, and then add it"))
 	}
 	var portals []string
 	m.DB.View(func(s *pb.State) { portals = append(portals, s.Portals...) })
@@ -91,7 +92,9 @@ func (h *API) NodeSet(ctx context.Context, r *connect.Request[apipb.NodeSetReque
 		}
 	}
 	if r.Msg.Classes != nil {
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeClassify{NodeClassify: &pb.NodeClassify{Node: id, Classes: r.Msg.Classes.Names}}}); err != nil {
+		if _, err := m.Propose(ctx, &pb.Command{
+			Kind: &pb.Command_NodeClassify{NodeClassify: &pb.NodeClassify{Node: id, Classes: r.Msg.Classes.Names}},
+		}); err != nil {
 			return nil, err
 		}
 	}
@@ -102,7 +105,9 @@ func (h *API) NodeSet(ctx context.Context, r *connect.Request[apipb.NodeSetReque
 const removeTimeout = 90 * time.Second
 
 // NodeRemove implements the service. It removes the node that serves the request, or evicts another.
-func (h *API) NodeRemove(ctx context.Context, r *connect.Request[apipb.NodeRemoveRequest]) (*connect.Response[apipb.NodeRemoveResponse], error) {
+func (h *API) NodeRemove(
+	ctx context.Context, r *connect.Request[apipb.NodeRemoveRequest],
+) (*connect.Response[apipb.NodeRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -156,7 +161,9 @@ func checkHandOver(ctx context.Context, m *member.Member, node uint64) (err erro
 }
 
 // QuorumSet implements the service.
-func (h *API) QuorumSet(ctx context.Context, r *connect.Request[apipb.QuorumSetRequest]) (*connect.Response[apipb.QuorumSetResponse], error) {
+func (h *API) QuorumSet(
+	ctx context.Context, r *connect.Request[apipb.QuorumSetRequest],
+) (*connect.Response[apipb.QuorumSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -164,11 +171,14 @@ func (h *API) QuorumSet(ctx context.Context, r *connect.Request[apipb.QuorumSetR
 	if err := m.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force}, "requested by an administrator"); err != nil {
+	if err := m.SetQuorum(ctx, member.WitnessWish{Mode: r.Msg.Mode, Disk: r.Msg.Witness, Share: r.Msg.Share, Force: r.Msg.Force},
+		"requested by an administrator"); err != nil {
 		return nil, err
 	}
 	q := m.QuorumInfo(m.DB.Clone())
-	return connect.NewResponse(&apipb.QuorumSetResponse{Quorum: q, Text: fmt.Sprintf("quorum is %s, %d of %d votes are needed", q.Mode, q.Needed, q.Total)}), nil
+	return connect.NewResponse(&apipb.QuorumSetResponse{
+		Quorum: q, Text: fmt.Sprintf("quorum is %s, %d of %d votes are needed", q.Mode, q.Needed, q.Total),
+	}), nil
 }
 
 // DiskAdd implements the service.

@@ -19,7 +19,9 @@ import (
 const logPiece = 1 << 20
 
 // LogCollect implements the service.
-func (h *API) LogCollect(ctx context.Context, r *connect.Request[apipb.LogCollectRequest], out *connect.ServerStream[apipb.LogPiece]) error {
+func (h *API) LogCollect(
+	ctx context.Context, r *connect.Request[apipb.LogCollectRequest], out *connect.ServerStream[apipb.LogPiece],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err
@@ -51,7 +53,9 @@ func (h *API) LogCollect(ctx context.Context, r *connect.Request[apipb.LogCollec
 }
 
 // collectFrom relays the logs of another node.
-func collectFrom(ctx context.Context, m *member.Member, id uint64, r *apipb.LogCollectRequest, out *connect.ServerStream[apipb.LogPiece]) error {
+func collectFrom(
+	ctx context.Context, m *member.Member, id uint64, r *apipb.LogCollectRequest, out *connect.ServerStream[apipb.LogPiece],
+) error {
 	c, done, err := m.ClusterOf(id)
 	if err != nil {
 		return err

@@ -17,7 +17,9 @@ import (
 )
 
 // ClusterSet implements the service.
-func (h *API) ClusterSet(ctx context.Context, r *connect.Request[apipb.ClusterSetRequest]) (*connect.Response[apipb.ClusterSetResponse], error) {
+func (h *API) ClusterSet(
+	ctx context.Context, r *connect.Request[apipb.ClusterSetRequest],
+) (*connect.Response[apipb.ClusterSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -77,7 +79,9 @@ func (h *API) setAddress(ctx context.Context, m *member.Member, ip string) error
 }
 
 // ClusterUpgrade implements the service.
-func (h *API) ClusterUpgrade(ctx context.Context, _ *connect.Request[apipb.ClusterUpgradeRequest]) (*connect.Response[apipb.ClusterUpgradeResponse], error) {
+func (h *API) ClusterUpgrade(
+	ctx context.Context, _ *connect.Request[apipb.ClusterUpgradeRequest],
+) (*connect.Response[apipb.ClusterUpgradeResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -93,11 +97,14 @@ func (h *API) ClusterUpgrade(ctx context.Context, _ *connect.Request[apipb.Clust
 	})
 	switch {
 	case res.To > res.From:
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: res.To}}}); err != nil {
+		if _, err := m.Propose(ctx, &pb.Command{
+			Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: res.To}},
+		}); err != nil {
 			return nil, err
 		}
 	case len(waits) > 0:
-		return nil, rpcerr.Refusedf("the database stays at format %d: %s; upgrade those nodes, then retry", res.From, strings.Join(waits, ", and "))
+		return nil, rpcerr.Refusedf("the database stays at format %d: %s; upgrade those nodes, then retry",
+			res.From, strings.Join(waits, ", and "))
 	}
 	return connect.NewResponse(res), nil
 }

@@ -36,13 +36,16 @@ type Console interface {
 }
 
 // ConsoleLogin implements the service.
-func (h *API) ConsoleLogin(ctx context.Context, _ *connect.Request[apipb.ConsoleLoginRequest]) (*connect.Response[apipb.ConsoleLoginResponse], error) {
+func (h *API) ConsoleLogin(
+	ctx context.Context, _ *connect.Request[apipb.ConsoleLoginRequest],
+) (*connect.Response[apipb.ConsoleLoginResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
 	if h.Opt.Console.Off() {
-		return nil, rpcerr.Refusedf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node", h.Opt.Name)
+		return nil, rpcerr.Refusedf("the web console of %s is off: set `listen` under `console` in its clusterd.yaml, or use another node",
+			h.Opt.Name)
 	}
 	_, port, err := net.SplitHostPort(h.Opt.Console.Listen)
 	if err != nil {
@@ -91,7 +94,9 @@ func clientHost(s *pb.State, n *pb.Node) string {
 }
 
 // ConsoleRedeem implements the service.
-func (h *API) ConsoleRedeem(_ context.Context, r *connect.Request[apipb.ConsoleRedeemRequest]) (*connect.Response[apipb.ConsoleRedeemResponse], error) {
+func (h *API) ConsoleRedeem(
+	_ context.Context, r *connect.Request[apipb.ConsoleRedeemRequest],
+) (*connect.Response[apipb.ConsoleRedeemResponse], error) {
 	user, certificate, err := h.Console.Redeem(r.Msg.Code)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeNotFound, err)
@@ -100,7 +105,9 @@ func (h *API) ConsoleRedeem(_ context.Context, r *connect.Request[apipb.ConsoleR
 }
 
 // ConsoleSignOut implements the service.
-func (h *API) ConsoleSignOut(_ context.Context, r *connect.Request[apipb.ConsoleSignOutRequest]) (*connect.Response[apipb.ConsoleSignOutResponse], error) {
+func (h *API) ConsoleSignOut(
+	_ context.Context, r *connect.Request[apipb.ConsoleSignOutRequest],
+) (*connect.Response[apipb.ConsoleSignOutResponse], error) {
 	h.Console.End(r.Msg.Session, time.UnixMilli(r.Msg.UntilMs))
 	return connect.NewResponse(&apipb.ConsoleSignOutResponse{}), nil
 }

@@ -51,7 +51,9 @@ func (c *imageCopies) beginTask(ctx context.Context, name string) (copied func(d
 }
 
 // VmCreateProgress implements the service.
-func (h *API) VmCreateProgress(_ context.Context, r *connect.Request[apipb.VmCreateProgressRequest]) (*connect.Response[apipb.VmCreateProgressResponse], error) {
+func (h *API) VmCreateProgress(
+	_ context.Context, r *connect.Request[apipb.VmCreateProgressRequest],
+) (*connect.Response[apipb.VmCreateProgressResponse], error) {
 	if _, err := h.member(); err != nil {
 		return nil, err
 	}

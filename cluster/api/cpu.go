@@ -15,7 +15,9 @@ import (
 )
 
 // ClusterCpu implements the service.
-func (h *API) ClusterCpu(ctx context.Context, _ *connect.Request[apipb.ClusterCpuRequest]) (*connect.Response[apipb.ClusterCpuResponse], error) {
+func (h *API) ClusterCpu(
+	ctx context.Context, _ *connect.Request[apipb.ClusterCpuRequest],
+) (*connect.Response[apipb.ClusterCpuResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -27,7 +29,9 @@ func (h *API) ClusterCpu(ctx context.Context, _ *connect.Request[apipb.ClusterCp
 }
 
 // ClusterCpuSet implements the service.
-func (h *API) ClusterCpuSet(ctx context.Context, r *connect.Request[apipb.ClusterCpuSetRequest]) (*connect.Response[apipb.ClusterCpuResponse], error) {
+func (h *API) ClusterCpuSet(
+	ctx context.Context, r *connect.Request[apipb.ClusterCpuSetRequest],
+) (*connect.Response[apipb.ClusterCpuResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -27,8 +27,10 @@ func TestResumedCreationSkipsAddressProbe(t *testing.T) {
 // support.
 func TestNodeOfAnOlderVersionKeepsTheFormat(t *testing.T) {
 	for want, others := range map[uint32][]*member.Enrollee{
-		cluster.Format:       {{About: &apipb.NodeDescription{Format: cluster.Format + 1}}},
-		cluster.Format - 1:   {{About: &apipb.NodeDescription{Format: cluster.Format}}, {About: &apipb.NodeDescription{Format: cluster.Format - 1}}},
+		cluster.Format: {{About: &apipb.NodeDescription{Format: cluster.Format + 1}}},
+		cluster.Format - 1: {
+			{About: &apipb.NodeDescription{Format: cluster.Format}}, {About: &apipb.NodeDescription{Format: cluster.Format - 1}},
+		},
 		cluster.OldestFormat: {{About: &apipb.NodeDescription{Version: "before"}}},
 	} {
 		if got := commonFormat(others); got != want {

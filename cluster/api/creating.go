@@ -81,7 +81,8 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 	}
 	if err == nil && !o.Free() {
 		err = rpcerr.Refusedf(
-			"%s cannot be the witness: %s. If that is no longer needed, repeat the command with --force, which removes it, or name another LUN with --witness", chosen.LUN.Url, o)
+			"%s cannot be the witness: %s. If that is no longer needed, repeat the command with --force, which removes it, "+
+				"or name another LUN with --witness", chosen.LUN.Url, o)
 	}
 	return err
 }
@@ -107,7 +108,8 @@ func chosenWitness(luns []validate.Shown, nodes int, r *apipb.CreateRequest) (*v
 	case r.Witness == "":
 		best, rejected := quorum.PickWitness(nodes, all)
 		if best == nil {
-			return nil, rpcerr.Refusedf("no LUN is suitable as witness: %w", errors.Join(rejected, errors.New("create one on the SAN, or choose another --quorum")))
+			return nil, rpcerr.Refusedf("no LUN is suitable as witness: %w",
+				errors.Join(rejected, errors.New("create one on the SAN, or choose another --quorum")))
 		}
 		id = best.ID
 	}

@@ -21,7 +21,9 @@ import (
 )
 
 // CsvEnable implements the service.
-func (h *API) CsvEnable(ctx context.Context, r *connect.Request[apipb.CsvEnableRequest]) (*connect.Response[apipb.CsvEnableResponse], error) {
+func (h *API) CsvEnable(
+	ctx context.Context, r *connect.Request[apipb.CsvEnableRequest],
+) (*connect.Response[apipb.CsvEnableResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -43,7 +45,8 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	}
 	s := m.DB.Clone()
 	if !s.Cluster.CsvEnabled {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("shared volumes are not enabled: run `clusterctl csv enable` first"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			errors.New("shared volumes are not enabled: run `clusterctl csv enable` first"))
 	}
 	if r.Msg.Path != "" {
 		if !agent.ByRoot(ctx, false) {
@@ -92,7 +95,9 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	if err != nil {
 		return nil, err
 	}
-	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Name: name, Disk: d.Id, Coordinator: m.ID.NodeID, Claim: claim, Epoch: epoch}}})
+	_, err = m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Name: name, Disk: d.Id, Coordinator: m.ID.NodeID, Claim: claim, Epoch: epoch}},
+	})
 	used = !replica.IsRefused(err)
 	if err != nil {
 		return nil, err
@@ -131,7 +136,8 @@ func volumeDisk(s *pb.State, name string) (*pb.Disk, error) {
 		}
 	}
 	if best == nil {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("no disk of the cluster is free: add one with `clusterctl disk add`"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			errors.New("no disk of the cluster is free: add one with `clusterctl disk add`"))
 	}
 	return best, nil
 }
@@ -167,7 +173,9 @@ func (h *API) CsvCheck(ctx context.Context, r *connect.Request[apipb.CsvCheckReq
 }
 
 // CheckVolume implements the service.
-func (h *API) CheckVolume(ctx context.Context, r *connect.Request[apipb.CsvCheckRequest]) (*connect.Response[apipb.CsvCheckResponse], error) {
+func (h *API) CheckVolume(
+	ctx context.Context, r *connect.Request[apipb.CsvCheckRequest],
+) (*connect.Response[apipb.CsvCheckResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -217,7 +225,9 @@ func (h *API) CsvMove(ctx context.Context, r *connect.Request[apipb.CsvMoveReque
 		return nil, err
 	}
 	name := r.Msg.Volume
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{Name: name, To: to, Reason: "an administrator requested it"}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VolumeMove{VolumeMove: &pb.VolumeMove{Name: name, To: to, Reason: "an administrator requested it"}},
+	}); err != nil {
 		return nil, err
 	}
 	err = m.Until(ctx, moveTimeout, fmt.Sprintf("%s is coordinated by %s", name, r.Msg.To), func(s *pb.State) (bool, error) {
@@ -226,7 +236,8 @@ func (h *API) CsvMove(ctx context.Context, r *connect.Request[apipb.CsvMoveReque
 		case v == nil:
 			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("volume %s was removed in the meantime", name))
 		case v.Coordinator != to && v.MoveTo != to:
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved: %s coordinates it; see `clusterctl events`", name, cluster.NodeName(s, v.Coordinator)))
+			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved: %s coordinates it; see `clusterctl events`",
+				name, cluster.NodeName(s, v.Coordinator)))
 		}
 		return v.Coordinator == to && v.ReadyEpoch == v.Epoch, nil
 	})

@@ -21,7 +21,9 @@ import (
 
 // ClusterDestroy implements the service. It removes groups, volumes, witness and nodes, in dependency order.
 // After an error, repeating the request continues with what is left.
-func (h *API) ClusterDestroy(ctx context.Context, r *connect.Request[apipb.ClusterDestroyRequest], out *connect.ServerStream[apipb.Progress]) error {
+func (h *API) ClusterDestroy(
+	ctx context.Context, r *connect.Request[apipb.ClusterDestroyRequest], out *connect.ServerStream[apipb.Progress],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err
@@ -66,7 +68,9 @@ func (h *API) ClusterDestroy(ctx context.Context, r *connect.Request[apipb.Clust
 	}
 	m.Log.Warn("the cluster is destroyed", zap.String("cluster", r.Msg.Name))
 	h.Leave(m)
-	return tell(&apipb.Progress{Step: "done", Detail: fmt.Sprintf("cluster %s no longer exists, and its servers are not in any cluster", s.Cluster.Name), Done: true})
+	return tell(&apipb.Progress{
+		Step: "done", Detail: fmt.Sprintf("cluster %s no longer exists, and its servers are not in any cluster", s.Cluster.Name), Done: true,
+	})
 }
 
 // departureTimeout is the timeout for a removed node to notice its removal.
@@ -92,7 +96,8 @@ func (h *API) removeAndWait(ctx context.Context, m *member.Member, n *pb.Node) e
 		}
 		select {
 		case <-ctx.Done():
-			return rpcerr.Refusedf("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command", n.Name, departureTimeout)
+			return rpcerr.Refusedf("%s was removed, but has not noticed it after %v: restart clusterd there, and repeat the command",
+				n.Name, departureTimeout)
 		case <-time.After(departureTimeout / 100):
 		}
 	}
@@ -108,7 +113,8 @@ func checkDestroyable(s *pb.State, name string) error {
 	var runs, down []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
 		g := s.Groups[name]
-		if g.Type != cluster.TypeCluster && (g.Desire == pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE || g.Saved != nil) {
+		if g.Type != cluster.TypeCluster &&
+			(g.Desire == pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE || g.Saved != nil) {
 			runs = append(runs, name)
 		}
 	}
@@ -121,7 +127,8 @@ func checkDestroyable(s *pb.State, name string) error {
 	case len(runs) > 0:
 		return rpcerr.Refusedf("these VMs and groups are not off: %s. Stop them first", strings.Join(runs, ", "))
 	case len(down) > 0:
-		return rpcerr.Refusedf("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
+		return rpcerr.Refusedf("these nodes are not up, and could not be notified: %s. Start them, or remove them with `clusterctl node evict`",
+			strings.Join(down, ", "))
 	}
 	return nil
 }

@@ -13,7 +13,9 @@ import (
 )
 
 // AnswerDirectory implements the service.
-func (h *API) AnswerDirectory(ctx context.Context, r *connect.Request[apipb.AnswerDirectoryRequest]) (*connect.Response[apipb.AnswerDirectoryResponse], error) {
+func (h *API) AnswerDirectory(
+	ctx context.Context, r *connect.Request[apipb.AnswerDirectoryRequest],
+) (*connect.Response[apipb.AnswerDirectoryResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

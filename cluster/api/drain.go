@@ -17,7 +17,9 @@ import (
 )
 
 // NodeDrain implements the service.
-func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
+func (h *API) NodeDrain(
+	ctx context.Context, r *connect.Request[apipb.NodeDrainRequest],
+) (*connect.Response[apipb.NodeDrainResponse], error) {
 	m, id, err := h.nodeOrSelf(ctx, r.Msg.Node)
 	if err != nil {
 		return nil, err
@@ -37,7 +39,8 @@ func (h *API) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainR
 	}
 	if stuck := unmovable(res.Plan); r.Msg.Force == "" && len(stuck) > 0 {
 		return nil, rpcerr.Refusedf(
-			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; "))
+			"not all VMs and groups can move from %s, so nothing was changed: %s. With --force stop or --force save they are stopped or saved; "+
+				"with --force wait the drain begins and waits for them", res.Node, strings.Join(stuck, "; "))
 	}
 	cmd := &pb.NodeDrain{Node: id, Force: force, Shutdown: r.Msg.Shutdown, Why: r.Msg.Why}
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: cmd}}); err != nil {
@@ -72,21 +75,29 @@ func unmovable(plan []*apipb.DrainItem) (out []string) {
 }
 
 // NodeResume implements the service.
-func (h *API) NodeResume(ctx context.Context, r *connect.Request[apipb.NodeResumeRequest]) (*connect.Response[apipb.NodeResumeResponse], error) {
+func (h *API) NodeResume(
+	ctx context.Context, r *connect.Request[apipb.NodeResumeRequest],
+) (*connect.Response[apipb.NodeResumeResponse], error) {
 	m, id, err := h.nodeOrSelf(ctx, r.Msg.Node)
 	if err != nil {
 		return nil, err
 	}
 	s := m.DB.Clone()
 	d := s.Nodes[id].GetDrain()
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: id, Failback: r.Msg.Failback}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: id, Failback: r.Msg.Failback}},
+	}); err != nil {
 		return nil, err
 	}
-	return connect.NewResponse(&apipb.NodeResumeResponse{Node: cluster.NodeName(s, id), Away: slices.Concat(d.GetAway(), d.GetAwayVolumes()), Held: d.GetHeld()}), nil
+	return connect.NewResponse(&apipb.NodeResumeResponse{
+		Node: cluster.NodeName(s, id), Away: slices.Concat(d.GetAway(), d.GetAwayVolumes()), Held: d.GetHeld(),
+	}), nil
 }
 
 // QuarantineClear implements the service.
-func (h *API) QuarantineClear(ctx context.Context, r *connect.Request[apipb.QuarantineClearRequest]) (*connect.Response[apipb.QuarantineClearResponse], error) {
+func (h *API) QuarantineClear(
+	ctx context.Context, r *connect.Request[apipb.QuarantineClearRequest],
+) (*connect.Response[apipb.QuarantineClearResponse], error) {
 	m, id, err := h.nodeOrSelf(ctx, r.Msg.Node)
 	if err != nil {
 		return nil, err

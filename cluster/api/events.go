@@ -76,7 +76,9 @@ func (h *API) EventAdd(ctx context.Context, r *connect.Request[apipb.EventAddReq
 	if !slices.Contains([]string{cluster.Info, cluster.Warning, cluster.Error}, level) {
 		return nil, rpcerr.Invalidf("the level of a note is %s, %s or %s, not %q", cluster.Info, cluster.Warning, cluster.Error, level)
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: "note", Subject: "administrator", Text: text}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: "note", Subject: "administrator", Text: text}},
+	}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.EventAddResponse{}), nil

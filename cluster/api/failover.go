@@ -12,7 +12,9 @@ import (
 )
 
 // FailoverList implements the service.
-func (h *API) FailoverList(ctx context.Context, r *connect.Request[apipb.FailoverListRequest]) (*connect.Response[apipb.FailoverListResponse], error) {
+func (h *API) FailoverList(
+	ctx context.Context, r *connect.Request[apipb.FailoverListRequest],
+) (*connect.Response[apipb.FailoverListResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -29,7 +31,8 @@ func (h *API) FailoverList(ctx context.Context, r *connect.Request[apipb.Failove
 		}
 	})
 	if r.Msg.Id != 0 && len(res.Failovers) == 0 {
-		return nil, rpcerr.NotFoundf("there is no failover %d: see `clusterctl failover list` for the latest ones, and `clusterctl events` for older ones", r.Msg.Id)
+		return nil, rpcerr.NotFoundf("there is no failover %d: see `clusterctl failover list` for the latest ones, and `clusterctl events` for "+
+			"older ones", r.Msg.Id)
 	}
 	return connect.NewResponse(res), nil
 }

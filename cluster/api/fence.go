@@ -28,7 +28,9 @@ const (
 )
 
 // FenceList implements the service.
-func (h *API) FenceList(ctx context.Context, _ *connect.Request[apipb.FenceListRequest]) (*connect.Response[apipb.FenceListResponse], error) {
+func (h *API) FenceList(
+	ctx context.Context, _ *connect.Request[apipb.FenceListRequest],
+) (*connect.Response[apipb.FenceListResponse], error) {
 	m, _, err := h.nodeOrSelf(ctx, "")
 	if err != nil {
 		return nil, err
@@ -114,7 +116,9 @@ func checkFenceOptions(ctx context.Context, p *pb.PowerSwitch) error {
 }
 
 // FenceTest implements the service.
-func (h *API) FenceTest(ctx context.Context, r *connect.Request[apipb.FenceTestRequest]) (*connect.Response[apipb.FenceTestResponse], error) {
+func (h *API) FenceTest(
+	ctx context.Context, r *connect.Request[apipb.FenceTestRequest],
+) (*connect.Response[apipb.FenceTestResponse], error) {
 	m, _, err := h.nodeOrSelf(ctx, "")
 	if err != nil {
 		return nil, err
@@ -156,7 +160,9 @@ func (h *API) FenceTest(ctx context.Context, r *connect.Request[apipb.FenceTestR
 }
 
 // TestPower implements the service.
-func (h *API) TestPower(ctx context.Context, r *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error) {
+func (h *API) TestPower(
+	ctx context.Context, r *connect.Request[apipb.TestPowerRequest],
+) (*connect.Response[apipb.TestPowerResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

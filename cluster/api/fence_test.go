@@ -15,7 +15,9 @@ import (
 
 // TestFenceSettingsAreKept checks that omitted settings are kept as long as the fence agent stays the same.
 func TestFenceSettingsAreKept(t *testing.T) {
-	old := &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "10.0.0.11", "password": "a", "lanplus": "1"}, Always: true, TimeoutMs: 90_000}
+	old := &pb.PowerSwitch{
+		Agent: "fence_ipmilan", Options: map[string]string{"ip": "10.0.0.11", "password": "a", "lanplus": "1"}, Always: true, TimeoutMs: 90_000,
+	}
 	for _, c := range []struct {
 		name string
 		set  *apipb.FenceSetRequest
@@ -62,10 +64,12 @@ func TestFenceAgentTimeout(t *testing.T) {
 // TestFenceSecretsAreHidden checks that responses do not contain the secrets of fence agents.
 func TestFenceSecretsAreHidden(t *testing.T) {
 	told := answer.Fence(&pb.Node{Name: "s1", Power: &pb.PowerSwitch{Agent: "fence_x", Options: map[string]string{
-		"ip": "10.0.0.11", "password": "s", "passwd": "s", "snmp_priv_passwd": "s", "community": "s", "api_token": "s", "password_script": "/root/ipmi",
+		"ip": "10.0.0.11", "password": "s", "passwd": "s", "snmp_priv_passwd": "s", "community": "s", "api_token": "s",
+		"password_script": "/root/ipmi",
 	}}}).Options
 	want := map[string]string{
-		"ip": "10.0.0.11", "password": "(hidden)", "passwd": "(hidden)", "snmp_priv_passwd": "(hidden)", "community": "(hidden)", "api_token": "(hidden)", "password_script": "/root/ipmi",
+		"ip": "10.0.0.11", "password": "(hidden)", "passwd": "(hidden)", "snmp_priv_passwd": "(hidden)", "community": "(hidden)",
+		"api_token": "(hidden)", "password_script": "/root/ipmi",
 	}
 	if !maps.Equal(told, want) {
 		t.Errorf("Fence().Options = %v, want %v", told, want)

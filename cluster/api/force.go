@@ -13,7 +13,9 @@ import (
 )
 
 // QuorumForce implements the service.
-func (h *API) QuorumForce(ctx context.Context, r *connect.Request[apipb.QuorumForceRequest]) (*connect.Response[apipb.QuorumForceResponse], error) {
+func (h *API) QuorumForce(
+	ctx context.Context, r *connect.Request[apipb.QuorumForceRequest],
+) (*connect.Response[apipb.QuorumForceResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -21,7 +23,8 @@ func (h *API) QuorumForce(ctx context.Context, r *connect.Request[apipb.QuorumFo
 	s := m.DB.Clone()
 	switch {
 	case s.Cluster == nil:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("this node has no copy of the database: force quorum on another node"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			errors.New("this node has no copy of the database: force quorum on another node"))
 	case m.Standing().Stands() && m.Barrier(ctx) == nil:
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the cluster has quorum: there is nothing to force"))
 	}

@@ -116,7 +116,9 @@ func (h *API) growVolume(ctx context.Context, at uint64, q *apipb.GrowVolumeRequ
 }
 
 // GrowVolume implements the service.
-func (h *API) GrowVolume(ctx context.Context, r *connect.Request[apipb.GrowVolumeRequest]) (*connect.Response[apipb.GrowVolumeResponse], error) {
+func (h *API) GrowVolume(
+	ctx context.Context, r *connect.Request[apipb.GrowVolumeRequest],
+) (*connect.Response[apipb.GrowVolumeResponse], error) {
 	if _, err := h.member(); err != nil {
 		return nil, err
 	}

@@ -70,7 +70,9 @@ func withErrorCode(err error) error {
 	var q *replica.QuorumError
 	if errors.As(err, &q) {
 		ce = connect.NewError(connect.CodeUnavailable, err)
-		if d, derr := connect.NewErrorDetail(&apipb.QuorumLost{Have: int32(q.Have), Needed: int32(q.Needed), Total: int32(q.Total)}); derr == nil {
+		if d, derr := connect.NewErrorDetail(&apipb.QuorumLost{
+			Have: int32(q.Have), Needed: int32(q.Needed), Total: int32(q.Total),
+		}); derr == nil {
 			ce.AddDetail(d)
 		}
 		return ce
@@ -101,7 +103,8 @@ const (
 )
 
 func (h *API) options() connect.HandlerOption {
-	return connect.WithHandlerOptions(connect.WithInterceptors(errorCodes(), naming{h}, connect.UnaryInterceptorFunc(h.privileged)), connect.WithCompressMinBytes(compressFrom),
+	return connect.WithHandlerOptions(connect.WithInterceptors(errorCodes(), naming{h}, connect.UnaryInterceptorFunc(h.privileged)),
+		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
 			if s.Procedure == apipbconnect.ClusterServiceBalanceTestProcedure {
 				return []connect.HandlerOption{bounded.Requests(maxRecordingRequest)}

@@ -28,13 +28,19 @@ func TestErrorsHaveDistinctCodes(t *testing.T) {
 		code connect.Code
 		text string
 	}{
-		"not there":          {refused(pb.Code_CODE_NOT_FOUND), connect.CodeNotFound, "no"},
-		"not in this state":  {fmt.Errorf("start: %w", refused(pb.Code_CODE_REFUSED)), connect.CodeFailedPrecondition, "start: no"},
-		"no quorum":          {&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}, connect.CodeUnavailable, "1 of 3 votes are present, 2 are needed"},
-		"late":               {context.DeadlineExceeded, connect.CodeDeadlineExceeded, ""},
-		"another's, wrapped": {fmt.Errorf("node s2: %w", connect.NewError(connect.CodePermissionDenied, errors.New("secret"))), connect.CodePermissionDenied, "node s2: secret"},
-		"anything":           {errors.New("x"), connect.CodeUnknown, "x"},
-		"late in a step":     {fmt.Errorf("read x: %w", context.DeadlineExceeded), connect.CodeDeadlineExceeded, "read x: timed out"},
+		"not there":         {refused(pb.Code_CODE_NOT_FOUND), connect.CodeNotFound, "no"},
+		"not in this state": {fmt.Errorf("start: %w", refused(pb.Code_CODE_REFUSED)), connect.CodeFailedPrecondition, "start: no"},
+		"no quorum": {
+			&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}, connect.CodeUnavailable,
+			"1 of 3 votes are present, 2 are needed",
+		},
+		"late": {context.DeadlineExceeded, connect.CodeDeadlineExceeded, ""},
+		"another's, wrapped": {
+			fmt.Errorf("node s2: %w", connect.NewError(connect.CodePermissionDenied, errors.New("secret"))), connect.CodePermissionDenied,
+			"node s2: secret",
+		},
+		"anything":       {errors.New("x"), connect.CodeUnknown, "x"},
+		"late in a step": {fmt.Errorf("read x: %w", context.DeadlineExceeded), connect.CodeDeadlineExceeded, "read x: timed out"},
 	} {
 		got := withErrorCode(c.err)
 		if connect.CodeOf(got) != c.code || !strings.Contains(got.Error(), c.text) {
@@ -72,7 +78,8 @@ func TestLargeRequestsAreRefused(t *testing.T) {
 		return w
 	}
 	for _, procedure := range []string{
-		apipbconnect.EnrolmentServiceChallengeProcedure, apipbconnect.ClusterServiceVmShowProcedure, apipbconnect.NodeServiceDescribeProcedure, keeperpbconnect.LeaseServiceRenewProcedure,
+		apipbconnect.EnrolmentServiceChallengeProcedure, apipbconnect.ClusterServiceVmShowProcedure, apipbconnect.NodeServiceDescribeProcedure,
+		keeperpbconnect.LeaseServiceRenewProcedure,
 	} {
 		if w := ask(procedure); w.Code != http.StatusTooManyRequests { // the HTTP status of "resource exhausted"
 			t.Errorf("%s: status %d, %s", procedure, w.Code, w.Body)

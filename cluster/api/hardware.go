@@ -28,7 +28,8 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	}
 	return vm.Hardware{
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
-		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(), Tags: r.GetTags(),
+		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
+		Tags: r.GetTags(),
 	}, nil
 }
 

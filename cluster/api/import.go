@@ -204,7 +204,8 @@ func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwor
 		case to != card.Name || res.Source == "":
 			return err
 		default:
-			need := fmt.Sprintf("the cluster has no network %q: choose one for its NIC, as in --network %s", card.Name, shell.Quote(card.Name+"=br0"))
+			need := fmt.Sprintf("the cluster has no network %q: choose one for its NIC, as in --network %s",
+				card.Name, shell.Quote(card.Name+"=br0"))
 			if !slices.Contains(res.Needs, need) {
 				res.Needs = append(res.Needs, need)
 			}

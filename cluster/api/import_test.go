@@ -23,9 +23,11 @@ import (
 	"quorate/resources/vm"
 )
 
-const testOVF = `<Envelope><References><File id="f" href="web%20disk.vmdk"/></References><DiskSection><Disk diskId="d" fileRef="f" capacity="2097152"/></DiskSection>
+const testOVF = `<Envelope><References><File id="f" href="web%20disk.vmdk"/></References><DiskSection><Disk diskId="d" fileRef="f" ` +
+	`capacity="2097152"/></DiskSection>
 <VirtualSystem><Name>web1</Name><VirtualHardwareSection>
-<Item><ResourceType>3</ResourceType><VirtualQuantity>2</VirtualQuantity></Item><Item><ResourceType>4</ResourceType><VirtualQuantity>512</VirtualQuantity></Item>
+<Item><ResourceType>3</ResourceType><VirtualQuantity>2</VirtualQuantity></Item><Item><ResourceType>4</ResourceType>` +
+	`<VirtualQuantity>512</VirtualQuantity></Item>
 <Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/d</HostResource></Item>
 <Item><ResourceType>10</ResourceType><Connection>VM Network</Connection><Address>00:50:56:01:02:03</Address></Item>
 </VirtualHardwareSection></VirtualSystem></Envelope>`
@@ -38,7 +40,8 @@ func importRig(t *testing.T) (r *mediaRig, folder string, disk []byte) {
 	r.state(func(s *pb.State) { s.Cluster = &pb.Cluster{Name: "c", Format: cluster.MachineFormat} })
 	disk = append(make([]byte, 2<<20-4), "last"...)
 	write(t, filepath.Join(folder, "raw"), disk)
-	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", filepath.Join(folder, "raw"), filepath.Join(folder, "web disk.vmdk")).CombinedOutput(); err != nil {
+	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", filepath.Join(folder, "raw"),
+		filepath.Join(folder, "web disk.vmdk")).CombinedOutput(); err != nil {
 		t.Skipf("qemu-img is not here; install Debian's qemu-utils: %v %s", err, out)
 	}
 	return r, folder, disk
@@ -103,7 +106,8 @@ func TestApplianceIsImported(t *testing.T) {
 		t.Fatal(err)
 	}
 	plan, err := imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Check: true})
-	if err != nil || len(plan.Needs) != 1 || !strings.Contains(plan.Needs[0], "--network 'VM Network=br0'") || plan.Name != "web1" || plan.Disks[0].Size != 2<<20 || plan.Disks[0].Bus != vm.SATA {
+	if err != nil || len(plan.Needs) != 1 || !strings.Contains(plan.Needs[0], "--network 'VM Network=br0'") || plan.Name != "web1" ||
+		plan.Disks[0].Size != 2<<20 || plan.Disks[0].Bus != vm.SATA {
 		t.Fatalf("VmImport with Check = %v, %v; want web1 with a 2 MiB SATA disk and one missing network", plan, err)
 	}
 	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}})
@@ -116,7 +120,8 @@ func TestApplianceIsImported(t *testing.T) {
 		t.Fatal(err)
 	}
 	s, err := vm.Load(filepath.Join(r.storage, "Volume1/web1"))
-	if err != nil || s.MemoryMiB != 512 || s.CPUs != 2 || s.Networks[0].Name != lan || s.Networks[0].MAC != "00:50:56:01:02:03" || s.Networks[0].Model != vm.E1000E {
+	if err != nil || s.MemoryMiB != 512 || s.CPUs != 2 || s.Networks[0].Name != lan || s.Networks[0].MAC != "00:50:56:01:02:03" ||
+		s.Networks[0].Model != vm.E1000E {
 		t.Fatalf("imported settings = %+v, %v; want 512 MiB, 2 vCPUs and the appliance's NIC on %s", s, err, lan)
 	}
 	if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1/web1/disk0.raw")); err != nil || !bytes.Equal(got, disk) {
@@ -131,13 +136,20 @@ func TestApplianceIsImported(t *testing.T) {
 func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 	r, folder, disk := importRig(t)
 	at := func(name string) string { return filepath.Join(folder, name) }
-	write(t, at("web.vmx"), []byte("config.version = \"8\"\ndisplayName = \"vmx\"\nmemsize = \"64\"\nscsi0:0.fileName = \"/vmfs/volumes/1/web/web disk.vmdk\"\n"))
-	write(t, at("web.xml"), []byte("<domain><name>libvirt</name><memory>65536</memory><devices><disk><source file='/var/lib/raw'/><target bus='virtio'/></disk></devices></domain>"))
-	write(t, at("far.xml"), []byte("<domain><name>far</name><memory>65536</memory><devices><disk><source file='/srv/images/far.raw'/></disk></devices></domain>"))
-	write(t, at("converted.xml"), []byte("<domain><name>converted</name><memory>65536</memory><devices><disk><source file='/srv/images/a.qcow2'/></disk></devices></domain>"))
+	write(t, at("web.vmx"),
+		[]byte("config.version = \"8\"\ndisplayName = \"vmx\"\nmemsize = \"64\"\nscsi0:0.fileName = \"/vmfs/volumes/1/web/web disk.vmdk\"\n"))
+	write(t, at("web.xml"), []byte("<domain><name>libvirt</name><memory>65536</memory><devices><disk><source file='/var/lib/raw'/><target "+
+		"bus='virtio'/></disk></devices></domain>"))
+	write(t, at("far.xml"),
+		[]byte("<domain><name>far</name><memory>65536</memory><devices><disk><source file='/srv/images/far.raw'/></disk></devices></domain>"))
+	write(t, at("converted.xml"), []byte("<domain><name>converted</name><memory>65536</memory><devices><disk><source "+
+		"file='/srv/images/a.qcow2'/></disk></devices></domain>"))
 	elsewhere := filepath.Join(t.TempDir(), "far.raw")
 	write(t, elsewhere, disk)
-	for name, files := range map[string][]string{"vmx": {at("web.vmx")}, "libvirt": {at("web.xml")}, "far": {at("far.xml"), elsewhere}, "converted": {at("converted.xml"), elsewhere}, "web disk": {at("web disk.vmdk")}} {
+	for name, files := range map[string][]string{
+		"vmx": {at("web.vmx")}, "libvirt": {at("web.xml")}, "far": {at("far.xml"), elsewhere}, "converted": {at("converted.xml"), elsewhere},
+		"web disk": {at("web disk.vmdk")},
+	} {
 		q := &apipb.VmImportRequest{Files: files}
 		if name == "web disk" {
 			q.MemoryMib, q.Os, q.Firmware = 64, "Windows", "BIOS"
@@ -150,7 +162,8 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 			t.Errorf("%s: %d bytes, %v", name, len(got), err)
 		}
 	}
-	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web disk")); err != nil || s.OS != "windows" || s.Clock != vm.LocalClock || !s.HyperV {
+	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web disk")); err != nil || s.OS != "windows" ||
+		s.Clock != vm.LocalClock || !s.HyperV {
 		t.Errorf("imported settings = %+v, %v; want Windows with a local clock and Hyper-V enlightenments", s, err)
 	}
 }
@@ -161,13 +174,16 @@ func TestImportLeadsToNoOtherFile(t *testing.T) {
 	r, folder, disk := importRig(t)
 	shared := filepath.Join(r.storage, "Volume2/import")
 	for _, dir := range []string{folder, shared} {
-		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "sub"), 0o750), os.Symlink(r.secret, filepath.Join(dir, "link.raw")), os.WriteFile(filepath.Join(dir, "sub/a.raw"), disk, 0o600)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Join(dir, "sub"), 0o750), os.Symlink(r.secret, filepath.Join(dir, "link.raw")),
+			os.WriteFile(filepath.Join(dir, "sub/a.raw"), disk, 0o600)); err != nil {
 			t.Fatal(err)
 		}
 		for named, says := range map[string]string{
-			r.secret: "is not in the directory of", "../../id_ed25519": "is not in the directory of", "link.raw": "escapes", "sub": "is not a file", "sub/a.raw": "",
+			r.secret: "is not in the directory of", "../../id_ed25519": "is not in the directory of", "link.raw": "escapes", "sub": "is not a file",
+			"sub/a.raw": "",
 		} {
-			write(t, filepath.Join(dir, "m.xml"), []byte("<domain><name>m</name><memory>65536</memory><devices><disk><source file='"+named+"'/></disk></devices></domain>"))
+			write(t, filepath.Join(dir, "m.xml"),
+				[]byte("<domain><name>m</name><memory>65536</memory><devices><disk><source file='"+named+"'/></disk></devices></domain>"))
 			clients := []apipbconnect.ClusterServiceClient{r.root}
 			if dir == shared {
 				clients = append(clients, r.admin)
@@ -208,13 +224,22 @@ func TestImportRejectsFilesThatAreNotAVM(t *testing.T) {
 		{"another file of VMware's", &apipb.VmImportRequest{Files: []string{at("m.nvram")}}, connect.CodeFailedPrecondition, "it is not an OVF"},
 		{"a long description", &apipb.VmImportRequest{Files: []string{at("big.ovf")}}, connect.CodeFailedPrecondition, "at most 4194304"},
 		{"two machines", &apipb.VmImportRequest{Files: []string{at("m.ovf"), at("m.ovf")}}, connect.CodeFailedPrecondition, "both describe"},
-		{"another disk", &apipb.VmImportRequest{Files: []string{at("m.ovf"), at("raw"), at("web disk.vmdk")}}, connect.CodeFailedPrecondition, "leave it out"},
+		{
+			"another disk", &apipb.VmImportRequest{Files: []string{at("m.ovf"), at("raw"), at("web disk.vmdk")}}, connect.CodeFailedPrecondition,
+			"leave it out",
+		},
 		{"a disk of itself", &apipb.VmImportRequest{Files: []string{at("self.vmdk")}}, connect.CodeFailedPrecondition, "names itself"},
 		{"no memory", &apipb.VmImportRequest{Files: []string{at("raw")}}, connect.CodeInvalidArgument, "--memory 4GiB"},
 		{"no such network", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: lan}, connect.CodeFailedPrecondition, "quorate-none"},
-		{"no such card", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: []*apipb.ImportNetwork{{From: "DMZ", Network: "a"}}}, connect.CodeInvalidArgument, `no NIC on "DMZ"`},
+		{
+			"no such card", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Networks: []*apipb.ImportNetwork{{From: "DMZ", Network: "a"}}},
+			connect.CodeInvalidArgument, `no NIC on "DMZ"`,
+		},
 		{"a bad name", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Name: "a/b"}, connect.CodeInvalidArgument, "--name"},
-		{"a bad firmware", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Firmware: "uefy"}, connect.CodeInvalidArgument, "did you mean uefi"},
+		{
+			"a bad firmware", &apipb.VmImportRequest{Files: []string{at("m.ovf")}, Firmware: "uefy"}, connect.CodeInvalidArgument,
+			"did you mean uefi",
+		},
 	} {
 		_, err := imports(t, r.root, c.q)
 		wantError(t, c.what, err, c.code, c.says)

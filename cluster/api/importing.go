@@ -166,7 +166,8 @@ func (g *inputFile) describe(m *appliance.Machine) (is bool, err error) {
 		return false, nil
 	}
 	if ext := strings.ToLower(filepath.Ext(g.name)); ext == ".vmcx" {
-		return false, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, --cpus and --os")
+		return false, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, " +
+			"--cpus and --os")
 	}
 	text, err := io.ReadAll(io.NewSectionReader(g.file, at, min(size, appliance.MaxText+1)))
 	if err != nil {
@@ -212,7 +213,8 @@ func (i *importer) image(g *inputFile) vm.Image {
 // directory. left holds the named disks that remain unmatched.
 func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (img vm.Image, left []*inputFile, err error) {
 	if d.Packed != "" {
-		return img, nil, rpcerr.Refusedf("the disk %s is compressed in %s (%s): export the VM again without compression", d.File, from.name, d.Packed)
+		return img, nil, rpcerr.Refusedf("the disk %s is compressed in %s (%s): export the VM again without compression",
+			d.File, from.name, d.Packed)
 	}
 	names := []string{d.File}
 	if plain, err := url.PathUnescape(d.File); err == nil && plain != d.File { // DSP0243, 7.1: it is a URI
@@ -248,7 +250,8 @@ func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (
 		path := filepath.Join(filepath.Dir(from.path), name)
 		return vm.Image{Name: path, File: f, Beside: i.siblingOpener(path)}, disks, nil
 	}
-	return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
+	return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, "+
+		"as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
 }
 
 // siblingOpener returns a function that opens files in the directory of path. Neither names nor symlinks can

@@ -25,7 +25,8 @@ func (h *API) keeperFault(ctx context.Context) string {
 	}
 	_, port, err := net.SplitHostPort(res.Msg.Listen)
 	if have := strconv.Itoa(h.Opt.KeeperPort); err == nil && port != have {
-		return fmt.Sprintf("its noded listens on port %s (`listen:` in noded.yaml), but its clusterd expects it on %s (`keeper-port:` in clusterd.yaml): make them equal, and restart both", port, have)
+		return fmt.Sprintf("its noded listens on port %s (`listen:` in noded.yaml), but its clusterd expects it on %s (`keeper-port:` in "+
+			"clusterd.yaml): make them equal, and restart both", port, have)
 	}
 	return ""
 }

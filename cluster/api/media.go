@@ -18,7 +18,8 @@ import (
 
 func mediumInfo(p agent.MediaPlace, one media.Medium, machines []string) *apipb.MediumInfo {
 	return &apipb.MediumInfo{
-		Name: one.Name, Path: filepath.Join(p.Folder, one.Name), Volume: p.Volume, Size: one.Size, ModifiedMs: one.Modified.UnixMilli(), Kind: one.Kind, Machines: machines,
+		Name: one.Name, Path: filepath.Join(p.Folder, one.Name), Volume: p.Volume, Size: one.Size, ModifiedMs: one.Modified.UnixMilli(),
+		Kind: one.Kind, Machines: machines,
 	}
 }
 
@@ -31,7 +32,8 @@ func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListReq
 	res := &apipb.MediaListResponse{}
 	by, unknown := m.MediaUsers()
 	if len(unknown) > 0 {
-		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its images are not listed, and it is unknown which images its VMs use", strings.Join(unknown, ", "), m.Server.Opt.Name))
+		res.Notes = append(res.Notes, fmt.Sprintf("%s cannot be read on %s now, so its images are not listed, and it is unknown which images "+
+			"its VMs use", strings.Join(unknown, ", "), m.Server.Opt.Name))
 	}
 	if own, is := m.Server.OwnMedia(); is {
 		if err := m.CheckDirectory(own.Folder); err != nil {
@@ -52,7 +54,9 @@ func (h *API) MediaList(_ context.Context, _ *connect.Request[apipb.MediaListReq
 }
 
 // MediaRemove implements the service.
-func (h *API) MediaRemove(_ context.Context, r *connect.Request[apipb.MediaRemoveRequest]) (*connect.Response[apipb.MediaRemoveResponse], error) {
+func (h *API) MediaRemove(
+	_ context.Context, r *connect.Request[apipb.MediaRemoveRequest],
+) (*connect.Response[apipb.MediaRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -74,7 +78,9 @@ func (h *API) MediaRemove(_ context.Context, r *connect.Request[apipb.MediaRemov
 
 // MediaAdd implements the service. The upload is written to disk chunk by chunk, so the disk's speed
 // throttles the caller.
-func (h *API) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
+func (h *API) MediaAdd(
+	_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest],
+) (*connect.Response[apipb.MediaAddResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -66,8 +66,11 @@ func newMediaRig(t *testing.T) *mediaRig {
 	t.Helper()
 	dir := t.TempDir()
 	r := &mediaRig{storage: filepath.Join(dir, "ClusterStorage"), secret: filepath.Join(dir, "id_ed25519")}
-	server := agent.NewServer(options.Node{Name: "s1", StorageDir: r.storage, RunDir: filepath.Join(dir, "run"), StateDir: filepath.Join(dir, "state"), Log: zap.NewNop()}, nil, func() *agent.Agent { return r.m.Agent })
-	a, err := agent.New(t.Context(), agent.Config{Server: server, ID: &trust.Identity{NodeID: 1, NodeName: "s1"}, DB: replica.New(), Log: zap.NewNop()})
+	server := agent.NewServer(options.Node{
+		Name: "s1", StorageDir: r.storage, RunDir: filepath.Join(dir, "run"), StateDir: filepath.Join(dir, "state"), Log: zap.NewNop(),
+	}, nil, func() *agent.Agent { return r.m.Agent })
+	a, err := agent.New(t.Context(),
+		agent.Config{Server: server, ID: &trust.Identity{NodeID: 1, NodeName: "s1"}, DB: replica.New(), Log: zap.NewNop()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +147,9 @@ func (r *mediaRig) list(t *testing.T) (out []string) {
 // create creates a VM on Volume2.
 func (r *mediaRig) create(t *testing.T, name, iso, image string) error {
 	t.Helper()
-	_, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso, Image: image}))
+	_, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+		Name: name, Volume: "Volume2", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: iso, Image: image,
+	}))
 	return err
 }
 
@@ -182,7 +187,9 @@ func wantError(t *testing.T, what string, err error, code connect.Code, parts ..
 func TestHostsFilesStayWithTheHost(t *testing.T) {
 	r := newMediaRig(t)
 	create := func(c apipbconnect.ClusterServiceClient, name, image, iso string) error {
-		_, err := c.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Image: image, Iso: iso}))
+		_, err := c.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+			Name: name, Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Image: image, Iso: iso,
+		}))
 		return err
 	}
 	insert := func(c apipbconnect.ClusterServiceClient, iso string, byRoot bool) error {
@@ -309,7 +316,9 @@ func TestMediumIsRemovedByItsName(t *testing.T) {
 // start with.
 func TestAddedVMMayUseOnlyItsOwnFiles(t *testing.T) {
 	r := newMediaRig(t)
-	if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: r.secret})); err != nil {
+	if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+		Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: r.secret,
+	})); err != nil {
 		t.Fatal(err)
 	}
 	folder := filepath.Join(r.storage, "Volume1/web")
@@ -373,7 +382,9 @@ func TestLocalMediaDirectory(t *testing.T) {
 	if err != nil || one.Path != filepath.Join(own, "a.iso") {
 		t.Fatalf("MediaAdd = %v, %v; want a.iso in %s", one, err, own)
 	}
-	if _, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: "a.iso"})); err != nil {
+	if _, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+		Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: "a.iso",
+	})); err != nil {
 		t.Fatal(err)
 	}
 	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web")); err != nil || s.ISO != one.Path {
@@ -399,11 +410,13 @@ func TestUnsuitableFilesAreRefused(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.image != "" {
-			_, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, Image: path}))
+			_, err := r.admin.VmCreate(t.Context(),
+				connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, Image: path}))
 			wantError(t, c.what+" as an image", err, connect.CodeFailedPrecondition, path, c.image)
 		}
 		if c.iso != "" {
-			_, err := r.admin.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: path}))
+			_, err := r.admin.VmCreate(t.Context(),
+				connect.NewRequest(&apipb.VmCreateRequest{Name: "web", Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Iso: path}))
 			wantError(t, c.what+" to install from", err, connect.CodeFailedPrecondition, path, c.iso)
 		}
 	}
@@ -449,13 +462,30 @@ func TestCreateErrorsHaveRemedies(t *testing.T) {
 		code   connect.Code
 		says   []string
 	}{
-		{"a slash in its name", func(q *apipb.VmCreateRequest) { q.Name = "a/b" }, connect.CodeInvalidArgument, []string{`"a/b" cannot be the name of a VM`}},
+		{
+			"a slash in its name", func(q *apipb.VmCreateRequest) { q.Name = "a/b" }, connect.CodeInvalidArgument,
+			[]string{`"a/b" cannot be the name of a VM`},
+		},
 		{"little memory", func(q *apipb.VmCreateRequest) { q.MemoryMib = 1 }, connect.CodeInvalidArgument, []string{"memory_mib 1"}},
-		{"an image that is larger", func(q *apipb.VmCreateRequest) { q.Image = image }, connect.CodeInvalidArgument, []string{image, "at least 3MiB"}},
+		{
+			"an image that is larger", func(q *apipb.VmCreateRequest) { q.Image = image }, connect.CodeInvalidArgument,
+			[]string{image, "at least 3MiB"},
+		},
 		{"no such volume", func(q *apipb.VmCreateRequest) { q.Volume = "Том 3" }, connect.CodeNotFound, []string{"Том 3", "csv list"}},
-		{"no volume named", func(q *apipb.VmCreateRequest) { q.Volume = "" }, connect.CodeInvalidArgument, []string{"Volume1, Volume2", "--volume"}},
-		{"no such disc", func(q *apipb.VmCreateRequest) { q.Iso = "/srv/none.iso" }, connect.CodeNotFound, []string{"/srv/none.iso", "media list"}},
-		{"no such image", func(q *apipb.VmCreateRequest) { q.Image = "/srv/none.vhdx" }, connect.CodeNotFound, []string{"/srv/none.vhdx", "media list"}},
+		{
+			"no volume named", func(q *apipb.VmCreateRequest) { q.Volume = "" }, connect.CodeInvalidArgument,
+			[]string{"Volume1, Volume2", "--volume"},
+		},
+		{
+			"no such disc", func(q *apipb.VmCreateRequest) {
+				q.Iso = "/srv/none.iso"
+			}, connect.CodeNotFound, []string{"/srv/none.iso", "media list"},
+		},
+		{
+			"no such image", func(q *apipb.VmCreateRequest) {
+				q.Image = "/srv/none.vhdx"
+			}, connect.CodeNotFound, []string{"/srv/none.vhdx", "media list"},
+		},
 	} {
 		err := create(c.change)
 		wantError(t, c.what, err, c.code, c.says...)
@@ -482,9 +512,14 @@ func TestCreateErrorsHaveRemedies(t *testing.T) {
 // spelling.
 func TestCPUModelIsCaseInsensitive(t *testing.T) {
 	r := newMediaRig(t)
-	for typed, want := range map[string]string{"AUTO": "cluster", "Cluster": "cluster", "HOST": "host", "X86-64-V2": "x86-64-v2", "epyc_rome": "EPYC-Rome", "Opteron_G1": "Opteron_G1", "": "cluster"} {
+	for typed, want := range map[string]string{
+		"AUTO": "cluster", "Cluster": "cluster", "HOST": "host", "X86-64-V2": "x86-64-v2", "epyc_rome": "EPYC-Rome", "Opteron_G1": "Opteron_G1",
+		"": "cluster",
+	} {
 		name := "m" + typed
-		if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, CpuModel: typed})); err != nil {
+		if _, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+			Name: name, Volume: "Volume1", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, CpuModel: typed,
+		})); err != nil {
 			t.Errorf("VmCreate with CPU model %q = %v, want nil", typed, err)
 			continue
 		}

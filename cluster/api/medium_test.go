@@ -10,7 +10,8 @@ import (
 // TestMediumMayChange checks that the ISO image of a saved VM cannot be changed.
 func TestMediumMayChange(t *testing.T) {
 	s := &pb.State{Groups: map[string]*pb.Group{
-		"sql01": {Type: "vm"}, "slept": {Type: "vm", Saved: &pb.SavedState{}}, "sleeps": {Type: "vm", Saving: &pb.Saving{}}, "shop": {Type: "role"},
+		"sql01": {Type: "vm"}, "slept": {Type: "vm", Saved: &pb.SavedState{}}, "sleeps": {Type: "vm", Saving: &pb.Saving{}},
+		"shop": {Type: "role"},
 	}}
 	for _, c := range []struct{ name, want string }{
 		{"sql01", ""},

@@ -12,7 +12,9 @@ import (
 )
 
 // LiveMigrate implements the service. It starts a migration and streams its progress.
-func (h *API) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (h *API) LiveMigrate(
+	ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err
@@ -27,7 +29,11 @@ func (h *API) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigr
 	if err != nil {
 		return err
 	}
-	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Vm, To: to, Options: optionsIn(r.Msg.Options), Priority: r.Msg.Priority}}})
+	res, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_MigrationStart{
+			MigrationStart: &pb.MigrationStart{Group: r.Msg.Vm, To: to, Options: optionsIn(r.Msg.Options), Priority: r.Msg.Priority},
+		},
+	})
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,9 @@ func optionsIn(o *apipb.MigrationOptions) *pb.MigrationOptions {
 
 // MigrationList implements the service. It lists the migrations in the database with the progress from their
 // sources, and the other migrations that the sources remember.
-func (h *API) MigrationList(ctx context.Context, _ *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
+func (h *API) MigrationList(
+	ctx context.Context, _ *connect.Request[apipb.MigrationListRequest],
+) (*connect.Response[apipb.MigrationListResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -72,12 +74,16 @@ func (h *API) MigrationList(ctx context.Context, _ *connect.Request[apipb.Migrat
 }
 
 // MigrationCancel implements the service.
-func (h *API) MigrationCancel(ctx context.Context, r *connect.Request[apipb.MigrationCancelRequest]) (*connect.Response[apipb.MigrationCancelResponse], error) {
+func (h *API) MigrationCancel(
+	ctx context.Context, r *connect.Request[apipb.MigrationCancelRequest],
+) (*connect.Response[apipb.MigrationCancelResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	cmd := &pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: r.Msg.Vm, Reason: "requested by an administrator"}}}
+	cmd := &pb.Command{
+		Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: r.Msg.Vm, Reason: "requested by an administrator"}},
+	}
 	if _, err := m.Propose(ctx, cmd); err != nil {
 		return nil, err
 	}
@@ -85,7 +91,9 @@ func (h *API) MigrationCancel(ctx context.Context, r *connect.Request[apipb.Migr
 }
 
 // MigrationSet implements the service.
-func (h *API) MigrationSet(ctx context.Context, r *connect.Request[apipb.MigrationSetRequest]) (*connect.Response[apipb.MigrationSetResponse], error) {
+func (h *API) MigrationSet(
+	ctx context.Context, r *connect.Request[apipb.MigrationSetRequest],
+) (*connect.Response[apipb.MigrationSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -126,7 +134,9 @@ func (h *API) MigrationSet(ctx context.Context, r *connect.Request[apipb.Migrati
 		}
 		streams, rate, most, pause := o.GetStreams(), o.GetBandwidth(), o.GetMaxBandwidth(), o.GetMaxPauseMs()
 		res.Out, res.In, res.NodeBandwidth = uint32(cluster.MovesOut(s)), uint32(cluster.MovesIn(s)), s.Cluster.Migration.GetNodeBandwidth()
-		res.Options = &apipb.MigrationOptions{Streams: &streams, Compression: &compression, Bandwidth: &rate, MaxBandwidth: &most, Remedies: &remedies, MaxPauseMs: &pause}
+		res.Options = &apipb.MigrationOptions{
+			Streams: &streams, Compression: &compression, Bandwidth: &rate, MaxBandwidth: &most, Remedies: &remedies, MaxPauseMs: &pause,
+		}
 	})
 	return connect.NewResponse(&apipb.MigrationSetResponse{Settings: res}), nil
 }

@@ -15,7 +15,9 @@ import (
 )
 
 // MigrationCheck implements the service. The VM's node runs the check.
-func (h *API) MigrationCheck(ctx context.Context, r *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error) {
+func (h *API) MigrationCheck(
+	ctx context.Context, r *connect.Request[apipb.MigrationCheckRequest],
+) (*connect.Response[apipb.MigrationCheckResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -42,7 +44,9 @@ func (h *API) MigrationCheck(ctx context.Context, r *connect.Request[apipb.Migra
 }
 
 // CheckMove implements the service.
-func (h *API) CheckMove(ctx context.Context, r *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error) {
+func (h *API) CheckMove(
+	ctx context.Context, r *connect.Request[apipb.MigrationCheckRequest],
+) (*connect.Response[apipb.MigrationCheckResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

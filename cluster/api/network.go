@@ -13,7 +13,9 @@ import (
 )
 
 // NetworkSet implements the service.
-func (h *API) NetworkSet(ctx context.Context, r *connect.Request[apipb.NetworkSetRequest]) (*connect.Response[apipb.NetworkSetResponse], error) {
+func (h *API) NetworkSet(
+	ctx context.Context, r *connect.Request[apipb.NetworkSetRequest],
+) (*connect.Response[apipb.NetworkSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

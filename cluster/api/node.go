@@ -47,12 +47,15 @@ func (h *API) describe(ctx context.Context) (*apipb.NodeDescription, error) {
 	facts := h.recentFacts(ctx)
 	port, _ := h.Opt.APIPort()
 	d := &apipb.NodeDescription{
-		Name: h.Opt.Name, Version: cluster.Version, Format: cluster.Format, Fingerprint: h.Self.Fingerprint(), ClockMs: time.Now().UnixMilli(), BootId: facts.BootId,
+		Name: h.Opt.Name, Version: cluster.Version, Format: cluster.Format, Fingerprint: h.Self.Fingerprint(), ClockMs: time.Now().UnixMilli(),
+		BootId:    facts.BootId,
 		CpuVendor: facts.CpuVendor, CpuFamily: facts.CpuFamily, CpuModel: facts.CpuModel, Cpus: facts.Cpus, MemoryMib: facts.MemoryMib,
 		Accelerator: facts.Accelerator, AcceleratorNote: facts.AcceleratorNote, QemuVersion: facts.QemuVersion,
-		CpuModels: answer.CPUModels(facts.CpuModels), CpuGuards: facts.CpuGuards, Bridges: answer.Bridges(facts.Bridges), Os: osName(), Kernel: kernelName(),
+		CpuModels: answer.CPUModels(facts.CpuModels), CpuGuards: facts.CpuGuards, Bridges: answer.Bridges(facts.Bridges), Os: osName(),
+		Kernel:  kernelName(),
 		ApiPort: uint32(port), KeeperPort: uint32(h.Opt.KeeperPort), GossipPort: uint32(h.Opt.GossipPort), Profile: h.Opt.Profile,
-		Instance: h.instance, Machine: agent.HashedMachineID(cmp.Or(h.Opt.MachineID, agent.MachineIDPath)), Initiator: h.SAN.InitiatorName(), NvmeHostIds: h.SAN.HostIDs(), FuseLimits: agent.FuseLimits("/proc/sys/fs/fuse"),
+		Instance: h.instance, Machine: agent.HashedMachineID(cmp.Or(h.Opt.MachineID, agent.MachineIDPath)), Initiator: h.SAN.InitiatorName(),
+		NvmeHostIds: h.SAN.HostIDs(), FuseLimits: agent.FuseLimits("/proc/sys/fs/fuse"),
 	}
 	for _, a := range addrs {
 		d.Addresses = append(d.Addresses, &apipb.Address{Network: a.Network, Host: a.Host, Mtu: uint32(a.Mtu)})
@@ -118,7 +121,9 @@ func (h *API) Enroll(_ context.Context, r *connect.Request[apipb.EnrollRequest])
 }
 
 // Migrations implements the service.
-func (h *API) Migrations(_ context.Context, r *connect.Request[apipb.MigrationsRequest]) (*connect.Response[apipb.MigrationsResponse], error) {
+func (h *API) Migrations(
+	_ context.Context, r *connect.Request[apipb.MigrationsRequest],
+) (*connect.Response[apipb.MigrationsResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -127,7 +132,9 @@ func (h *API) Migrations(_ context.Context, r *connect.Request[apipb.MigrationsR
 }
 
 // StorageProgress implements the service.
-func (h *API) StorageProgress(_ context.Context, r *connect.Request[apipb.StorageProgressRequest]) (*connect.Response[apipb.StorageProgressResponse], error) {
+func (h *API) StorageProgress(
+	_ context.Context, r *connect.Request[apipb.StorageProgressRequest],
+) (*connect.Response[apipb.StorageProgressResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -141,7 +148,9 @@ func chapOf(c *apipb.Chap) iscsi.CHAP {
 }
 
 // SanDiscover implements the service.
-func (h *API) SanDiscover(ctx context.Context, r *connect.Request[apipb.SanDiscoverRequest]) (*connect.Response[apipb.SanDiscoverResponse], error) {
+func (h *API) SanDiscover(
+	ctx context.Context, r *connect.Request[apipb.SanDiscoverRequest],
+) (*connect.Response[apipb.SanDiscoverResponse], error) {
 	portal, err := iscsi.ReadPortal(r.Msg.Portal)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)

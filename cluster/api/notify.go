@@ -26,7 +26,9 @@ func noTarget(name string) error {
 }
 
 // NotifyList implements the service.
-func (h *API) NotifyList(ctx context.Context, _ *connect.Request[apipb.NotifyListRequest]) (*connect.Response[apipb.NotifyListResponse], error) {
+func (h *API) NotifyList(
+	ctx context.Context, _ *connect.Request[apipb.NotifyListRequest],
+) (*connect.Response[apipb.NotifyListResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -63,7 +65,9 @@ func (h *API) NotifyAdd(ctx context.Context, r *connect.Request[apipb.NotifyAddR
 }
 
 // NotifyRemove implements the service.
-func (h *API) NotifyRemove(ctx context.Context, r *connect.Request[apipb.NotifyRemoveRequest]) (*connect.Response[apipb.NotifyRemoveResponse], error) {
+func (h *API) NotifyRemove(
+	ctx context.Context, r *connect.Request[apipb.NotifyRemoveRequest],
+) (*connect.Response[apipb.NotifyRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -75,7 +79,9 @@ func (h *API) NotifyRemove(ctx context.Context, r *connect.Request[apipb.NotifyR
 }
 
 // NotifyTest implements the service. Any node may become the leader, so each sends its own message.
-func (h *API) NotifyTest(ctx context.Context, r *connect.Request[apipb.NotifyTestRequest]) (*connect.Response[apipb.NotifyTestResponse], error) {
+func (h *API) NotifyTest(
+	ctx context.Context, r *connect.Request[apipb.NotifyTestRequest],
+) (*connect.Response[apipb.NotifyTestResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -11,7 +11,9 @@ import (
 )
 
 // PlacementSet implements the service.
-func (h *API) PlacementSet(ctx context.Context, r *connect.Request[apipb.PlacementSetRequest]) (*connect.Response[apipb.PlacementInfo], error) {
+func (h *API) PlacementSet(
+	ctx context.Context, r *connect.Request[apipb.PlacementSetRequest],
+) (*connect.Response[apipb.PlacementInfo], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -36,7 +38,9 @@ func (h *API) PlacementSet(ctx context.Context, r *connect.Request[apipb.Placeme
 }
 
 // PlacementShow implements the service.
-func (h *API) PlacementShow(ctx context.Context, _ *connect.Request[apipb.PlacementShowRequest]) (*connect.Response[apipb.PlacementInfo], error) {
+func (h *API) PlacementShow(
+	ctx context.Context, _ *connect.Request[apipb.PlacementShowRequest],
+) (*connect.Response[apipb.PlacementInfo], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

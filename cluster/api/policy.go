@@ -62,7 +62,9 @@ func (h *API) RuleSet(ctx context.Context, r *connect.Request[apipb.RuleSetReque
 }
 
 // RuleRemove implements the service.
-func (h *API) RuleRemove(ctx context.Context, r *connect.Request[apipb.RuleRemoveRequest]) (*connect.Response[apipb.RuleRemoveResponse], error) {
+func (h *API) RuleRemove(
+	ctx context.Context, r *connect.Request[apipb.RuleRemoveRequest],
+) (*connect.Response[apipb.RuleRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -117,7 +119,10 @@ func (h *API) Plan(ctx context.Context, r *connect.Request[apipb.PlanRequest]) (
 	}
 	res := &apipb.PlanResponse{Quorum: m.QuorumWithout(s, lost)}
 	for _, l := range plan {
-		item := &apipb.PlanItem{Name: l.Group, Kind: "machine", From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To), Why: l.Why, Off: !l.Starts && l.Volume == ""}
+		item := &apipb.PlanItem{
+			Name: l.Group, Kind: "machine", From: cluster.NodeName(s, l.From), To: cluster.NodeName(s, l.To), Why: l.Why,
+			Off: !l.Starts && l.Volume == "",
+		}
 		switch {
 		case l.Volume != "":
 			item.Name, item.Kind = l.Volume, "volume"

@@ -67,7 +67,8 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 			"a resource of type %s runs programs as root, so only root on a node can add one: run `clusterctl resource add` there", r.Type))
 	}
 	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-		"a resource of type %s runs programs as root, so only root on a node can change its settings: run `clusterctl resource set` there. From here, you can set its dependencies, checks and restarts", r.Type))
+		"a resource of type %s runs programs as root, so only root on a node can change its settings: run `clusterctl resource set` there. "+
+			"From here, you can set its dependencies, checks and restarts", r.Type))
 }
 
 // harmlessFence refuses a change of the fence agent or of its options, which only root may make.
@@ -88,5 +89,6 @@ func (h *API) harmlessFence(r *apipb.FenceSetRequest) error {
 		return nil
 	}
 	return connect.NewError(connect.CodePermissionDenied, errors.New(
-		"the nodes run fence agents as root, so only root on a node can choose the agent and its options: run `clusterctl fence set` there. From here, you can set when the chosen agent is used"))
+		"the nodes run fence agents as root, so only root on a node can choose the agent and its options: run `clusterctl fence set` there. "+
+			"From here, you can set when the chosen agent is used"))
 }

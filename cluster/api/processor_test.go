@@ -23,13 +23,16 @@ func cpuCluster() *pb.State {
 		return &pb.Node{Id: id, Name: name, Facts: f}
 	}
 	machine := func(name, model, from string) *pb.Group {
-		return &pb.Group{Name: name, Type: "vm", Owner: 1, Status: &pb.GroupStatus{CpuModel: model, CpuFrom: from, State: pb.GroupState_GROUP_STATE_ONLINE}}
+		return &pb.Group{
+			Name: name, Type: "vm", Owner: 1, Status: &pb.GroupStatus{CpuModel: model, CpuFrom: from, State: pb.GroupState_GROUP_STATE_ONLINE},
+		}
 	}
 	return &pb.State{
 		Cluster: &pb.Cluster{CpuModel: "IvyBridge"}, Nodes: map[uint64]*pb.Node{1: node(1, "s1"), 2: node(2, "s2", "avx2")},
 		Groups: map[string]*pb.Group{
 			"new": machine("new", "IvyBridge", "cluster"), "less": machine("less", "IvyBridge,-avx", "cluster"),
-			"old": machine("old", "x86-64-v2", "cluster"), "own": machine("own", "x86-64-v2", ""), "Cluster Group": {Name: "Cluster Group", Type: "cluster"},
+			"old": machine("old", "x86-64-v2", "cluster"), "own": machine("own", "x86-64-v2", ""),
+			"Cluster Group": {Name: "Cluster Group", Type: "cluster"},
 		},
 	}
 }
@@ -52,7 +55,8 @@ func TestCPUModelsAreReported(t *testing.T) {
 		}
 	}
 	s.Nodes[2].Facts.CpuVendor, s.Cluster.CpuModel = "AuthenticAMD", ""
-	if got := answer.CPU(s); got.Baseline != "" || !strings.Contains(got.WhyNone, "AuthenticAMD (s2)") || got.Model != migration.DefaultModel || got.Set {
+	if got := answer.CPU(s); got.Baseline != "" || !strings.Contains(got.WhyNone, "AuthenticAMD (s2)") ||
+		got.Model != migration.DefaultModel || got.Set {
 		t.Errorf("CPU() with mixed vendors = %v, want no baseline and the default model", got)
 	}
 }
@@ -70,7 +74,8 @@ func TestAutoCPUModelIsReported(t *testing.T) {
 		t.Errorf("LacksOfMachines for VMs with a lower CPU model = %s, want none", text)
 	}
 	s.Groups["own"].Status.CpuModel = "Haswell-noTSX"
-	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the CPU model used by own") || !strings.Contains(text, "which gives them IvyBridge") {
+	if text := agent.LacksOfMachines(s, s.Nodes[2]); !strings.Contains(text, "s2 lacks features of the CPU model used by own") ||
+		!strings.Contains(text, "which gives them IvyBridge") {
 		t.Errorf("LacksOfMachines = %q, want it to name the VM own and the model IvyBridge", text)
 	}
 	for format, want := range map[uint32]string{10: "IvyBridge", 11: "auto"} {
@@ -98,7 +103,8 @@ func TestModelIsChosen(t *testing.T) {
 		t.Errorf("ChosenModel with feature flags = %v, want ErrUnknownModel", err)
 	}
 	s.Nodes[2].Facts = nil
-	if _, err := agent.ChosenModel(s, "auto", true); !errors.Is(err, migration.ErrNoBaseline) || !strings.Contains(err.Error(), "s2 did not report its models") {
+	if _, err := agent.ChosenModel(s, "auto", true); !errors.Is(err, migration.ErrNoBaseline) ||
+		!strings.Contains(err.Error(), "s2 did not report its models") {
 		t.Errorf("ChosenModel(auto) without facts of s2 = %v, want ErrNoBaseline that names s2", err)
 	}
 }
@@ -106,7 +112,10 @@ func TestModelIsChosen(t *testing.T) {
 // TestFactsOfANewNode checks that a node's facts, including its CPU, come from its description before it is a
 // member.
 func TestFactsOfANewNode(t *testing.T) {
-	f := agent.FactsBefore(&apipb.NodeDescription{Version: "1", Format: 5, CpuVendor: "V", Cpus: 8, MemoryMib: 4096, QemuVersion: "9.0", Accelerator: "kvm", CpuModels: []*apipb.CpuModel{{Name: "EPYC", Missing: []string{"avx2"}}}})
+	f := agent.FactsBefore(&apipb.NodeDescription{
+		Version: "1", Format: 5, CpuVendor: "V", Cpus: 8, MemoryMib: 4096, QemuVersion: "9.0", Accelerator: "kvm",
+		CpuModels: []*apipb.CpuModel{{Name: "EPYC", Missing: []string{"avx2"}}},
+	})
 	if f.Version != "1" || f.Format != 5 || f.CpuVendor != "V" || f.Accelerator != "kvm" || f.CpuModels[0].Missing[0] != "avx2" {
 		t.Errorf("FactsBefore = %v, want the version, format, CPU and accelerator of the description", f)
 	}

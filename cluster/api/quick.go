@@ -12,7 +12,9 @@ import (
 )
 
 // QuickMigrate implements the service. It starts a quick migration and streams its progress.
-func (h *API) QuickMigrate(ctx context.Context, r *connect.Request[apipb.QuickMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (h *API) QuickMigrate(
+	ctx context.Context, r *connect.Request[apipb.QuickMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err

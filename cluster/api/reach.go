@@ -58,6 +58,8 @@ func (h *API) Survey(ctx context.Context, r *connect.Request[apipb.SurveyRequest
 }
 
 // ProbeVlans implements the service.
-func (h *API) ProbeVlans(ctx context.Context, r *connect.Request[apipb.ProbeVlansRequest]) (*connect.Response[apipb.ProbeVlansResponse], error) {
+func (h *API) ProbeVlans(
+	ctx context.Context, r *connect.Request[apipb.ProbeVlansRequest],
+) (*connect.Response[apipb.ProbeVlansResponse], error) {
 	return survey.ProbeVLANs(ctx, r.Msg)
 }

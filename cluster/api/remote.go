@@ -29,7 +29,8 @@ func (h *API) openEnrolment(ctx context.Context, spec string) (*peer.Node, error
 		}
 		if key == nil {
 			return nil, rpcerr.Invalidf(
-				"%q is a host name, and there is no shared key in %s: use the line that `clusterctl node enroll` prints on that node", spec, h.Opt.EnrollKeyPath())
+				"%q is a host name, and there is no shared key in %s: use the line that `clusterctl node enroll` prints on that node",
+				spec, h.Opt.EnrollKeyPath())
 		}
 		line.Secret = key
 		if _, _, err := net.SplitHostPort(spec); err != nil {

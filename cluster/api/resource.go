@@ -23,7 +23,9 @@ import (
 )
 
 // GroupCreate implements the service.
-func (h *API) GroupCreate(ctx context.Context, r *connect.Request[apipb.GroupCreateRequest]) (*connect.Response[apipb.GroupCreateResponse], error) {
+func (h *API) GroupCreate(
+	ctx context.Context, r *connect.Request[apipb.GroupCreateRequest],
+) (*connect.Response[apipb.GroupCreateResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -37,7 +39,9 @@ func (h *API) GroupCreate(ctx context.Context, r *connect.Request[apipb.GroupCre
 			return nil, err
 		}
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: r.Msg.Name, Type: cluster.TypeRole, Owner: owner}}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: r.Msg.Name, Type: cluster.TypeRole, Owner: owner}}},
+	}); err != nil {
 		return nil, err
 	}
 	g, err := m.GroupInfo(r.Msg.Name)
@@ -45,7 +49,9 @@ func (h *API) GroupCreate(ctx context.Context, r *connect.Request[apipb.GroupCre
 }
 
 // GroupMove implements the service.
-func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveRequest]) (*connect.Response[apipb.GroupMoveResponse], error) {
+func (h *API) GroupMove(
+	ctx context.Context, r *connect.Request[apipb.GroupMoveRequest],
+) (*connect.Response[apipb.GroupMoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -54,7 +60,8 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 		return nil, err
 	}
 	if r.Msg.Name == cluster.ClusterGroup {
-		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("the cluster places its own address: to move it off a node, run `clusterctl node drain NODE`"))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			errors.New("the cluster places its own address: to move it off a node, run `clusterctl node drain NODE`"))
 	}
 	to, _, err := m.MoveTarget(r.Msg.Name, r.Msg.To)
 	if err != nil {
@@ -63,7 +70,9 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 	if !m.IsRole(r.Msg.Name) {
 		return nil, rpcerr.Refusedf("%s is a VM: move it with `clusterctl live-migrate %s`", r.Msg.Name, shell.Quote(r.Msg.Name))
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: r.Msg.Name, To: to}},
+	}); err != nil {
 		return nil, err
 	}
 	err = m.Until(ctx, member.RoleWait, r.Msg.Name+" runs on "+m.NodeName(to), func(s *pb.State) (bool, error) {
@@ -74,7 +83,8 @@ func (h *API) GroupMove(ctx context.Context, r *connect.Request[apipb.GroupMoveR
 		case g.Migration != nil:
 			return false, nil
 		case g.Owner != to:
-			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved, and is on %s: see `clusterctl events`", g.Name, cluster.NodeName(s, g.Owner)))
+			return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was not moved, and is on %s: see `clusterctl events`",
+				g.Name, cluster.NodeName(s, g.Owner)))
 		}
 		return startedHere(s, g)
 	})
@@ -98,7 +108,9 @@ func startedHere(s *pb.State, g *pb.Group) (bool, error) {
 }
 
 // ResourceSet implements the service.
-func (h *API) ResourceSet(ctx context.Context, r *connect.Request[apipb.ResourceSetRequest]) (*connect.Response[apipb.ResourceSetResponse], error) {
+func (h *API) ResourceSet(
+	ctx context.Context, r *connect.Request[apipb.ResourceSetRequest],
+) (*connect.Response[apipb.ResourceSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -191,13 +203,17 @@ func resourceSet(r *apipb.ResourceSetRequest) *pb.ResourceSet {
 }
 
 // ResourceRemove implements the service.
-func (h *API) ResourceRemove(ctx context.Context, r *connect.Request[apipb.ResourceRemoveRequest]) (*connect.Response[apipb.ResourceRemoveResponse], error) {
+func (h *API) ResourceRemove(
+	ctx context.Context, r *connect.Request[apipb.ResourceRemoveRequest],
+) (*connect.Response[apipb.ResourceRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
 	gone := m.ResourcesOf(r.Msg.Group, r.Msg.Name)
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ResourceRemove{ResourceRemove: &pb.ResourceRemove{Group: r.Msg.Group, Name: r.Msg.Name}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_ResourceRemove{ResourceRemove: &pb.ResourceRemove{Group: r.Msg.Group, Name: r.Msg.Name}},
+	}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.ResourceRemoveResponse{}), m.ClearLUNs(ctx, r.Msg.Group, gone)

@@ -11,7 +11,10 @@ import (
 // and it does not fail over.
 func TestStartIsNotWaitedForInVain(t *testing.T) {
 	s := &pb.State{Nodes: map[uint64]*pb.Node{1: {Id: 1, Name: "s1"}}}
-	g := &pb.Group{Name: "db", Type: cluster.TypeRole, Owner: 1, Epoch: 2, Status: &pb.GroupStatus{Epoch: 1, State: pb.GroupState_GROUP_STATE_PAUSED, Detail: "nothing of it runs"}}
+	g := &pb.Group{
+		Name: "db", Type: cluster.TypeRole, Owner: 1, Epoch: 2,
+		Status: &pb.GroupStatus{Epoch: 1, State: pb.GroupState_GROUP_STATE_PAUSED, Detail: "nothing of it runs"},
+	}
 	if runs, err := startedHere(s, g); runs || err != nil {
 		t.Errorf("by what was before: %v, %v", runs, err)
 	}

@@ -22,7 +22,9 @@ import (
 )
 
 // ClusterBackup implements the service.
-func (h *API) ClusterBackup(_ context.Context, r *connect.Request[apipb.ClusterBackupRequest]) (*connect.Response[apipb.ClusterBackupResponse], error) {
+func (h *API) ClusterBackup(
+	_ context.Context, r *connect.Request[apipb.ClusterBackupRequest],
+) (*connect.Response[apipb.ClusterBackupResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -34,7 +36,9 @@ func (h *API) ClusterBackup(_ context.Context, r *connect.Request[apipb.ClusterB
 
 // ClusterRestore implements the service. It creates only what is missing, so it can be repeated after an
 // error.
-func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.ClusterRestoreRequest], out *connect.ServerStream[apipb.Progress]) error {
+func (h *API) ClusterRestore(
+	ctx context.Context, r *connect.Request[apipb.ClusterRestoreRequest], out *connect.ServerStream[apipb.Progress],
+) error {
 	b, err := backup.Read(r.Msg.File, r.Msg.Passphrase)
 	if err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)
@@ -47,7 +51,8 @@ func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.Clust
 	}
 	m, err := h.member()
 	if err != nil && h.current() == nil {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("this server is not in a cluster: name the nodes of the new one with --node"))
+		return connect.NewError(connect.CodeFailedPrecondition,
+			errors.New("this server is not in a cluster: name the nodes of the new one with --node"))
 	} else if err != nil {
 		return err
 	}
@@ -70,7 +75,8 @@ func (h *API) ClusterRestore(ctx context.Context, r *connect.Request[apipb.Clust
 	}
 	end := fmt.Sprintf("everything in the backup of %s is restored", b.Made.Format("2006-01-02 15:04 MST"))
 	if restore.failed > 0 {
-		return rpcerr.Refusedf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what is missing", restore.failed)
+		return rpcerr.Refusedf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what "+
+			"is missing", restore.failed)
 	}
 	return tell(&apipb.Progress{Step: "done", Detail: end, Done: true})
 }
@@ -240,7 +246,8 @@ func (r *restoring) start(ctx context.Context) {
 	for _, name := range slices.Sorted(maps.Keys(r.saved.Groups)) {
 		var is *pb.Group
 		r.m.DB.View(func(s *pb.State) { is = s.Groups[name] })
-		if is == nil || is.Type == cluster.TypeCluster || is.Desire == pb.Desire_DESIRE_STARTED || r.saved.Groups[name].Desire != pb.Desire_DESIRE_STARTED {
+		if is == nil || is.Type == cluster.TypeCluster || is.Desire == pb.Desire_DESIRE_STARTED ||
+			r.saved.Groups[name].Desire != pb.Desire_DESIRE_STARTED {
 			continue
 		}
 		_, err := r.h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name}))

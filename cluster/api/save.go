@@ -23,7 +23,9 @@ func (h *API) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRequest
 		return nil, err
 	}
 	if r.Msg.Wait {
-		err = m.Until(ctx, agent.StateTimeout, r.Msg.Name+" is saved", func(s *pb.State) (bool, error) { return saveFinished(s, r.Msg.Name, res.Number) })
+		err = m.Until(ctx, agent.StateTimeout, r.Msg.Name+" is saved", func(s *pb.State) (bool, error) {
+			return saveFinished(s, r.Msg.Name, res.Number)
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -43,11 +45,14 @@ func saveFinished(s *pb.State, name string, id uint64) (bool, error) {
 	case g.GetNotSaved() != "":
 		return false, rpcerr.Refusedf("%s was not saved, and continues to run: %s", name, g.NotSaved)
 	}
-	return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was saved, but its state was already restored or discarded: see `clusterctl events`", name))
+	return false, connect.NewError(connect.CodeAborted,
+		fmt.Errorf("%s was saved, but its state was already restored or discarded: see `clusterctl events`", name))
 }
 
 // VmDiscardState implements the service.
-func (h *API) VmDiscardState(ctx context.Context, r *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
+func (h *API) VmDiscardState(
+	ctx context.Context, r *connect.Request[apipb.VmDiscardStateRequest],
+) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -16,7 +16,10 @@ import (
 
 // onItsNode runs an operation on a running VM: locally if its process is on this node, and otherwise through
 // its node.
-func onItsNode[T any](ctx context.Context, h *API, name string, here func(*vm.Machine) (*T, error), there func(apipbconnect.ClusterServiceClient) (*connect.Response[T], error)) (*connect.Response[T], error) {
+func onItsNode[T any](
+	ctx context.Context, h *API, name string, here func(*vm.Machine) (*T, error),
+	there func(apipbconnect.ClusterServiceClient) (*connect.Response[T], error),
+) (*connect.Response[T], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -46,7 +49,9 @@ func onItsNode[T any](ctx context.Context, h *API, name string, here func(*vm.Ma
 }
 
 // VmScreenshot implements the service.
-func (h *API) VmScreenshot(ctx context.Context, r *connect.Request[apipb.VmScreenshotRequest]) (*connect.Response[apipb.VmScreenshotResponse], error) {
+func (h *API) VmScreenshot(
+	ctx context.Context, r *connect.Request[apipb.VmScreenshotRequest],
+) (*connect.Response[apipb.VmScreenshotResponse], error) {
 	return onItsNode(ctx, h, r.Msg.Name, func(mc *vm.Machine) (*apipb.VmScreenshotResponse, error) {
 		png, err := mc.Screenshot(ctx)
 		return &apipb.VmScreenshotResponse{Png: png}, err
@@ -59,7 +64,9 @@ func (h *API) VmScreenshot(ctx context.Context, r *connect.Request[apipb.VmScree
 const maxCombinations = 100
 
 // VmSendKeys implements the service.
-func (h *API) VmSendKeys(ctx context.Context, r *connect.Request[apipb.VmSendKeysRequest]) (*connect.Response[apipb.VmSendKeysResponse], error) {
+func (h *API) VmSendKeys(
+	ctx context.Context, r *connect.Request[apipb.VmSendKeysRequest],
+) (*connect.Response[apipb.VmSendKeysResponse], error) {
 	if n := len(r.Msg.Keys); n == 0 || n > maxCombinations {
 		return nil, rpcerr.Invalidf("%d key combinations were given; between 1 and %d are allowed at once", n, maxCombinations)
 	}

@@ -13,7 +13,9 @@ import (
 )
 
 // ProbeShare implements the service.
-func (h *API) ProbeShare(ctx context.Context, r *connect.Request[apipb.ProbeShareRequest]) (*connect.Response[apipb.ProbeShareResponse], error) {
+func (h *API) ProbeShare(
+	ctx context.Context, r *connect.Request[apipb.ProbeShareRequest],
+) (*connect.Response[apipb.ProbeShareResponse], error) {
 	if !strings.HasPrefix(filepath.Base(r.Msg.Folder), "quorate-witness-") {
 		return nil, rpcerr.Invalidf("%q is not the directory of a witness", r.Msg.Folder)
 	}

@@ -20,6 +20,7 @@ func (s slots) take() (release func(), err error) {
 	case s <- struct{}{}:
 		return func() { <-s }, nil
 	default:
-		return nil, connect.NewError(connect.CodeResourceExhausted, fmt.Errorf("this node can run %d validation at a time, and one is in progress: wait until it has finished", cap(s)))
+		return nil, connect.NewError(connect.CodeResourceExhausted,
+			fmt.Errorf("this node can run %d validation at a time, and one is in progress: wait until it has finished", cap(s)))
 	}
 }

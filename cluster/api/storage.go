@@ -10,7 +10,9 @@ import (
 )
 
 // VmMoveStorage implements the service. It starts or cancels a storage move, and streams its progress.
-func (h *API) VmMoveStorage(ctx context.Context, r *connect.Request[apipb.VmMoveStorageRequest], out *connect.ServerStream[apipb.StorageUpdate]) error {
+func (h *API) VmMoveStorage(
+	ctx context.Context, r *connect.Request[apipb.VmMoveStorageRequest], out *connect.ServerStream[apipb.StorageUpdate],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err

@@ -9,7 +9,9 @@ import (
 )
 
 // MigrationFacts implements the service.
-func (h *API) MigrationFacts(ctx context.Context, r *connect.Request[apipb.MigrationFactsRequest]) (*connect.Response[apipb.MigrationFactsResponse], error) {
+func (h *API) MigrationFacts(
+	ctx context.Context, r *connect.Request[apipb.MigrationFactsRequest],
+) (*connect.Response[apipb.MigrationFactsResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

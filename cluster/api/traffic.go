@@ -16,7 +16,9 @@ import (
 const trafficTime = time.Second
 
 // CsvTraffic implements the service.
-func (h *API) CsvTraffic(ctx context.Context, r *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
+func (h *API) CsvTraffic(
+	ctx context.Context, r *connect.Request[apipb.CsvTrafficRequest],
+) (*connect.Response[apipb.CsvTrafficResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -28,7 +30,8 @@ func (h *API) CsvTraffic(ctx context.Context, r *connect.Request[apipb.CsvTraffi
 	if err == nil {
 		for _, v := range own.Msg.Volumes {
 			if t := v.Traffic; t != nil {
-				res.Traffic = append(res.Traffic, &apipb.VolumeTraffic{Volume: v.Name, Node: h.Opt.Name, ReadBytes: t.Reads.GetBytes(), WrittenBytes: t.Writes.GetBytes()})
+				res.Traffic = append(res.Traffic,
+					&apipb.VolumeTraffic{Volume: v.Name, Node: h.Opt.Name, ReadBytes: t.Reads.GetBytes(), WrittenBytes: t.Writes.GetBytes()})
 			}
 		}
 	}

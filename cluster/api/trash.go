@@ -18,7 +18,9 @@ import (
 )
 
 // TrashList implements the service.
-func (h *API) TrashList(ctx context.Context, r *connect.Request[apipb.TrashListRequest]) (*connect.Response[apipb.TrashListResponse], error) {
+func (h *API) TrashList(
+	ctx context.Context, r *connect.Request[apipb.TrashListRequest],
+) (*connect.Response[apipb.TrashListResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashListResponse, error) {
 		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
 		keep := m.TrashKeep()
@@ -31,7 +33,9 @@ func (h *API) TrashList(ctx context.Context, r *connect.Request[apipb.TrashListR
 }
 
 // TrashEmpty implements the service.
-func (h *API) TrashEmpty(ctx context.Context, r *connect.Request[apipb.TrashEmptyRequest]) (*connect.Response[apipb.TrashEmptyResponse], error) {
+func (h *API) TrashEmpty(
+	ctx context.Context, r *connect.Request[apipb.TrashEmptyRequest],
+) (*connect.Response[apipb.TrashEmptyResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashEmptyResponse, error) {
 		all, unreadable, err := m.ListTrash(ctx, r.Msg.Volume)
 		if err != nil {

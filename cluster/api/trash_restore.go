@@ -39,7 +39,9 @@ type trashRestore struct {
 }
 
 // TrashRestore implements the service.
-func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRestoreRequest]) (*connect.Response[apipb.TrashRestoreResponse], error) {
+func (h *API) TrashRestore(
+	ctx context.Context, r *connect.Request[apipb.TrashRestoreRequest],
+) (*connect.Response[apipb.TrashRestoreResponse], error) {
 	return byMember(h, func(m *member.Member) (*apipb.TrashRestoreResponse, error) {
 		if err := m.Barrier(ctx); err != nil {
 			return nil, err
@@ -68,7 +70,8 @@ func (h *API) TrashRestore(ctx context.Context, r *connect.Request[apipb.TrashRe
 			err = member.NoTrashEntry(entry.ID, nil)
 		}
 		if err == nil && !r.Msg.Check {
-			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s: restored %s from the trash of %s (%s)", t.out.Name, entry.Entry, entry.Volume, entry.ID)
+			m.NoteTrash(ctx, "trash-restored", t.out.Name, "%s: restored %s from the trash of %s (%s)",
+				t.out.Name, entry.Entry, entry.Volume, entry.ID)
 		}
 		return t.out, err
 	})
@@ -166,7 +169,8 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}
-	res, err := t.h.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
+	res, err := t.h.VmChange(ctx,
+		connect.NewRequest(&apipb.VmChangeRequest{Name: place.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: add}}))
 	switch code := connect.CodeOf(withErrorCode(err)); {
 	case err == nil:
 	case durable.IsFull(err): // there was space for the disk, but not for the settings
@@ -189,7 +193,8 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 // removeCopy removes the copy of a disk, unless its entry was deleted while it was being copied.
 func (t trashRestore) removeCopy(path string) error {
 	if !t.m.Bin(t.entry.Volume).Has(t.entry.ID) {
-		return fmt.Errorf("the entry was removed from the trash in the meantime, so its copy %s is kept: add it with `clusterctl vm disk add`", path)
+		return fmt.Errorf("the entry was removed from the trash in the meantime, so its copy %s is kept: add it with `clusterctl vm disk add`",
+			path)
 	}
 	return os.Remove(path)
 }
@@ -264,10 +269,12 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	same := present.UUID != "" && strings.EqualFold(present.UUID, t.entry.UUID)
 	switch t.out.Replaces = absent == nil; {
 	case elsewhere != volume, g != nil && len(overlays) > 0: // the database would not adopt the checkpoints
-		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with `clusterctl vm delete %s`",
+		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash first with "+
+			"`clusterctl vm delete %s`",
 			name, shell.Quote(name))
 	case t.out.Replaces && !t.req.Replace && (!same || t.entry.Kind != trash.Replaced || t.req.NewName != ""):
-		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace", name)
+		return r, rpcerr.Refusedf("there is already a VM %s: restore under another name with --as NAME, or move it to the trash with --replace",
+			name)
 	case g != nil:
 		if err := protect.CheckReplacement(ctx, s, name, volume); err != nil {
 			return r, err
@@ -293,7 +300,8 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 	}
 	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
 	if other != "" && (t.req.NewName == "" || name == r.Name) {
-		return r, rpcerr.Refusedf("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own", t.entry.Entry, shared, other)
+		return r, rpcerr.Refusedf("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own",
+			t.entry.Entry, shared, other)
 	}
 	r.Renew, t.out.NewIdentity = other != "", other != ""
 	return r, nil

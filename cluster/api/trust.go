@@ -17,7 +17,9 @@ import (
 )
 
 // ConfigExport implements the service.
-func (h *API) ConfigExport(ctx context.Context, r *connect.Request[apipb.ConfigExportRequest]) (*connect.Response[apipb.ConfigExportResponse], error) {
+func (h *API) ConfigExport(
+	ctx context.Context, r *connect.Request[apipb.ConfigExportRequest],
+) (*connect.Response[apipb.ConfigExportResponse], error) {
 	return h.accessFile(ctx, r.Msg.User, pb.UserRole_USER_ROLE_ADMIN)
 }
 
@@ -52,7 +54,9 @@ func (h *API) accessFile(ctx context.Context, user string, role pb.UserRole) (*c
 }
 
 // ConfigList implements the service.
-func (h *API) ConfigList(ctx context.Context, r *connect.Request[apipb.ConfigListRequest]) (*connect.Response[apipb.ConfigListResponse], error) {
+func (h *API) ConfigList(
+	ctx context.Context, r *connect.Request[apipb.ConfigListRequest],
+) (*connect.Response[apipb.ConfigListResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -77,12 +81,16 @@ func (h *API) ConfigList(ctx context.Context, r *connect.Request[apipb.ConfigLis
 }
 
 // ConfigRevoke implements the service.
-func (h *API) ConfigRevoke(ctx context.Context, r *connect.Request[apipb.ConfigRevokeRequest]) (*connect.Response[apipb.ConfigRevokeResponse], error) {
+func (h *API) ConfigRevoke(
+	ctx context.Context, r *connect.Request[apipb.ConfigRevokeRequest],
+) (*connect.Response[apipb.ConfigRevokeResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: r.Msg.User}}})
+	res, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: r.Msg.User}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -109,11 +117,13 @@ func (h *API) TrustShow(ctx context.Context, _ *connect.Request[apipb.TrustShowR
 		}
 		for _, a := range authorities {
 			sum := sha256.Sum256(a.Certificate)
-			res.Authorities = append(res.Authorities, &apipb.AuthorityInfo{Id: a.Id, Fingerprint: hex.EncodeToString(sum[:]), SinceMs: a.SinceMs, Shown: a.Shown})
+			res.Authorities = append(res.Authorities,
+				&apipb.AuthorityInfo{Id: a.Id, Fingerprint: hex.EncodeToString(sum[:]), SinceMs: a.SinceMs, Shown: a.Shown})
 		}
 		for _, n := range cluster.SortedNodes(s) {
 			t := n.Facts.GetTrust()
-			res.Nodes = append(res.Nodes, &apipb.TrustNode{Name: n.Name, Shows: t.GetShows(), Signs: res.Everywhere || t.GetSigns() != 0, Fault: t.GetFault()})
+			res.Nodes = append(res.Nodes,
+				&apipb.TrustNode{Name: n.Name, Shows: t.GetShows(), Signs: res.Everywhere || t.GetSigns() != 0, Fault: t.GetFault()})
 		}
 		if cluster.TrustStep(s) != nil {
 			res.Waits = cluster.TrustWaits(s)
@@ -123,7 +133,9 @@ func (h *API) TrustShow(ctx context.Context, _ *connect.Request[apipb.TrustShowR
 }
 
 // TrustRotate implements the service.
-func (h *API) TrustRotate(ctx context.Context, r *connect.Request[apipb.TrustRotateRequest], out *connect.ServerStream[apipb.Progress]) error {
+func (h *API) TrustRotate(
+	ctx context.Context, r *connect.Request[apipb.TrustRotateRequest], out *connect.ServerStream[apipb.Progress],
+) error {
 	m, err := h.member()
 	if err != nil {
 		return err

@@ -10,7 +10,9 @@ import (
 )
 
 // ProbeUnit implements the service.
-func (h *API) ProbeUnit(ctx context.Context, r *connect.Request[apipb.ProbeUnitRequest]) (*connect.Response[apipb.ProbeUnitResponse], error) {
+func (h *API) ProbeUnit(
+	ctx context.Context, r *connect.Request[apipb.ProbeUnitRequest],
+) (*connect.Response[apipb.ProbeUnitResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -29,7 +29,8 @@ func (h *API) UpdateRun(ctx context.Context, r *connect.Request[apipb.UpdateRunR
 			return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
 		}
 		u := &pb.Update{
-			Command: r.Msg.Command, Force: force, Restarts: r.Msg.Restarts, LimitMs: cmp.Or(r.Msg.LimitMs, cluster.DefaultUpdateLimit.Milliseconds()),
+			Command: r.Msg.Command, Force: force, Restarts: r.Msg.Restarts,
+			LimitMs:    cmp.Or(r.Msg.LimitMs, cluster.DefaultUpdateLimit.Milliseconds()),
 			PatienceMs: cmp.Or(r.Msg.PatienceMs, cluster.DefaultUpdatePatience.Milliseconds()),
 		}
 		if u.Nodes, err = m.ToUpdate(r.Msg.Nodes); err != nil {
@@ -56,7 +57,9 @@ func (h *API) UpdateShow(ctx context.Context, _ *connect.Request[apipb.UpdateSho
 }
 
 // UpdateCancel implements the service.
-func (h *API) UpdateCancel(ctx context.Context, _ *connect.Request[apipb.UpdateCancelRequest]) (*connect.Response[apipb.UpdateInfo], error) {
+func (h *API) UpdateCancel(
+	ctx context.Context, _ *connect.Request[apipb.UpdateCancelRequest],
+) (*connect.Response[apipb.UpdateInfo], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

@@ -23,7 +23,8 @@ import (
 // callerRoles maps the user roles in the database to access roles. A user with a role from a later version
 // gets no access here.
 var callerRoles = map[pb.UserRole]access.Role{
-	pb.UserRole_USER_ROLE_ADMIN: access.Administrator, pb.UserRole_USER_ROLE_OPERATOR: access.Operator, pb.UserRole_USER_ROLE_READER: access.Reader,
+	pb.UserRole_USER_ROLE_ADMIN: access.Administrator, pb.UserRole_USER_ROLE_OPERATOR: access.Operator,
+	pb.UserRole_USER_ROLE_READER: access.Reader,
 }
 
 // certifiedUser identifies a user by certificate. refused is why the database does not admit the certificate,
@@ -32,7 +33,8 @@ func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refuse
 	// The handshake accepts expired certificates, so that their users get an error with a remedy.
 	if time.Now().After(cert.NotAfter) {
 		return access.Caller{}, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node", user, cert.NotAfter.UTC().Format(time.DateOnly)))
+			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node",
+			user, cert.NotAfter.UTC().Format(time.DateOnly)))
 	}
 	if refused != nil {
 		return access.Caller{}, denied(refused)
@@ -44,7 +46,9 @@ func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refuse
 }
 
 // UserAdd implements the service.
-func (h *API) UserAdd(ctx context.Context, r *connect.Request[apipb.UserAddRequest]) (*connect.Response[apipb.ConfigExportResponse], error) {
+func (h *API) UserAdd(
+	ctx context.Context, r *connect.Request[apipb.UserAddRequest],
+) (*connect.Response[apipb.ConfigExportResponse], error) {
 	word, err := choice.Of(r.Msg.Role, cluster.UserRoles)
 	if err != nil {
 		return nil, rpcerr.Invalidf("the role %w", err)
@@ -53,7 +57,9 @@ func (h *API) UserAdd(ctx context.Context, r *connect.Request[apipb.UserAddReque
 }
 
 // UserRenew implements the service.
-func (h *API) UserRenew(ctx context.Context, r *connect.Request[apipb.UserRenewRequest]) (*connect.Response[apipb.UserRenewResponse], error) {
+func (h *API) UserRenew(
+	ctx context.Context, r *connect.Request[apipb.UserRenewRequest],
+) (*connect.Response[apipb.UserRenewResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err

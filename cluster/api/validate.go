@@ -18,7 +18,9 @@ import (
 
 // Validate implements the service. Named nodes are enrolled for the validation without consuming their
 // secrets. Without names, the cluster's own nodes are validated.
-func (h *API) Validate(ctx context.Context, r *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate]) error {
+func (h *API) Validate(
+	ctx context.Context, r *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate],
+) error {
 	if err := checkNamed(r.Msg.Nodes); err != nil {
 		return err
 	}

@@ -16,7 +16,9 @@ import (
 )
 
 // VirtualNetworkSet implements the service.
-func (h *API) VirtualNetworkSet(ctx context.Context, r *connect.Request[apipb.VirtualNetworkSetRequest]) (*connect.Response[apipb.VirtualNetworkSetResponse], error) {
+func (h *API) VirtualNetworkSet(
+	ctx context.Context, r *connect.Request[apipb.VirtualNetworkSetRequest],
+) (*connect.Response[apipb.VirtualNetworkSetResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -39,7 +41,9 @@ func (h *API) VirtualNetworkSet(ctx context.Context, r *connect.Request[apipb.Vi
 
 // VirtualNetworkRemove implements the service. The database knows only the networks that VMs have run with,
 // so the VMs' settings files are checked too.
-func (h *API) VirtualNetworkRemove(ctx context.Context, r *connect.Request[apipb.VirtualNetworkRemoveRequest]) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
+func (h *API) VirtualNetworkRemove(
+	ctx context.Context, r *connect.Request[apipb.VirtualNetworkRemoveRequest],
+) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -63,7 +67,9 @@ func (h *API) VirtualNetworkRemove(ctx context.Context, r *connect.Request[apipb
 	if len(users) > 0 {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(cluster.UsedBy(name, users)))
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VirtualNetworkRemove{VirtualNetworkRemove: &pb.VirtualNetworkRemove{Name: name}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VirtualNetworkRemove{VirtualNetworkRemove: &pb.VirtualNetworkRemove{Name: name}},
+	}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.VirtualNetworkRemoveResponse{}), nil

@@ -20,7 +20,8 @@ func TestVirtualNetworkNodeByNode(t *testing.T) {
 		Nodes:           map[uint64]*pb.Node{1: node(1, "s1", up), 2: node(2, "s2", up), 3: node(3, "s3", nil)},
 		VirtualNetworks: map[string]*pb.VirtualNetwork{"lan": {Name: "lan", Bridge: "br0", Nodes: map[uint64]string{2: "br1"}}},
 		Groups: map[string]*pb.Group{
-			"sql": {Name: "sql", Cards: &pb.Cards{Networks: []string{"lan"}}}, "web": {Name: "web", Cards: &pb.Cards{Networks: []string{"br0"}}}, "old": {Name: "old"},
+			"sql": {Name: "sql", Cards: &pb.Cards{Networks: []string{"lan"}}}, "web": {Name: "web", Cards: &pb.Cards{Networks: []string{"br0"}}},
+			"old": {Name: "old"},
 		},
 	}
 	all := answer.VirtualNetworks(s)

@@ -147,7 +147,8 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	}
 	uuid := uuidForEvents(m, settings)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Uuid: uuid, Group: &pb.Group{
-		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, Owner: m.OwnerOfNew(volume), MemoryMib: uint64(settings.MemoryMiB), Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings),
+		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, Owner: m.OwnerOfNew(volume), MemoryMib: uint64(settings.MemoryMiB),
+		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings),
 	}}}}); err != nil {
 		return nil, err
 	}
@@ -233,7 +234,8 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 			case g == nil:
 				return false, rpcerr.NotFoundf("%s was removed in the meantime", r.Msg.Name)
 			case g.Saved.GetFault() != "":
-				return false, rpcerr.Refusedf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name))
+				return false, rpcerr.Refusedf("%s is saved, but its state cannot be restored: %s. The state is kept. To start the VM from its disk, "+
+					"run `clusterctl vm discard-state %s` first", g.Name, g.Saved.Fault, shell.Quote(g.Name))
 			case g.Desire != pb.Desire_DESIRE_STARTED:
 				return false, connect.NewError(connect.CodeAborted, fmt.Errorf("%s was stopped in the meantime", g.Name))
 			}
@@ -319,7 +321,9 @@ func (h *API) VmVnc(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apip
 }
 
 // pipe relays bytes between a caller and a VM's socket, directly or through the VM's node.
-func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], path func(*vm.Machine) string, held func(*vm.Machine, context.Context) bool,
+func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb.Chunk], path func(*vm.Machine) string, held func(
+	*vm.Machine, context.Context,
+) bool,
 	there func(apipbconnect.ClusterServiceClient, context.Context) *member.BidiClient,
 ) error {
 	m, err := h.member()

@@ -53,13 +53,17 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	out := &pb.State{
 		Cluster: &pb.Cluster{
-			Id: c.GetId(), Name: c.GetName(), Address: c.GetAddress(), CsvEnabled: c.GetCsvEnabled(), Sensitivity: c.GetSensitivity(), Format: c.GetFormat(),
-			Migration: c.GetMigration(), CpuModel: c.GetCpuModel(), Placement: c.GetPlacement(), Balance: c.GetBalance(), Trust: onlyNames(c.GetTrust()),
+			Id: c.GetId(), Name: c.GetName(), Address: c.GetAddress(), CsvEnabled: c.GetCsvEnabled(), Sensitivity: c.GetSensitivity(),
+			Format:    c.GetFormat(),
+			Migration: c.GetMigration(), CpuModel: c.GetCpuModel(), Placement: c.GetPlacement(), Balance: c.GetBalance(),
+			Trust:       onlyNames(c.GetTrust()),
 			TrashKeepMs: trashKeep,
 		},
 		Quorum:  &pb.Quorum{Mode: q.GetMode(), WitnessDisk: q.GetWitnessDisk(), WitnessShare: q.GetWitnessShare()},
-		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify, BackupTargets: s.BackupTargets, BackupSchedules: s.BackupSchedules,
-		Nodes: map[uint64]*pb.Node{}, Disks: map[string]*pb.Disk{}, Volumes: map[string]*pb.Volume{}, Groups: map[string]*pb.Group{}, Affinities: map[string]*pb.Affinity{},
+		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify, BackupTargets: s.BackupTargets,
+		BackupSchedules: s.BackupSchedules,
+		Nodes:           map[uint64]*pb.Node{}, Disks: map[string]*pb.Disk{}, Volumes: map[string]*pb.Volume{}, Groups: map[string]*pb.Group{},
+		Affinities: map[string]*pb.Affinity{},
 	}
 	for id, n := range s.Nodes {
 		out.Nodes[id] = &pb.Node{Id: n.Id, Name: n.Name, Site: n.Site, Classes: n.Classes, Power: n.Power}
@@ -88,7 +92,10 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		}
 	}
 	for name, r := range s.Replicas {
-		out.Replicas[name] = &pb.Replica{Machine: r.Machine, Peer: r.Peer, Role: r.Role, Generation: r.Generation, EveryMs: r.EveryMs, KeepMs: r.KeepMs, LocalNewest: r.LocalNewest}
+		out.Replicas[name] = &pb.Replica{
+			Machine: r.Machine, Peer: r.Peer, Role: r.Role, Generation: r.Generation, EveryMs: r.EveryMs, KeepMs: r.KeepMs,
+			LocalNewest: r.LocalNewest,
+		}
 	}
 	for id, d := range s.Disks {
 		out.Disks[id] = &pb.Disk{Id: d.Id, Name: d.Name}

@@ -17,8 +17,14 @@ import (
 // settings returns the settings of a two-node cluster.
 func settings() *pb.State {
 	return &pb.State{
-		Cluster:  &pb.Cluster{Name: "ws08r2-cl01", Id: "1", CsvEnabled: true, Trust: &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна", Certificate: []byte{1}}}}},
-		Nodes:    map[uint64]*pb.Node{1: {Id: 1, Name: "s1", Site: "A", Power: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"password": "geheim"}}}, 2: {Id: 2, Name: "s2"}},
+		Cluster: &pb.Cluster{
+			Name: "ws08r2-cl01", Id: "1", CsvEnabled: true,
+			Trust: &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна", Certificate: []byte{1}}}},
+		},
+		Nodes: map[uint64]*pb.Node{
+			1: {Id: 1, Name: "s1", Site: "A", Power: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"password": "geheim"}}},
+			2: {Id: 2, Name: "s2"},
+		},
 		Networks: map[string]*pb.Network{"10.0.0.0/8": {Subnet: "10.0.0.0/8", Name: "LAN", Kept: true, Metric: 5}},
 		VirtualNetworks: map[string]*pb.VirtualNetwork{
 			"External": {Name: "External", Bridge: "br0", Nodes: map[uint64]string{2: "ext0"}},
@@ -111,12 +117,14 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 			}
 		case *pb.Command_GroupPolicySet:
 			p := k.GroupPolicySet.Policy
-			if k.GroupPolicySet.Name == "sql" && (len(p.Preferred) != 2 || p.Preferred[0] != 1 || p.Preferred[1] != 3) || k.GroupPolicySet.Name == "web" && (len(p.After) != 1 || p.After[0] != "sql") {
+			if k.GroupPolicySet.Name == "sql" && (len(p.Preferred) != 2 || p.Preferred[0] != 1 || p.Preferred[1] != 3) ||
+				k.GroupPolicySet.Name == "web" && (len(p.After) != 1 || p.After[0] != "sql") {
 				t.Errorf("GroupPolicySet = %v, want sql to prefer nodes 1 and 3, and web to start after sql", k.GroupPolicySet)
 			}
 		}
 	}
-	if got := strings.Join(said, ", "); got != "site of s1, fence agent of s1, network LAN, VM network External, notifications to chat, notifications to mail, policy of sql, policy of web, rule apart" {
+	if got := strings.Join(said, ", "); got != "site of s1, fence agent of s1, network LAN, VM network External, notifications to chat, "+
+		"notifications to mail, policy of sql, policy of web, rule apart" {
 		t.Errorf("restore steps = %q, want site, fence agent, networks, notifications, policies and rule", got)
 	}
 	now.Cluster.Trust = &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна"}}}
@@ -126,7 +134,9 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 	now.Cluster.Trust = nil
 	b := Of(saved, time.Time{}, false)
 	delete(now.Nodes, 1)
-	if got := strings.Join(b.Missing(now), "\n"); !strings.Contains(got, "fence agent of s1") || !strings.Contains(got, "notifications to chat") || strings.Contains(got, "to mail") || !strings.Contains(got, "s2 is not in the cluster") || !strings.Contains(got, "Анна needs a new certificate") {
+	if got := strings.Join(b.Missing(now), "\n"); !strings.Contains(got, "fence agent of s1") ||
+		!strings.Contains(got, "notifications to chat") || strings.Contains(got, "to mail") ||
+		!strings.Contains(got, "s2 is not in the cluster") || !strings.Contains(got, "Анна needs a new certificate") {
 		t.Errorf("Missing = %q, want the fence agent of s1, the chat target, node s2 and the user, but not the mail target", got)
 	}
 }

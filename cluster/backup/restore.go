@@ -50,16 +50,22 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		set.CpuModel = &was.CpuModel
 	}
 	add(proto.Size(set) > 0, "timings and CPU model", &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: set}})
-	add(was.Migration != nil && is.Migration == nil, "migration limits", &pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: was.Migration}}})
-	add(was.Placement != nil && is.Placement == nil, "placement limits", &pb.Command{Kind: &pb.Command_PlacementSet{PlacementSet: &pb.PlacementSet{Settings: was.Placement, Fields: cluster.PlacementFields}}})
+	add(was.Migration != nil && is.Migration == nil, "migration limits",
+		&pb.Command{Kind: &pb.Command_MigrationSet{MigrationSet: &pb.MigrationSet{Settings: was.Migration}}})
+	add(was.Placement != nil && is.Placement == nil, "placement limits",
+		&pb.Command{Kind: &pb.Command_PlacementSet{PlacementSet: &pb.PlacementSet{Settings: was.Placement, Fields: cluster.PlacementFields}}})
 	add(was.TrashKeepMs != nil && is.TrashKeepMs == nil, "trash retention time",
 		&pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: was.GetTrashKeepMs()}}})
-	add(was.Balance != nil && is.Balance == nil, "balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
+	add(was.Balance != nil && is.Balance == nil,
+		"balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		n, is := saved.Nodes[id], now.Nodes[nodes[id]]
-		add(n.Site != "" && is.Site == "", "site of "+n.Name, &pb.Command{Kind: &pb.Command_NodeSet{NodeSet: &pb.NodeSet{Node: is.Id, Site: n.Site}}})
-		add(len(n.Classes) > 0 && len(is.Classes) == 0, "classes of "+n.Name, &pb.Command{Kind: &pb.Command_NodeClassify{NodeClassify: &pb.NodeClassify{Node: is.Id, Classes: n.Classes}}})
-		add(len(n.GetPower().GetOptions()) > 0 && is.Power == nil, "fence agent of "+n.Name, &pb.Command{Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: is.Id, Switch: n.Power}}})
+		add(n.Site != "" && is.Site == "", "site of "+n.Name,
+			&pb.Command{Kind: &pb.Command_NodeSet{NodeSet: &pb.NodeSet{Node: is.Id, Site: n.Site}}})
+		add(len(n.Classes) > 0 && len(is.Classes) == 0, "classes of "+n.Name,
+			&pb.Command{Kind: &pb.Command_NodeClassify{NodeClassify: &pb.NodeClassify{Node: is.Id, Classes: n.Classes}}})
+		add(len(n.GetPower().GetOptions()) > 0 && is.Power == nil, "fence agent of "+n.Name,
+			&pb.Command{Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: is.Id, Switch: n.Power}}})
 	}
 	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved))
 }
@@ -68,7 +74,9 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 func notifications(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Notify)) {
 		if t := saved.Notify[name]; now.Notify[name] == nil && isComplete(t) {
-			out = append(out, Step{"notifications to " + name, &pb.Command{Kind: &pb.Command_NotifyAdd{NotifyAdd: &pb.NotifyAdd{Target: proto.CloneOf(t)}}}})
+			out = append(out, Step{
+				"notifications to " + name, &pb.Command{Kind: &pb.Command_NotifyAdd{NotifyAdd: &pb.NotifyAdd{Target: proto.CloneOf(t)}}},
+			})
 		}
 	}
 	return out
@@ -87,7 +95,11 @@ func networks(now, saved *pb.State, nodes map[uint64]uint64) (out []Step) {
 		if is == nil || !n.Kept || is.Kept {
 			continue
 		}
-		out = append(out, Step{"network " + n.Name, &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: subnet, Name: n.Name, Role: n.Role, Metric: n.Metric}}}})
+		out = append(out, Step{
+			"network " + n.Name, &pb.Command{
+				Kind: &pb.Command_NetworkSet{NetworkSet: &pb.NetworkSet{Network: subnet, Name: n.Name, Role: n.Role, Metric: n.Metric}},
+			},
+		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.VirtualNetworks)) {
 		v := saved.VirtualNetworks[name]
@@ -119,7 +131,11 @@ func Policies(now, saved *pb.State) (out []Step) {
 		p := proto.CloneOf(g.Policy)
 		p.Preferred, p.Possible = mapNodeIDs(nodes, p.Preferred), mapNodeIDs(nodes, p.Possible)
 		p.After = slices.DeleteFunc(p.After, func(other string) bool { return now.Groups[other] == nil })
-		out = append(out, Step{"policy of " + name, &pb.Command{Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: name, Policy: p, Fields: cluster.PolicyFields}}}})
+		out = append(out, Step{
+			"policy of " + name, &pb.Command{
+				Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: name, Policy: p, Fields: cluster.PolicyFields}},
+			},
+		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.Affinities)) {
 		a := proto.CloneOf(saved.Affinities[name])
@@ -136,7 +152,9 @@ func Policies(now, saved *pb.State) (out []Step) {
 func replicas(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
 		if now.Peers[name] == nil {
-			out = append(out, Step{"peer " + name, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: proto.CloneOf(saved.Peers[name])}}}})
+			out = append(out, Step{
+				"peer " + name, &pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: proto.CloneOf(saved.Peers[name])}}},
+			})
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
@@ -196,7 +214,8 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 	for _, id := range slices.Sorted(maps.Keys(b.State.Nodes)) {
 		n := b.State.Nodes[id]
 		if nodes[id] == 0 {
-			out = append(out, fmt.Sprintf("%s is not in the cluster: add it with `clusterctl node add`, and repeat the restore for its settings", n.Name))
+			out = append(out, fmt.Sprintf("%s is not in the cluster: add it with `clusterctl node add`, and repeat the restore for its settings",
+				n.Name))
 		} else if n.Power != nil && len(n.Power.Options) == 0 && now.Nodes[nodes[id]].Power == nil {
 			out = append(out, fmt.Sprintf("the backup has no password for the fence agent of %s: set it with `clusterctl fence set`", n.Name))
 		}
@@ -208,7 +227,8 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.State.BackupTargets)) {
 		if a := b.State.BackupTargets[name].Archive; a != nil && now.BackupTargets[name].GetArchive() == nil {
-			out = append(out, fmt.Sprintf("the backup has no key for %s, the archive of %s: set it with `clusterctl backup target set`", a.Url, name))
+			out = append(out, fmt.Sprintf("the backup has no key for %s, the archive of %s: set it with `clusterctl backup target set`",
+				a.Url, name))
 		}
 	}
 	users := onlyNames(now.GetCluster().GetTrust()).Administrators
@@ -216,7 +236,8 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 		if slices.ContainsFunc(users, func(u *pb.Administrator) bool { return u.User == a.User }) {
 			continue
 		}
-		out = append(out, fmt.Sprintf("%s needs a new certificate with the role %s: `clusterctl user add %s`", a.User, cluster.UserRoleWord(a.Role), shell.Quote(a.User)))
+		out = append(out, fmt.Sprintf("%s needs a new certificate with the role %s: `clusterctl user add %s`",
+			a.User, cluster.UserRoleWord(a.Role), shell.Quote(a.User)))
 	}
 	return out
 }

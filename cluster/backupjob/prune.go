@@ -104,9 +104,11 @@ func (r *Runner) pruneAndArchive(ctx context.Context, job Job, stored bool) {
 		return
 	}
 	if err := r.Data.Archive(ctx, t, job.directory()); err == nil {
-		r.emitEvent(ctx, cluster.Info, "backup-archived", job.Machine, fmt.Sprintf("%s has the restore points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
+		r.emitEvent(ctx, cluster.Info, "backup-archived", job.Machine,
+			fmt.Sprintf("%s has the restore points of %s up to %s", t.Archive.Url, job.Machine, job.Point))
 	} else if ctx.Err() == nil {
-		r.emitEvent(ctx, cluster.Error, "backup-not-archived", job.Machine, fmt.Sprintf("restore points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
+		r.emitEvent(ctx, cluster.Error, "backup-not-archived", job.Machine,
+			fmt.Sprintf("restore points of %s were not copied to %s: %v", job.Machine, t.Archive.Url, err))
 	}
 }
 
@@ -135,7 +137,8 @@ func (r *Runner) prune(ctx context.Context, job Job) {
 		err = r.Data.Remove(ctx, job.Target, job.directory(), expired(points, job.Cluster, keepers, aliases...))
 	}
 	if err != nil && ctx.Err() == nil {
-		r.emitEvent(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old restore points of %s were not removed from %s: %v", job.Machine, job.Target.Name, err))
+		r.emitEvent(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old restore points of %s were not removed from %s: %v",
+			job.Machine, job.Target.Name, err))
 	}
 }
 

@@ -12,7 +12,10 @@ import (
 func TestOnlyPointsOfTheSchedulesExpire(t *testing.T) {
 	var points []protection.Point
 	add := func(id string, day, hour int, cluster, schedule string) {
-		points = append(points, protection.Point{ID: id, Time: time.Date(2026, 5, day, hour, 0, 0, 0, time.UTC), Labels: map[string]string{LabelCluster: cluster, LabelSchedule: schedule}})
+		points = append(points, protection.Point{
+			ID: id, Time: time.Date(2026, 5, day, hour, 0, 0, 0, time.UTC),
+			Labels: map[string]string{LabelCluster: cluster, LabelSchedule: schedule},
+		})
 	}
 	add("of another cluster", 1, 1, "other", "nightly")
 	add("asked for", 1, 2, "cl", "")

@@ -139,7 +139,8 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 	if err == nil {
 		end.Point, err = r.write(ctx, &job, act.Job, res.Number)
 	}
-	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()), zap.Error(err))
+	r.Log.Info("backup ended", zap.String("machine", act.Group), zap.Uint64("job", act.Job), zap.String("point", end.Point.GetId()),
+		zap.Error(err))
 	if err != nil {
 		end.Reason, end.Failed = err.Error(), !errors.Is(err, ErrEnded)
 	}
@@ -154,7 +155,9 @@ func (r *Runner) Run(ctx context.Context, act cluster.RunBackup) error {
 
 // Clean ends an abandoned attempt.
 func (r *Runner) Clean(ctx context.Context, act cluster.CleanBackup) error {
-	return r.end(ctx, &pb.BackupEnd{Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: "clusterd on its node was stopped or killed during the backup"}, act.Off)
+	return r.end(ctx, &pb.BackupEnd{
+		Machine: act.Group, Attempt: act.Attempt, Epoch: act.Epoch, Reason: "clusterd on its node was stopped or killed during the backup",
+	}, act.Off)
 }
 
 // end cleans up, and then proposes the end of an attempt, retrying until the outcome is known.
@@ -164,7 +167,8 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 		clean, cancel := r.Clock.WithTimeout(context.WithoutCancel(ctx), cleanTimeout)
 		defer cancel()
 		if err := r.Data.Clean(clean, end.Machine); errors.Is(err, capture.ErrFrozen) {
-			r.emitEvent(ctx, cluster.Error, "backup-not-thawed", end.Machine, fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
+			r.emitEvent(ctx, cluster.Error, "backup-not-thawed", end.Machine,
+				fmt.Sprintf("the backup of %s could not thaw its guest: %v", end.Machine, err))
 		} else if err != nil {
 			return fmt.Errorf("clean up after the backup of %s: %w", end.Machine, err)
 		}
@@ -179,7 +183,9 @@ func (r *Runner) end(ctx context.Context, end *pb.BackupEnd, off bool) error {
 
 // emitEvent writes an event, or logs it if that fails.
 func (r *Runner) emitEvent(ctx context.Context, level, kind, machine, text string) {
-	if _, err := r.Propose(ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: machine, Text: text}}}); err != nil {
+	if _, err := r.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: machine, Text: text}},
+	}); err != nil {
 		r.Log.Warn(text, zap.NamedError("not recorded", err))
 	}
 }

@@ -66,5 +66,7 @@ func (n Targets) Release(t *pb.BackupTarget) error {
 // ArchiveOf returns the bucket of a target that has one.
 func ArchiveOf(t *pb.BackupTarget) rclone.Remote {
 	a := t.Archive
-	return rclone.Remote{URL: a.Url, Endpoint: a.Endpoint, Region: a.Region, AccessKey: a.AccessKey, SecretKey: a.SecretKey, Rate: int64(t.Bandwidth)}
+	return rclone.Remote{
+		URL: a.Url, Endpoint: a.Endpoint, Region: a.Region, AccessKey: a.AccessKey, SecretKey: a.SecretKey, Rate: int64(t.Bandwidth),
+	}
 }

@@ -272,7 +272,8 @@ func TestCheckpointsBlockDiskChanges(t *testing.T) {
 		t.Helper()
 		id := r.askCreate(false)
 		err := r.tend(t.Context())
-		if cp := r.group().Checkpoints; err == nil || cp.Failed != id || !strings.Contains(cp.FailedWhy, want) || len(cp.List) != 0 || cp.Work != 0 {
+		if cp := r.group().Checkpoints; err == nil || cp.Failed != id || !strings.Contains(cp.FailedWhy, want) || len(cp.List) != 0 ||
+			cp.Work != 0 {
 			t.Fatalf("want %q: %v, %v", want, err, cp)
 		}
 	}
@@ -285,7 +286,9 @@ func TestCheckpointsBlockDiskChanges(t *testing.T) {
 	refused("qemu-img rebase")
 	command(t, "qemu-img", "rebase", "-u", "-b", "", second)
 	r.create(false)
-	for _, c := range []changes.Change{changes.AddDisk{Size: 1 << 20}, changes.GrowDisk{Disk: "disk0.raw", Size: 1 << 30}, changes.RemoveDisk{Disk: "disk0.raw", Delete: true}} {
+	for _, c := range []changes.Change{
+		changes.AddDisk{Size: 1 << 20}, changes.GrowDisk{Disk: "disk0.raw", Size: 1 << 30}, changes.RemoveDisk{Disk: "disk0.raw", Delete: true},
+	} {
 		_, err := changes.Run(t.Context(), r.host, r.folder, nil, c, func(_, _ vm.Settings) error { return nil })
 		if !errors.Is(err, changes.ErrRefused) || !strings.Contains(fmt.Sprint(err), "checkpoint delete web --all") {
 			t.Errorf("Run(%T) = %v, want ErrRefused with advice to delete the checkpoints", c, err)

@@ -61,7 +61,8 @@ func newRig(t *testing.T, hardware vm.Hardware) *rig {
 	must(t, err)
 	r.folder = filepath.Join(root, name)
 	command(t, "qemu-img", "create", "-q", "-f", "qcow2", filepath.Join(r.folder, "данные, 1.qcow2"), fmt.Sprint(diskSize))
-	_, err = changes.Run(t.Context(), r.host, r.folder, nil, changes.AddDisk{Path: "данные, 1.qcow2", Bus: vm.SCSI}, func(_, _ vm.Settings) error { return nil })
+	_, err = changes.Run(t.Context(), r.host, r.folder, nil, changes.AddDisk{Path: "данные, 1.qcow2", Bus: vm.SCSI},
+		func(_, _ vm.Settings) error { return nil })
 	must(t, err)
 	r.want["disk0.raw"], r.want["данные, 1.qcow2"] = make([]byte, diskSize), make([]byte, diskSize)
 	r.newDatabase()
@@ -76,7 +77,9 @@ func (r *rig) newDatabase() {
 	must(r.t, err)
 	r.db = replica.New()
 	must(r.t, r.db.Restore(data))
-	r.commit(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: cluster.TypeVM, Volume: "v", Owner: 1}}}})
+	r.commit(&pb.Command{
+		Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: cluster.TypeVM, Volume: "v", Owner: 1}}},
+	})
 	r.worker = &checkpoint.Worker{Node: r, DB: r.db, Clock: clock{}, Folders: checkpoint.Server{
 		Machine: func(string) *vm.Machine { return r.m },
 		SavedBy: func(context.Context, vm.Settings, string) (*pb.SavedBy, error) { return &pb.SavedBy{}, nil },
@@ -174,7 +177,9 @@ func (r *rig) start() {
 		path := filepath.Join(r.folder, vm.CheckpointFolder, fmt.Sprint(saved.Revert, ".state"))
 		r.m, err = r.host.Restore(ctx, r.folder, path, vm.StateInfo{Size: saved.Size, CRC32C: saved.Crc32C})
 		must(r.t, err)
-		r.commit(&pb.Command{Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{Name: name, Id: saved.Id, Epoch: 1, NodeEpoch: 1, Attempt: saved.Attempt}}})
+		r.commit(&pb.Command{
+			Kind: &pb.Command_GroupResume{GroupResume: &pb.GroupResume{Name: name, Id: saved.Id, Epoch: 1, NodeEpoch: 1, Attempt: saved.Attempt}},
+		})
 		must(r.t, vm.UseUp(path))
 		err = r.m.Cont(ctx)
 	} else {
@@ -203,7 +208,8 @@ func (r *rig) write(n int, value byte) {
 	for path, device := range map[string]string{"disk0.raw": "disk101-dev/virtio-backend", "данные, 1.qcow2": "disk301-dev"} {
 		for _, do := range []string{fmt.Sprintf("write -P %d %d %d", value, n*block, block), "flush"} {
 			var said string
-			must(r.t, q.Execute(r.t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s %q", device, do)}, &said))
+			must(r.t,
+				q.Execute(r.t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s %q", device, do)}, &said))
 			if said != "" {
 				r.t.Fatalf("%s on %s: %s", do, path, said)
 			}
@@ -254,7 +260,8 @@ func (r *rig) settle() {
 	r.t.Helper()
 	for {
 		g := r.group()
-		if _, merge := cluster.NextMerge(g.Checkpoints); !merge && g.Checkpoints.GetWork() == 0 && g.Checkpoints.GetRequest() == nil && !cluster.CheckpointsUnsettled(g) {
+		if _, merge := cluster.NextMerge(g.Checkpoints); !merge && g.Checkpoints.GetWork() == 0 && g.Checkpoints.GetRequest() == nil &&
+			!cluster.CheckpointsUnsettled(g) {
 			return
 		}
 		must(r.t, r.tend(r.t.Context()))

@@ -59,7 +59,8 @@ func (Server) Index(_ context.Context, folder string) (*pb.Checkpoints, error) {
 		err = protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(file.Checkpoints, cp)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged: remove it if `clusterctl checkpoint list` shows the checkpoints, and the cluster writes it again: %w", filepath.Join(folder, vm.CheckpointIndex), err)
+		return nil, fmt.Errorf("%s is damaged: remove it if `clusterctl checkpoint list` shows the checkpoints, and the cluster writes it "+
+			"again: %w", filepath.Join(folder, vm.CheckpointIndex), err)
 	}
 	return cp, nil
 }

@@ -72,7 +72,9 @@ func (w *Worker) Adopt(ctx context.Context, group, folder string) (*pb.Checkpoin
 	if err != nil || index.GetRevision() <= w.localGroup(group).GetCheckpoints().GetRevision() {
 		return index, err
 	}
-	_, err = w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsAdopt{CheckpointsAdopt: &pb.CheckpointsAdopt{Group: group, Checkpoints: index}}})
+	_, err = w.Node.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_CheckpointsAdopt{CheckpointsAdopt: &pb.CheckpointsAdopt{Group: group, Checkpoints: index}},
+	})
 	return index, err
 }
 
@@ -118,12 +120,15 @@ type work struct {
 
 // Tend implements the action.
 func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
-	res, err := w.Node.Propose(ctx, &pb.Command{Kind: &pb.Command_CheckpointsBegin{CheckpointsBegin: &pb.CheckpointsBegin{Group: act.Group, Epoch: act.Epoch}}})
+	res, err := w.Node.Propose(ctx,
+		&pb.Command{Kind: &pb.Command_CheckpointsBegin{CheckpointsBegin: &pb.CheckpointsBegin{Group: act.Group, Epoch: act.Epoch}}})
 	if err != nil {
 		return err
 	}
 	// From here on, the VM cannot start or migrate.
-	k := &work{Worker: w, id: res.Number, g: &pb.Group{Name: act.Group}, folder: w.Node.HomeOf(act.Group), process: w.Folders.Process(act.Group)}
+	k := &work{
+		Worker: w, id: res.Number, g: &pb.Group{Name: act.Group}, folder: w.Node.HomeOf(act.Group), process: w.Folders.Process(act.Group),
+	}
 	end := &pb.CheckpointsEnd{Group: act.Group, Epoch: act.Epoch, Work: k.id}
 	var fault error
 	unfollowed := k.syncLayers(ctx) // a persistent error is returned by the second call below

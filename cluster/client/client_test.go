@@ -134,11 +134,13 @@ func TestExplain(t *testing.T) {
 		code int
 		text string
 	}{
-		"nothing":     {nil, 0, ""},
-		"usage":       {over(connect.NewError(connect.CodeInvalidArgument, errors.New("bad name"))), 2, "bad name"},
-		"absent":      {over(connect.NewError(connect.CodeNotFound, errors.New("no node"))), 3, "no node"},
-		"refused":     {over(connect.NewError(connect.CodeFailedPrecondition, errors.New("in use"))), 4, "in use"},
-		"wrapped":     {fmt.Errorf("move it: %w", over(connect.NewError(connect.CodePermissionDenied, errors.New("not yours")))), 4, "move it: not yours"},
+		"nothing": {nil, 0, ""},
+		"usage":   {over(connect.NewError(connect.CodeInvalidArgument, errors.New("bad name"))), 2, "bad name"},
+		"absent":  {over(connect.NewError(connect.CodeNotFound, errors.New("no node"))), 3, "no node"},
+		"refused": {over(connect.NewError(connect.CodeFailedPrecondition, errors.New("in use"))), 4, "in use"},
+		"wrapped": {
+			fmt.Errorf("move it: %w", over(connect.NewError(connect.CodePermissionDenied, errors.New("not yours")))), 4, "move it: not yours",
+		},
 		"quorum":      {over(lost), 5, "no quorum: 1 vote, 2 of 3 needed; see `clusterctl status` for what is missing, and bring it back"},
 		"unavailable": {over(connect.NewError(connect.CodeUnavailable, errors.New("clusterd stops"))), 1, "clusterd stops"},
 		"waited":      {over(connect.NewError(connect.CodeDeadlineExceeded, errors.New("waited 90 s"))), 7, "waited 90 s"},

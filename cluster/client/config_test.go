@@ -87,7 +87,8 @@ func TestAdministratorReachesHisCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c3.Close()
-	if _, err := c3.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{})); err == nil || !strings.Contains(err.Error(), "not a node of this cluster") {
+	if _, err := c3.Cluster.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{})); err == nil ||
+		!strings.Contains(err.Error(), "not a node of this cluster") {
 		t.Fatalf("Version from another cluster's node = %v, want a verification error", err)
 	}
 }
@@ -117,7 +118,9 @@ func TestConfigIsFoundByNameAndAddress(t *testing.T) {
 		files[name+".yaml"] = c
 	}
 	dir := writeConfigs(t, files)
-	for by, want := range map[string]string{"a": "a", "A": "a", "192.0.2.1": "a", "192.0.2.1:7400": "a", "2001:db8::1": "b", "[2001:DB8::1]": "b", "c": "c"} {
+	for by, want := range map[string]string{
+		"a": "a", "A": "a", "192.0.2.1": "a", "192.0.2.1:7400": "a", "2001:db8::1": "b", "[2001:DB8::1]": "b", "c": "c",
+	} {
 		if got, err := client.FindConfig(dir, by); err != nil || got.Cluster != want {
 			t.Errorf("FindConfig(%s) = %v, %v, want %s", by, got.Cluster, err, want)
 		}
@@ -168,7 +171,10 @@ func TestDamagedConfigAffectsOnlyItsCluster(t *testing.T) {
 	cut.Key = cut.Key[:len(cut.Key)/2]
 	cut.Cluster = "cut"
 	dir := writeConfigs(t, map[string]client.Config{"good.yaml": config, "other-name.yaml": cut, "empty.yaml": {}})
-	for name, text := range map[string]string{"a-bad.yaml": "cluster: [", "half.yaml": string(text)[:len(text)/2], "binary.yaml": "\x00\x01", "windows.YML": "\ufeff" + strings.NewReplacer("\n", "\r\n", "cluster: good", "Cluster: windows").Replace(string(text))} {
+	for name, text := range map[string]string{
+		"a-bad.yaml": "cluster: [", "half.yaml": string(text)[:len(text)/2], "binary.yaml": "\x00\x01",
+		"windows.YML": "\ufeff" + strings.NewReplacer("\n", "\r\n", "cluster: good", "Cluster: windows").Replace(string(text)),
+	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -181,9 +187,12 @@ func TestDamagedConfigAffectsOnlyItsCluster(t *testing.T) {
 			t.Errorf("FindConfig(%s) = %v, %v, want that cluster", cluster, c.Cluster, err)
 		}
 	}
-	for cluster, file := range map[string]string{"a-bad": "a-bad.yaml", "cut": "other-name.yaml", "binary": "binary.yaml", "empty": "empty.yaml"} {
+	for cluster, file := range map[string]string{
+		"a-bad": "a-bad.yaml", "cut": "other-name.yaml", "binary": "binary.yaml", "empty": "empty.yaml",
+	} {
 		_, err := client.FindConfig(dir, cluster)
-		if err == nil || errors.Is(err, client.ErrNoConfig) || !strings.Contains(err.Error(), filepath.Join(dir, file)+" is damaged") || !strings.Contains(err.Error(), "clusterctl config export") {
+		if err == nil || errors.Is(err, client.ErrNoConfig) || !strings.Contains(err.Error(), filepath.Join(dir, file)+" is damaged") ||
+			!strings.Contains(err.Error(), "clusterctl config export") {
 			t.Errorf("FindConfig(%s) = %v, want an error that names %s and the remedy", cluster, err, file)
 		}
 	}

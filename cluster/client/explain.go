@@ -88,11 +88,13 @@ func explain(err error) (exitCode int, message string) {
 }
 
 const (
-	timedOut    = "timed out waiting for the response: allow more time with --timeout; the requested change may still be made, see `clusterctl status`"
+	timedOut = "timed out waiting for the response: allow more time with --timeout; the requested change may still be made, " +
+		"see `clusterctl status`"
 	interrupted = "interrupted; the requested change may still be made, see `clusterctl status`"
 )
 
-const connectionLost = "the connection to clusterd ended before it responded, so it was probably stopped or killed " + "(`systemctl status clusterd` on that node); the requested change may still be made, see `clusterctl status`"
+const connectionLost = "the connection to clusterd ended before it responded, so it was probably stopped or killed " +
+	"(`systemctl status clusterd` on that node); the requested change may still be made, see `clusterctl status`"
 
 // disconnected reports whether clusterd, not the caller, ended a call without a result.
 func disconnected(err error) bool {

@@ -24,7 +24,9 @@ func (d *endingDaemon) Status(context.Context, *connect.Request[apipb.StatusRequ
 	return nil, d.end()
 }
 
-func (d *endingDaemon) LiveMigrate(_ context.Context, _ *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (d *endingDaemon) LiveMigrate(
+	_ context.Context, _ *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	out.Send(&apipb.MigrationUpdate{})
 	return d.end()
 }

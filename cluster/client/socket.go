@@ -95,7 +95,8 @@ func (s *socket) ping(ctx context.Context, r *http.Request) error {
 	}
 	res, err := s.streams.RoundTrip(ask)
 	if err != nil {
-		return fmt.Errorf("clusterd did not respond within %v", s.after+s.timeout) // not wrapped, so that it does not look like the caller's deadline
+		// not wrapped, so that it does not look like the caller's deadline
+		return fmt.Errorf("clusterd did not respond within %v", s.after+s.timeout)
 	}
 	return res.Body.Close()
 }

@@ -90,7 +90,8 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 		return (&net.Dialer{}).DialContext(ctx, "tcp", silent.Addr().String())
 	})
 	hung.after, hung.timeout = time.Millisecond, time.Millisecond
-	if err := ask(t.Context(), hung, "/call", "application/proto"); err == nil || !strings.Contains(err.Error(), "did not respond within 2ms") {
+	if err := ask(t.Context(), hung, "/call", "application/proto"); err == nil ||
+		!strings.Contains(err.Error(), "did not respond within 2ms") {
 		t.Errorf("a peer that hangs: %v", err)
 	}
 	gone, cancel := context.WithCancel(t.Context())

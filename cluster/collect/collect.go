@@ -50,7 +50,9 @@ type File struct {
 func (n Node) Send(ctx context.Context, since, until time.Time, send func(File) error) error {
 	secrets := newSecrets(n.Secrets)
 	var files []File
-	for _, path := range []string{filepath.Join(n.EtcDir, "clusterd.yaml"), filepath.Join(n.EtcDir, "noded.yaml"), filepath.Join(n.StateDir, "san.yaml")} {
+	for _, path := range []string{
+		filepath.Join(n.EtcDir, "clusterd.yaml"), filepath.Join(n.EtcDir, "noded.yaml"), filepath.Join(n.StateDir, "san.yaml"),
+	} {
 		if f, there := config(path, secrets); there {
 			files = append(files, f)
 		}

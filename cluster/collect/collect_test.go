@@ -35,10 +35,12 @@ func collected(t *testing.T, n Node) map[string]File {
 
 func TestNodeIsCollectedWithoutSecrets(t *testing.T) {
 	n := node(t, "echo login with geheim-1, agent with geheim-2 at https://anna:pw@10.0.0.1/x", map[string]string{
-		"etc/clusterd.yaml":         "# was password: geheim-0\nlisten: \":7400\"\nmetrics:\n  token-file: /etc/quorate/token\nbackup-password: geheim-3\n",
-		"etc/noded.yaml":            "# nothing is set\n",
-		"etc/enroll.key":            "geheim-4",
-		"state/san.yaml":            "favourites:\n  - portal: 10.0.0.9:3260\n    chap: {user: u, password: geheim-1, peer_password: 'geheim-5'}\n",
+		"etc/clusterd.yaml": "# was password: geheim-0\nlisten: \":7400\"\nmetrics:\n  token-file: /etc/quorate/token\n" +
+			"backup-password: geheim-3\n",
+		"etc/noded.yaml": "# nothing is set\n",
+		"etc/enroll.key": "geheim-4",
+		"state/san.yaml": "favourites:\n  - portal: 10.0.0.9:3260\n    chap: {user: u, password: geheim-1, peer_password: " +
+			"'geheim-5'}\n",
 		"machines/web/qemu.log":     "\x00\x00qemu: geheim-1 geheim-3 -----BEGIN PRIVATE KEY-----\ngeheim\n-----END PRIVATE KEY-----\n",
 		"machines/web/console.log":  "geheim: what the guest prints",
 		"machines/idle/qemu.log":    "",
@@ -47,7 +49,8 @@ func TestNodeIsCollectedWithoutSecrets(t *testing.T) {
 	n.Secrets = []string{"geheim-2", "", "a"}
 	files := collected(t, n)
 	for name, want := range map[string]string{
-		"clusterd.log":          "--unit=clusterd.service --since=@100 --until=@201\nlogin with (hidden), agent with (hidden) at https://(hidden)@10.0.0.1/x\n",
+		"clusterd.log": "--unit=clusterd.service --since=@100 --until=@201\n" +
+			"login with (hidden), agent with (hidden) at https://(hidden)@10.0.0.1/x\n",
 		"noded.log":             "--unit=noded.service",
 		"config/clusterd.yaml":  "token-file: /etc/quorate/token\nbackup-password: (hidden)",
 		"config/noded.yaml":     "",
@@ -69,9 +72,12 @@ func TestNodeIsCollectedWithoutSecrets(t *testing.T) {
 }
 
 func TestFaultsAreNamed(t *testing.T) {
-	n := node(t, "echo no journal files >&2; exit 3", map[string]string{"etc/clusterd.yaml": "a: [", "etc/noded.yaml": strings.Repeat("#", maxFile+1)})
+	n := node(t, "echo no journal files >&2; exit 3",
+		map[string]string{"etc/clusterd.yaml": "a: [", "etc/noded.yaml": strings.Repeat("#", maxFile+1)})
 	files := collected(t, n)
-	for name, want := range map[string]string{"clusterd.log": "exit status 3 no journal files", "config/clusterd.yaml": "yaml", "config/noded.yaml": "at most"} {
+	for name, want := range map[string]string{
+		"clusterd.log": "exit status 3 no journal files", "config/clusterd.yaml": "yaml", "config/noded.yaml": "at most",
+	} {
 		if f := files[name]; !strings.Contains(f.Fault, want) {
 			t.Errorf("%s: %q, want %q", name, f.Fault, want)
 		}

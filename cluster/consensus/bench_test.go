@@ -67,7 +67,11 @@ func trio(b *testing.B) *Replica {
 // startVoter starts one of three voters, with its log in a new file at path.
 func startVoter(b *testing.B, id uint64, path string, l net.Listener, addrs map[uint64][]string) *Replica {
 	b.Helper()
-	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
+	snap := &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{
+			Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+		},
+	}
 	const size = 64 << 20
 	dev, err := file.Open(path, size)
 	if err != nil {
@@ -99,8 +103,10 @@ func startVoter(b *testing.B, id uint64, path string, l net.Listener, addrs map[
 	go serveVoters(l, tr)
 	tr.SetPeers(addrs)
 	rep, err := Start(Options{VoterConfig: VoterConfig{
-		CoreConfig: CoreConfig{ID: id, Log: log, State: state, Machine: &last{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { tr.Send(ms, 0) }},
-		TickEvery:  150 * time.Millisecond,
+		CoreConfig: CoreConfig{
+			ID: id, Log: log, State: state, Machine: &last{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { tr.Send(ms, 0) },
+		},
+		TickEvery: 150 * time.Millisecond,
 	}})
 	if err != nil {
 		b.Fatal(err)

@@ -18,13 +18,19 @@ func leading(t *testing.T) (c *Core, sent func() []*raftpb.Message) {
 	t.Helper()
 	const size = 64 << 20
 	opt := journal.Options{Size: size, Owner: "test"}
-	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
+	snap := &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{
+			Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+		},
+	}
 	log, state, err := CreateLog(t.Context(), disk.NewMemory(size, 512).Nexus("n"), opt, snap)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var out []*raftpb.Message
-	c, err = NewCore(CoreConfig{ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { out = append(out, ms...) }})
+	c, err = NewCore(CoreConfig{
+		ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Send: func(ms []*raftpb.Message) { out = append(out, ms...) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -134,8 +134,9 @@ func NewCore(cfg CoreConfig) (*Core, error) {
 	}
 	c.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.ID, ElectionTick: electionTicks, HeartbeatTick: heartbeatTicks, Storage: store, Applied: c.applied,
-		MaxSizePerMsg: maxMessageSize, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes, MaxUncommittedEntriesSize: maxUncommitted,
-		CheckQuorum: true, PreVote: true, StepDownOnRemoval: true, ReadOnlyOption: raft.ReadOnlySafe, Logger: cfg.Logger,
+		MaxSizePerMsg: maxMessageSize, MaxInflightMsgs: maxInflight, MaxInflightBytes: maxInflightBytes,
+		MaxUncommittedEntriesSize: maxUncommitted,
+		CheckQuorum:               true, PreVote: true, StepDownOnRemoval: true, ReadOnlyOption: raft.ReadOnlySafe, Logger: cfg.Logger,
 	})
 	return c, err
 }
@@ -413,7 +414,8 @@ func (c *Core) send(ms []*raftpb.Message) {
 // voter: after a crash, a member with an entry that the voter has lost would refuse it the vote that the
 // previous configuration requires, yet could not lead itself.
 func (c *Core) maySendEarly(rd raft.Ready) bool {
-	return !c.cfg.Witness && len(c.conf.GetVoters()) > 1 && (rd.HardState == nil || rd.GetTerm() == c.hard.GetTerm() && rd.GetVote() == c.hard.GetVote())
+	return !c.cfg.Witness && len(c.conf.GetVoters()) > 1 &&
+		(rd.HardState == nil || rd.GetTerm() == c.hard.GetTerm() && rd.GetVote() == c.hard.GetVote())
 }
 
 // splitEarly splits messages into those that may be sent before the log write and those that must wait.

@@ -113,7 +113,9 @@ func TestLeaderNeverRemovesItsOwnVote(t *testing.T) {
 		me := lead.Status().ID
 		for _, r := range g.up {
 			ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-			_ = r.Change(ctx, lead.Status().Term, step(raftpb.ConfChangeRemoveNode, me), func(s Status) bool { return !slices.Contains(s.Voters, me) })
+			_ = r.Change(ctx, lead.Status().Term, step(raftpb.ConfChangeRemoveNode, me), func(s Status) bool {
+				return !slices.Contains(s.Voters, me)
+			})
 			cancel()
 			if st := lead.Status(); !slices.Contains(st.Voters, me) || !st.IsLeader {
 				t.Fatalf("the leader has %+v", st)

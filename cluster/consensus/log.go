@@ -39,7 +39,9 @@ func CreateLog(ctx context.Context, dev disk.Device, opt journal.Options, snap *
 	if err != nil {
 		return nil, State{}, err
 	}
-	hard := &raftpb.HardState{Term: proto.Uint64(snap.GetMetadata().GetTerm()), Vote: proto.Uint64(0), Commit: proto.Uint64(snap.GetMetadata().GetIndex())}
+	hard := &raftpb.HardState{
+		Term: proto.Uint64(snap.GetMetadata().GetTerm()), Vote: proto.Uint64(0), Commit: proto.Uint64(snap.GetMetadata().GetIndex()),
+	}
 	l := &Log{j: j}
 	return l, State{Snapshot: snap, Hard: hard}, l.Save(ctx, hard, nil)
 }

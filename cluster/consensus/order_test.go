@@ -39,11 +39,13 @@ func newNotedCore(t *testing.T, witness bool) *notedCore {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.Core, err = NewCore(CoreConfig{ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Witness: witness, Send: func(ms []*raftpb.Message) {
-		for _, m := range ms {
-			note(m.GetType().String())
-		}
-	}})
+	c.Core, err = NewCore(CoreConfig{
+		ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Witness: witness, Send: func(ms []*raftpb.Message) {
+			for _, m := range ms {
+				note(m.GetType().String())
+			}
+		},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +97,9 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 			c.vote(raftpb.MsgVoteResp, 2)
 			c.settle()
 			for _, to := range []uint64{2, 3} { // both follow, and take entries as they come
-				m := &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(to), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2)}
+				m := &raftpb.Message{
+					Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(to), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2),
+				}
 				c.step(m)
 			}
 			c.settle()
@@ -111,7 +115,8 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 				t.Errorf("a leader: %v, want %v", got, want)
 			}
 			app := &raftpb.Message{
-				Type: raftpb.MsgApp.Enum(), From: proto.Uint64(3), To: proto.Uint64(1), Term: proto.Uint64(5), LogTerm: proto.Uint64(2), Index: proto.Uint64(3),
+				Type: raftpb.MsgApp.Enum(), From: proto.Uint64(3), To: proto.Uint64(1), Term: proto.Uint64(5), LogTerm: proto.Uint64(2),
+				Index:   proto.Uint64(3),
 				Entries: []*raftpb.Entry{{Term: proto.Uint64(5), Index: proto.Uint64(4), Data: []byte("12345678")}},
 			}
 			c.step(app)
@@ -204,7 +209,9 @@ func TestSoleVoterSendsOnlyDurableEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	settle()
-	m := &raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2)}
+	m := &raftpb.Message{
+		Type: raftpb.MsgAppResp.Enum(), From: proto.Uint64(2), To: proto.Uint64(1), Term: proto.Uint64(2), Index: proto.Uint64(2),
+	}
 	if err := c.Step(m); err != nil {
 		t.Fatal(err)
 	}

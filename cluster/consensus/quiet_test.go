@@ -27,7 +27,8 @@ func TestNoElectionRightAfterALeader(t *testing.T) {
 	}
 	vote := func(typ raftpb.MessageType, from, term uint64, context string) *raftpb.Message {
 		return &raftpb.Message{
-			Type: typ.Enum(), From: proto.Uint64(from), Term: proto.Uint64(term), LogTerm: proto.Uint64(2), Index: proto.Uint64(2), Context: []byte(context),
+			Type: typ.Enum(), From: proto.Uint64(from), Term: proto.Uint64(term), LogTerm: proto.Uint64(2), Index: proto.Uint64(2),
+			Context: []byte(context),
 		}
 	}
 	hear(t, c, vote(raftpb.MsgVote, 2, 3, campaignTransfer))
@@ -59,7 +60,8 @@ func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 	hear(t, c, &raftpb.Message{Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(3), Term: proto.Uint64(3)})
 	sent()
 	hear(t, c, &raftpb.Message{
-		Type: raftpb.MsgVote.Enum(), From: proto.Uint64(2), Term: proto.Uint64(4), LogTerm: proto.Uint64(1), Index: proto.Uint64(1), Context: []byte(campaignTransfer),
+		Type: raftpb.MsgVote.Enum(), From: proto.Uint64(2), Term: proto.Uint64(4), LogTerm: proto.Uint64(1), Index: proto.Uint64(1),
+		Context: []byte(campaignTransfer),
 	})
 	asked := 0
 	for _, m := range sent() {
@@ -76,14 +78,20 @@ func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 // votes. An older candidate would take a vote as proof of an election timeout of silence.
 func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 	opt := journal.Options{Size: journal.MinSize, Owner: "test"}
-	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
+	snap := &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{
+			Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: []uint64{1, 2, 3}},
+		},
+	}
 	log, state, err := CreateLog(t.Context(), disk.NewMemory(opt.Size, 512).Nexus("n"), opt, snap)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var sent []*raftpb.Message
 	v, err := NewVoter(VoterConfig{TickEvery: time.Second, CoreConfig: CoreConfig{
-		ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Guard: electionTicks, Send: func(ms []*raftpb.Message) { sent = append(sent, ms...) },
+		ID: 1, Log: log, State: state, Machine: &list{}, Logger: quiet{}, Guard: electionTicks, Send: func(ms []*raftpb.Message) {
+			sent = append(sent, ms...)
+		},
 	}})
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +99,8 @@ func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 	now := time.Unix(1000, 0)
 	ask := func(context string) {
 		hear(t, v.Core, &raftpb.Message{
-			Type: raftpb.MsgVote.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(1), Index: proto.Uint64(1), Context: []byte(context),
+			Type: raftpb.MsgVote.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(1), Index: proto.Uint64(1),
+			Context: []byte(context),
 		})
 		if _, err := v.Process(t.Context(), func() time.Time { return now }); err != nil {
 			t.Fatal(err)

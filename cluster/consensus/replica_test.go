@@ -80,7 +80,9 @@ type group struct {
 
 func newGroup(t *testing.T, voters ...uint64) *group {
 	g := &group{t: t, up: map[uint64]*Replica{}, lists: map[uint64]*list{}, disks: map[uint64]disk.Device{}, cut: map[[2]uint64]bool{}}
-	snap := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: voters}}}
+	snap := &raftpb.Snapshot{
+		Metadata: &raftpb.SnapshotMetadata{Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: voters}},
+	}
 	for _, id := range voters {
 		g.disks[id] = disk.NewMemory(logSize, 512).Nexus("n")
 		if _, _, err := CreateLog(context.Background(), g.disks[id], logOptions, snap); err != nil {

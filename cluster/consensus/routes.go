@@ -24,7 +24,9 @@ type Routes struct {
 
 // NewRoutes returns empty routes for a node.
 func NewRoutes(self uint64) *Routes {
-	return &Routes{self: self, heard: map[uint64]time.Time{}, hosted: map[uint64]map[uint64]uint64{}, own: map[uint64]uint64{}, highest: map[uint64]uint64{}}
+	return &Routes{
+		self: self, heard: map[uint64]time.Time{}, hosted: map[uint64]map[uint64]uint64{}, own: map[uint64]uint64{}, highest: map[uint64]uint64{},
+	}
 }
 
 // SetHosting sets the generation of a witness that this node hosts; 0 for none.

@@ -284,10 +284,12 @@ func (t *Transport) receive(f *consensuspb.Frame) error {
 	own := t.opt.Incarnation
 	switch deliver, superseded := Incarnations(own, f.Incarnation); {
 	case !deliver && !superseded:
-		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced since", f.From, f.Incarnation, own)
+		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced since",
+			f.From, f.Incarnation, own)
 	case superseded:
 		t.opt.Superseded(f.Incarnation)
-		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced without it", f.From, f.Incarnation, own)
+		return fmt.Errorf("node %d is in incarnation %d of the cluster, but this node is in %d: quorum was forced without it",
+			f.From, f.Incarnation, own)
 	}
 	m := &raftpb.Message{}
 	if err := proto.Unmarshal(f.Message, m); err != nil {

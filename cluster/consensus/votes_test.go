@@ -49,7 +49,8 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := &raftpb.Message{
-				Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(1), Index: proto.Uint64(1), Commit: proto.Uint64(1),
+				Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(1), Index: proto.Uint64(1),
+				Commit:  proto.Uint64(1),
 				Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChange.Enum(), Term: proto.Uint64(2), Index: proto.Uint64(2), Data: data}},
 			}
 			hear(t, c, m)
@@ -60,7 +61,10 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 			if re := open(); !re.Changing() {
 				t.Fatal("Changing() after a restart = false, want true")
 			}
-			now := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(2), Index: proto.Uint64(2), Commit: proto.Uint64(2)}
+			now := &raftpb.Message{
+				Type: raftpb.MsgApp.Enum(), From: proto.Uint64(2), Term: proto.Uint64(2), LogTerm: proto.Uint64(2), Index: proto.Uint64(2),
+				Commit: proto.Uint64(2),
+			}
 			if follows {
 				now.Entries = []*raftpb.Entry{{Term: proto.Uint64(2), Index: proto.Uint64(3), Data: []byte("12345678")}}
 			}

@@ -45,7 +45,9 @@ func TestDuplicatesAreDeliveredOnce(t *testing.T) {
 	frame := func(session, number uint64) *consensuspb.Frame {
 		return &consensuspb.Frame{From: 2, Message: msg, Session: session, Number: number}
 	}
-	for i, f := range []*consensuspb.Frame{frame(7, 1), frame(7, 2), frame(7, 1), frame(7, 2), frame(8, 1), frame(8, 1), frame(0, 0), frame(0, 0)} {
+	for i, f := range []*consensuspb.Frame{
+		frame(7, 1), frame(7, 2), frame(7, 1), frame(7, 2), frame(8, 1), frame(8, 1), frame(0, 0), frame(0, 0),
+	} {
 		if err := tr.receive(f); err != nil {
 			t.Fatalf("frame %d: %v", i, err)
 		}

@@ -23,7 +23,9 @@ type accountView struct {
 // account renders the page that shows the signed-in user and lets the user end sessions.
 func account(a viewRequest) error {
 	a.Still = true
-	v := &accountView{Role: map[access.Role]string{access.Reader: "reader", access.Operator: "operator", access.Administrator: "admin"}[a.User.role]}
+	v := &accountView{
+		Role: map[access.Role]string{access.Reader: "reader", access.Operator: "operator", access.Administrator: "admin"}[a.User.role],
+	}
 	if !a.User.certified {
 		v.EndsMs = a.User.ends.UnixMilli()
 	}
@@ -73,6 +75,9 @@ const languageTime = 365 * 24 * 60 * 60
 // chooseLanguage stores the chosen language in a cookie. A value that langOf does not know selects the
 // browser's language.
 func chooseLanguage(w http.ResponseWriter, r *http.Request) {
-	http.SetCookie(w, &http.Cookie{Name: langCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: languageTime})
+	http.SetCookie(w, &http.Cookie{
+		Name: langCookie, Value: url.QueryEscape(r.PostFormValue("language")), Path: "/", Secure: true, HttpOnly: true,
+		SameSite: http.SameSiteStrictMode, MaxAge: languageTime,
+	})
 	http.Redirect(w, r, "/account", http.StatusSeeOther)
 }

@@ -183,7 +183,8 @@ func (c *Console) press(ctx context.Context, u user, a act) phrase {
 	}
 	err = how.do(ctx, api, a.On, a.To)
 	c.contents.forget() // otherwise the next page would show the old state, with stale buttons
-	c.Log.Info("console action", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To), zap.Error(err))
+	c.Log.Info("console action", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To),
+		zap.Error(err))
 	switch {
 	case err == nil:
 		return say(how.does, a.On)
@@ -208,5 +209,7 @@ func setResultCookie(w http.ResponseWriter, text string) {
 	if len(value) > maxSaid {
 		value = url.QueryEscape(strings.ToValidUTF8(text[:maxSaid/4], "")) + "..."
 	}
-	http.SetCookie(w, &http.Cookie{Name: saidCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: age})
+	http.SetCookie(w, &http.Cookie{
+		Name: saidCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, MaxAge: age,
+	})
 }

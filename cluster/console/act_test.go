@@ -48,14 +48,19 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 		t.Errorf("the other node says:\n%s", text)
 	}
 
-	confirmed := formOf(t, send(t, b, s.URL+"/wizard", url.Values{"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"1"}, "disk": {"1 GiB"}}), "Do it")
+	confirmed := formOf(t, send(t, b, s.URL+"/wizard", url.Values{
+		"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"1"},
+		"disk": {"1 GiB"},
+	}), "Do it")
 	confirmed.Set("step", "do")
 	send(t, b, s.URL+"/wizard", confirmed)
 	<-c.jobs.of(user{name: "anna"}, confirmed.Get("form")).done
 	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a VM or group web1 already") {
 		t.Errorf("the other node says:\n%s", text)
 	}
-	if want := []string{`anna moves vWS08-SQL01 to ""`, "anna creates web1 with 1024 MiB, 1 processors, 1073741824 bytes and "}; !slices.Equal(f.done(), want) {
+	if want := []string{
+		`anna moves vWS08-SQL01 to ""`, "anna creates web1 with 1024 MiB, 1 processors, 1073741824 bytes and ",
+	}; !slices.Equal(f.done(), want) {
 		t.Errorf("the cluster was asked: %q", f.done())
 	}
 }
@@ -65,7 +70,9 @@ func TestButtonLeadsBackToTheConsole(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")
 	b.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	for back, want := range map[string]string{"/machine?name=web": "/machine?name=web", `/\example.com`: "/", "//example.com/nodes": "/nodes", "": "/"} {
+	for back, want := range map[string]string{
+		"/machine?name=web": "/machine?name=web", `/\example.com`: "/", "//example.com/nodes": "/nodes", "": "/",
+	} {
 		res, err := b.PostForm(s.URL+"/do", url.Values{"act": {"start"}, "on": {"web"}, "back": {back}})
 		if err != nil {
 			t.Fatal(err)

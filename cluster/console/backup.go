@@ -69,7 +69,10 @@ func backupsOf(a viewRequest, g *apipb.GroupInfo) *backupsView {
 	v.Targets = len(targets)
 	v.readPoints(a, g.Name, targets)
 	for _, t := range targets {
-		run := act{Name: "backup", On: g.Name, To: t.Name, Says: a.T("Back up now"), Same: command("backup run", shell.Quote(g.Name), "--target", shell.Quote(t.Name))}
+		run := act{
+			Name: "backup", On: g.Name, To: t.Name, Says: a.T("Back up now"),
+			Same: command("backup run", shell.Quote(g.Name), "--target", shell.Quote(t.Name)),
+		}
 		if len(targets) > 1 {
 			run.Says = a.T("Back up to %s", t.Name)
 		}
@@ -142,7 +145,9 @@ func (p page) activeJobs(jobs []*apipb.BackupJobInfo) (out []backupJob) {
 		for _, j := range jobs {
 			if j.State == state {
 				id := strconv.FormatUint(j.Id, 10)
-				out = append(out, backupJob{j, act{Name: "backup-cancel", On: j.Machine, To: id, Says: p.T("Cancel the backup"), Same: command("backup cancel --job", id)}})
+				out = append(out, backupJob{
+					j, act{Name: "backup-cancel", On: j.Machine, To: id, Says: p.T("Cancel the backup"), Same: command("backup cancel --job", id)},
+				})
 			}
 		}
 	}

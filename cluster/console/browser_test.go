@@ -39,14 +39,18 @@ func TestPagesAreAccessible(t *testing.T) {
 	f.change(func(s *apipb.StatusResponse) {
 		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
 		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
-		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"}})
+		s.Nodes = append(s.Nodes, &apipb.NodeInfo{
+			Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"},
+		})
 	})
 	c, s := serve(t, f)
 	recordADay(t, c)
 	b := signedIn(t, c, s)
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range views {
-		name := map[string]string{"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01"}[path]
+		name := map[string]string{
+			"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
+		}[path]
 		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
 		}
@@ -89,7 +93,8 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	b.Keys("/" + kb.Backspace) // chromedp types the character even if the page has taken the key
 	b.Keys("vm-0612")
 	b.Sees("1 of 4007 VMs")
-	b.Until("stay in the search", `document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.startsWith("1 of 4007")`)
+	b.Until("stay in the search",
+		`document.activeElement.value === "vm-0612" && location.search.includes("vm-0612") && document.title.startsWith("1 of 4007")`)
 	tabTo := func(text string) {
 		t.Helper()
 		for range 30 {
@@ -147,7 +152,8 @@ func TestPictures(t *testing.T) {
 	shots("large-", large.URL, "/", "/machines", "/nodes", "/storage", "/machine?name=vm-0612")
 	b.Press("anna")
 	b.Press("Русский")
-	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine", "/machines", "/node?name=WS08R2-S1", "/networks", "/account")
+	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine", "/machines",
+		"/node?name=WS08R2-S1", "/networks", "/account")
 	shots("russian-large-", large.URL, "/storage")
 	b.Open(s.URL + "/machine?name=vWS08-SQL01")
 	b.Press("Вернуться")
@@ -164,14 +170,18 @@ func TestPicturesOfTrouble(t *testing.T) {
 	}
 	f := &fake{plain: true}
 	f.change(func(s *apipb.StatusResponse) {
-		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"}},
+		s.Nodes = append(s.Nodes, &apipb.NodeInfo{
+			Name: "WS08R2-S3", State: "drained", MemoryMib: 24 << 10, Drain: &apipb.DrainInfo{State: "drained"},
+		},
 			&apipb.NodeInfo{Name: "WS08R2-S4", State: "down", MemoryMib: 24 << 10})
 		s.Volumes[0].On[1].State, s.Volumes[0].On[1].Reason = "redirected", "no path to the LUN"
 		s.Replicas = []*apipb.ReplicaInfo{{Machine: "vWS08-DC01", Peer: "standby", Role: "primary", State: "late", Point: "p1", LagMs: 900_000}}
 	})
 	c, s := serve(t, f)
 	b := signedIn(t, c, s)
-	for name, path := range map[string]string{"summary": "/", "storage": "/storage", "replica": "/machine?name=vWS08-DC01", "error": "/node?name=nobody"} {
+	for name, path := range map[string]string{
+		"summary": "/", "storage": "/storage", "replica": "/machine?name=vWS08-DC01", "error": "/node?name=nobody",
+	} {
 		b.Open(s.URL + path)
 		b.Shots("trouble-" + name)
 	}

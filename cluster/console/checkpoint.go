@@ -47,14 +47,16 @@ func checkpointsOf(a viewRequest, g *apipb.GroupInfo) *checkpointsView {
 		}
 		v.Rows = append(v.Rows, checkpointRow{
 			c, button("revert", a.T("Go back"), a.revertQuestion(g, c)),
-			button("delete", a.T("Delete"), a.T("Delete the checkpoint “%s”? %s keeps its current data, and can no longer be reverted to this checkpoint.", c.Name, g.Name)),
+			button("delete", a.T("Delete"),
+				a.T("Delete the checkpoint “%s”? %s keeps its current data, and can no longer be reverted to this checkpoint.", c.Name, g.Name)),
 		})
 	}
 	return v
 }
 
 func (p page) revertQuestion(g *apipb.GroupInfo, c *apipb.CheckpointInfo) string {
-	text := p.T("Revert %s to the checkpoint “%s”? Its current state is lost, including all data written since its latest checkpoint.", g.Name, c.Name)
+	text := p.T("Revert %s to the checkpoint “%s”? Its current state is lost, including all data written since its latest checkpoint.",
+		g.Name, c.Name)
 	switch {
 	case isOff(g):
 		return text
@@ -95,13 +97,16 @@ func deleteCheckpoint(ctx context.Context, api service, machine, id string) erro
 }
 
 func hasCheckpoint(list *apipb.CheckpointListResponse, name string) bool {
-	return slices.ContainsFunc(list.GetCheckpoints(), func(c *apipb.CheckpointInfo) bool { return c.State != "deleted" && strings.EqualFold(c.Name, name) })
+	return slices.ContainsFunc(list.GetCheckpoints(), func(c *apipb.CheckpointInfo) bool {
+		return c.State != "deleted" && strings.EqualFold(c.Name, name)
+	})
 }
 
 // newCheckpoint is the wizard that creates a checkpoint. It always sets a name, so that a form that is sent
 // twice creates only one checkpoint.
 var newCheckpoint = wizard{
-	title: "Make a checkpoint", intro: "You can revert the VM to the checkpoint later. A checkpoint is not a backup: it is stored on the VM's own volume.", operators: true,
+	title: "Make a checkpoint", intro: "You can revert the VM to the checkpoint later. A checkpoint is not a backup: " +
+		"it is stored on the VM's own volume.", operators: true,
 	fields: func(a viewRequest, in input) ([]field, error) {
 		list, _ := listCheckpoints(a.ctx, a.api, in.get("name")) // check reports any error about the VM
 		free := "checkpoint-1"
@@ -127,7 +132,8 @@ var newCheckpoint = wizard{
 			return plan{}, fault("there is a checkpoint %s already: choose another name", name)
 		}
 		p := plan{
-			Title: a.T("Make a checkpoint of %s?", g.Name), Facts: []fact{{a.T("Name"), name}, {a.T("Keep its memory too"), a.yesOrNo(in.get("memory"))}},
+			Title:   a.T("Make a checkpoint of %s?", g.Name),
+			Facts:   []fact{{a.T("Name"), name}, {a.T("Keep its memory too"), a.yesOrNo(in.get("memory"))}},
 			Command: command("checkpoint create", shell.Quote(g.Name), "--name", shell.Quote(name)),
 		}
 		if in.get("memory") != "" {
@@ -137,7 +143,8 @@ var newCheckpoint = wizard{
 	},
 	do: func(ctx context.Context, api service, in input, _ func(phrase)) (outcome, error) {
 		name := in.get("name")
-		c, err := message(api.CheckpointCreate(ctx, connect.NewRequest(&apipb.CheckpointCreateRequest{Name: name, Checkpoint: in.get("checkpoint"), Memory: in.get("memory") != ""})))
+		c, err := message(api.CheckpointCreate(ctx,
+			connect.NewRequest(&apipb.CheckpointCreateRequest{Name: name, Checkpoint: in.get("checkpoint"), Memory: in.get("memory") != ""})))
 		return outcome{Text: say("%s has the checkpoint “%s” now.", name, c.GetName()), Made: name}, err
 	},
 }

@@ -86,7 +86,9 @@ func New(c Config) (*Console, error) {
 		c.Log = zap.NewNop()
 	}
 	pages, err := template.New("").Funcs(functions).ParseFS(files, "templates/*.html")
-	console := &Console{Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens)}
+	console := &Console{
+		Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens),
+	}
 	if c.Dir != "" {
 		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting
 			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))

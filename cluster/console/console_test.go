@@ -81,7 +81,8 @@ func TestServe(t *testing.T) {
 		r.AddCookie(anna)
 		c.Handler().ServeHTTP(w, r)
 	})
-	t.Fatalf("ListenAndServeTLS: %v", (&http.Server{Addr: *address, Handler: signedIn, TLSConfig: s.TLS, ReadHeaderTimeout: time.Minute}).ListenAndServeTLS("", ""))
+	t.Fatalf("ListenAndServeTLS: %v",
+		(&http.Server{Addr: *address, Handler: signedIn, TLSConfig: s.TLS, ReadHeaderTimeout: time.Minute}).ListenAndServeTLS("", ""))
 }
 
 var (
@@ -94,12 +95,22 @@ func TestPages(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")
 	for path, wants := range map[string][]string{
-		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"}, "/machines?find=s2": {"3 of 7 VMs"},
-		"/machine?name=vWS08-SQL01": {"runs on WS08R2-S1", "Live migrate to WS08R2-S2", "clusterctl live-migrate vWS08-SQL01 --to WS08R2-S2"}, "/machine?name=" + url.QueryEscape(harmful): {"runs on"},
-		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"}, "/networks": {"192.168.100.0/24", "br0"},
-		"/nodes": {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"}, "/storage": {"WS08R2-S2</bdi>: redirected", "(no path to the LUN)", "naa.6001"},
-		"/node?name=WS08R2-S2": {"WS08R2-S2 is up.", "No node would be left."}, "/event?id=2": {"clusterctl explain group vWS08-SQL01", "WS08R2-S2 was down", "clusterctl explain event 2", "/machine?name=vWS08-SQL01"},
-		"/events": {"3 events", "The node was silent for longer than its lease"}, "/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
+		"/": {"vWS08-SQL01", "Бухгалтерия-1С", "612\u00a0GiB", "WS08R2-S2 has no path", "by anna"}, "/machines": {"vWS08-WEB01", "offline"},
+		"/machines?find=s2": {"3 of 7 VMs"},
+		"/machine?name=vWS08-SQL01": {
+			"runs on WS08R2-S1", "Live migrate to WS08R2-S2", "clusterctl live-migrate vWS08-SQL01 --to WS08R2-S2",
+		},
+		"/machine?name=" + url.QueryEscape(harmful): {"runs on"},
+		"/groups": {"1 service<", "address"}, "/group?name=files": {"Files runs on WS08R2-S1", "192.168.100.60"},
+		"/networks": {"192.168.100.0/24", "br0"},
+		"/nodes":    {"2 of 2 nodes are up."}, "/node?name=ws08r2-s1": {"What if this node failed?", "it is the only other node"},
+		"/storage":             {"WS08R2-S2</bdi>: redirected", "(no path to the LUN)", "naa.6001"},
+		"/node?name=WS08R2-S2": {"WS08R2-S2 is up.", "No node would be left."},
+		"/event?id=2": {
+			"clusterctl explain group vWS08-SQL01", "WS08R2-S2 was down", "clusterctl explain event 2", "/machine?name=vWS08-SQL01",
+		},
+		"/events":                       {"3 events", "The node was silent for longer than its lease"},
+		"/events?level=error&text=DOWN": {"1 event<", "WS08R2-S2 was down"},
 	} {
 		status, text := read(t, b, s.URL+path)
 		for _, want := range wants {
@@ -111,7 +122,8 @@ func TestPages(t *testing.T) {
 			t.Errorf("%s has a text of a user as HTML, or something that the security policy blocks", path)
 		}
 	}
-	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusNotFound || !strings.Contains(text, "There is no machine nobody") {
+	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusNotFound ||
+		!strings.Contains(text, "There is no machine nobody") {
 		t.Errorf("a machine that does not exist: %d\n%s", status, text)
 	}
 }
@@ -136,7 +148,9 @@ func TestRolePermissions(t *testing.T) {
 	if want := []string{"oleg starts web", "oleg starts " + harmful}; !slices.Equal(f.asked, want) {
 		t.Errorf("the cluster was asked: %q", f.asked)
 	}
-	for _, path := range []string{"/", "/machines", "/machine?name=vWS08-SQL01", "/groups", "/group?name=Files", "/nodes", "/node?name=WS08R2-S1", "/storage", "/networks"} {
+	for _, path := range []string{
+		"/", "/machines", "/machine?name=vWS08-SQL01", "/groups", "/group?name=Files", "/nodes", "/node?name=WS08R2-S1", "/storage", "/networks",
+	} {
 		if _, text := read(t, rita, s.URL+path); strings.Contains(text, `action="/do"`) || strings.Contains(text, "/wizard") {
 			t.Errorf("%s has buttons for a reader", path)
 		}
@@ -283,7 +297,8 @@ func TestMoveHasCurveAndForecast(t *testing.T) {
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	has(t, b, s.URL+"/group?name=Files", "Files moves to WS08R2-S2.", `!action="/do"`)
-	has(t, b, s.URL+"/machine?name=vWS08-EX01", `aria-current="step">Copy`, `<polyline class="line" points="0.0,0.0 40.0,0.0"`, `<polyline class="line-to-come" points="40.0,0.0 100,0.0"`, "in about 6 s")
+	has(t, b, s.URL+"/machine?name=vWS08-EX01", `aria-current="step">Copy`, `<polyline class="line" points="0.0,0.0 40.0,0.0"`,
+		`<polyline class="line-to-come" points="40.0,0.0 100,0.0"`, "in about 6 s")
 	has(t, b, s.URL+"/", "in about 6 s", `aria-label="85 %"`, "Any 1 of them may still fail.")
 }
 
@@ -293,7 +308,9 @@ func TestWithoutQuorum(t *testing.T) {
 	f.change(func(s *apipb.StatusResponse) { s.Stale, s.Quorum.State, s.Quorum.Have = true, "lost", 1 })
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
-	for _, path := range []string{"/", "/machine?name=vWS08-SQL01", "/group?name=Files", "/node?name=WS08R2-S1", "/machines", "/nodes", "/storage", "/networks", "/groups"} {
+	for _, path := range []string{
+		"/", "/machine?name=vWS08-SQL01", "/group?name=Files", "/node?name=WS08R2-S1", "/machines", "/nodes", "/storage", "/networks", "/groups",
+	} {
 		has(t, b, s.URL+path, "here is no quorum", `!action="/do"`, "!/wizard")
 	}
 }
@@ -323,7 +340,8 @@ func TestSpeeds(t *testing.T) {
 	}{
 		{0, []*apipb.VolumeTraffic{of("s1", 1000, 1000), of("s2", 0, 0)}, nil},
 		{2 * time.Second, []*apipb.VolumeTraffic{of("s1", 1200, 1400), of("s2", 20, 0)}, &speed{110, 200}},
-		{time.Second, []*apipb.VolumeTraffic{of("s1", 5, 5), of("s2", 30, 7), of("s3", 9999, 9999)}, &speed{10, 7}}, // s1 has restarted, s3 is new
+		// s1 has restarted, s3 is new
+		{time.Second, []*apipb.VolumeTraffic{of("s1", 5, 5), of("s2", 30, 7), of("s3", 9999, 9999)}, &speed{10, 7}},
 		{time.Hour, []*apipb.VolumeTraffic{of("s2", 99999, 99999)}, nil},
 	} {
 		now = now.Add(step.after)

@@ -15,10 +15,14 @@ import (
 // stateMeanings explains the generic state events when their level is warning or error.
 var stateMeanings = map[string]notify.Meaning{
 	"volume-state": {
-		Means:  "The node cannot access the volume directly now. If the volume is paused, reads and writes wait, which is normal for a moment while the coordinator changes. If it is redirected, they go through another node.",
+		Means: "The node cannot access the volume directly now. If the volume is paused, reads and writes wait, which is normal for a moment " +
+			"while the coordinator changes. If it is redirected, they go through another node.",
 		Remedy: "If this persists: clusterctl csv show NAME",
 	},
-	"group-state": {Means: "The VM or group is not running as it should. The event's text gives the reason.", Remedy: "If this persists: clusterctl explain group NAME"},
+	"group-state": {
+		Means:  "The VM or group is not running as it should. The event's text gives the reason.",
+		Remedy: "If this persists: clusterctl explain group NAME",
+	},
 }
 
 // meaningOf returns the explanation of an event. Most informational events are self-explanatory and have

@@ -57,7 +57,8 @@ func events(a viewRequest) error {
 		if subjects[e.Subject] = true; e.Level == "error" {
 			bad++
 		}
-		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) && strings.Contains(strings.ToLower(e.Text), strings.ToLower(strings.TrimSpace(v.Text)))
+		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) &&
+			strings.Contains(strings.ToLower(e.Text), strings.ToLower(strings.TrimSpace(v.Text)))
 	})
 	delete(subjects, "")
 	v.Subjects = slices.Sorted(maps.Keys(subjects))

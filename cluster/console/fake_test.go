@@ -82,14 +82,25 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	s := &apipb.StatusResponse{
 		Cluster: &apipb.ClusterInfo{Name: "WS08R2-CL01", Address: "192.168.100.200"},
 		Quorum: &apipb.QuorumInfo{Mode: "node-and-disk-majority", State: "ok", Have: 3, Total: 3, Needed: 2, Survives: 1, Votes: []*apipb.Vote{
-			{Name: "WS08R2-S1", Vote: true, Here: true}, {Name: "WS08R2-S2", Vote: true, Here: true}, {Name: "Cluster Disk 1", Witness: true, Vote: true, Here: true},
+			{Name: "WS08R2-S1", Vote: true, Here: true},
+			{Name: "WS08R2-S2", Vote: true, Here: true},
+			{Name: "Cluster Disk 1", Witness: true, Vote: true, Here: true},
 		}},
 		Nodes: []*apipb.NodeInfo{
-			{Name: "WS08R2-S1", State: "up", MemoryMib: 24 << 10, Cpus: 16, CpuModel: "AMD EPYC", Accelerator: "kvm", Version: "0.9.0", Addresses: []*apipb.Address{{Network: "192.168.100.0/24", Host: "192.168.100.11"}}},
+			{
+				Name: "WS08R2-S1", State: "up", MemoryMib: 24 << 10, Cpus: 16, CpuModel: "AMD EPYC", Accelerator: "kvm", Version: "0.9.0",
+				Addresses: []*apipb.Address{{Network: "192.168.100.0/24", Host: "192.168.100.11"}},
+			},
 			{Name: "WS08R2-S2", State: "up", MemoryMib: 24 << 10},
 		},
-		Volumes: []*apipb.VolumeInfo{{Name: "Volume1", State: "online", Size: 1 << 40, Used: 612 << 30, Coordinator: "WS08R2-S1", On: []*apipb.VolumeOnNode{{Node: "WS08R2-S1", State: "direct"}, {Node: "WS08R2-S2", State: "redirected", Reason: "no path to the LUN"}}}},
-		Disks:   []*apipb.DiskInfo{{Name: "Cluster Disk 1", Id: "naa.6001", Size: 500 << 20, Role: "witness", State: "online"}},
+		Volumes: []*apipb.VolumeInfo{
+			{
+				Name: "Volume1", State: "online", Size: 1 << 40, Used: 612 << 30, Coordinator: "WS08R2-S1", On: []*apipb.VolumeOnNode{
+					{Node: "WS08R2-S1", State: "direct"}, {Node: "WS08R2-S2", State: "redirected", Reason: "no path to the LUN"},
+				},
+			},
+		},
+		Disks: []*apipb.DiskInfo{{Name: "Cluster Disk 1", Id: "naa.6001", Size: 500 << 20, Role: "witness", State: "online"}},
 	}
 	for _, g := range []struct {
 		name, owner, state string
@@ -103,19 +114,34 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 		{"vWS08-FS01", "WS08R2-S2", "starting", 2},
 		{"vWS08-WEB01", "WS08R2-S2", "offline", 2},
 	} {
-		s.Groups = append(s.Groups, &apipb.GroupInfo{Name: g.name, Type: "vm", Owner: g.owner, State: g.state, MemoryMib: g.gib << 10, Volume: "Volume1", Cpus: 2, Desired: "stopped"})
+		s.Groups = append(s.Groups, &apipb.GroupInfo{
+			Name: g.name, Type: "vm", Owner: g.owner, State: g.state, MemoryMib: g.gib << 10, Volume: "Volume1", Cpus: 2, Desired: "stopped",
+		})
 	}
 	s.VirtualNetworks = []*apipb.VirtualNetworkInfo{{Name: "Clients", Bridge: "br0", Machines: []string{"vWS08-SQL01"}}}
-	s.Networks = []*apipb.NetworkInfo{{Name: "Clients", Subnet: "192.168.100.0/24", Role: "cluster-and-client", State: "up", Addresses: []*apipb.NetworkAddress{{Node: "WS08R2-S1", Host: "192.168.100.11"}}}}
+	s.Networks = []*apipb.NetworkInfo{
+		{
+			Name: "Clients", Subnet: "192.168.100.0/24", Role: "cluster-and-client", State: "up",
+			Addresses: []*apipb.NetworkAddress{{Node: "WS08R2-S1", Host: "192.168.100.11"}},
+		},
+	}
 	s.Disks = append(s.Disks, &apipb.DiskInfo{Name: "Cluster Disk 3", Id: "naa.6003", Size: 2 << 40, Role: "available", State: "online"})
-	s.Groups = append(s.Groups, &apipb.GroupInfo{Name: "Files", Type: "group", Owner: "WS08R2-S1", State: "online", Resources: []*apipb.ResourceInfo{{Name: "address", Type: "ip", State: "online", Settings: map[string]string{"address": "192.168.100.60"}}}})
+	s.Groups = append(s.Groups, &apipb.GroupInfo{
+		Name: "Files", Type: "group", Owner: "WS08R2-S1", State: "online", Resources: []*apipb.ResourceInfo{
+			{Name: "address", Type: "ip", State: "online", Settings: map[string]string{"address": "192.168.100.60"}},
+		},
+	})
 	s.AnsweredBy = "WS08R2-S1"
 	for i := range f.large {
 		node := fmt.Sprintf("a%02d", i+1)
-		s.Nodes = append(s.Nodes, &apipb.NodeInfo{Name: node, State: "up", MemoryMib: 512 << 10, Cpus: 64, Address: fmt.Sprint("192.168.100.", 20+i), Version: "0.9.0"})
+		s.Nodes = append(s.Nodes, &apipb.NodeInfo{
+			Name: node, State: "up", MemoryMib: 512 << 10, Cpus: 64, Address: fmt.Sprint("192.168.100.", 20+i), Version: "0.9.0",
+		})
 		s.Volumes[0].On = append(s.Volumes[0].On, &apipb.VolumeOnNode{Node: node, State: "direct"})
 		for j := range (4000 + i) / f.large { // these add up to 4,000
-			s.Groups = append(s.Groups, &apipb.GroupInfo{Name: fmt.Sprintf("vm-%02d%02d", i, j), Type: "vm", Owner: node, State: "online", MemoryMib: 4 << 10, Volume: "Volume1", Cpus: 2})
+			s.Groups = append(s.Groups, &apipb.GroupInfo{
+				Name: fmt.Sprintf("vm-%02d%02d", i, j), Type: "vm", Owner: node, State: "online", MemoryMib: 4 << 10, Volume: "Volume1", Cpus: 2,
+			})
 		}
 	}
 	if f.plain {
@@ -146,16 +172,22 @@ func (f *fake) Events(_ context.Context, _ *connect.Request[apipb.EventsRequest]
 		if f.plain {
 			level = "info"
 		}
-		if err := out.Send(&apipb.Event{Id: uint64(i + 1), AtMs: 1_795_516_681_000, Level: level, Kind: []string{"group-state", "group-not-moved", "node-down"}[i], Subject: "vWS08-SQL01", Text: text, By: "anna"}); err != nil {
+		if err := out.Send(&apipb.Event{
+			Id: uint64(i + 1), AtMs: 1_795_516_681_000, Level: level, Kind: []string{"group-state", "group-not-moved", "node-down"}[i],
+			Subject: "vWS08-SQL01", Text: text, By: "anna",
+		}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (f *fake) MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
+func (f *fake) MigrationList(
+	context.Context, *connect.Request[apipb.MigrationListRequest],
+) (*connect.Response[apipb.MigrationListResponse], error) {
 	return connect.NewResponse(&apipb.MigrationListResponse{Moves: []*apipb.MigrationUpdate{{
-		Id: 1, Vm: "vWS08-EX01", From: "WS08R2-S2", To: "WS08R2-S1", Phase: "copy", Rate: 110<<20 + time.Now().UnixMilli()%7<<20, DirtyRate: 24<<20 + time.Now().UnixMilli()%11<<20, Bytes: 3 << 30, Remaining: 512 << 20, ExpectedMs: 6000,
+		Id: 1, Vm: "vWS08-EX01", From: "WS08R2-S2", To: "WS08R2-S1", Phase: "copy", Rate: 110<<20 + time.Now().UnixMilli()%7<<20,
+		DirtyRate: 24<<20 + time.Now().UnixMilli()%11<<20, Bytes: 3 << 30, Remaining: 512 << 20, ExpectedMs: 6000,
 		Network: "Migration", Carriage: "2 streams, compressed",
 	}}}), nil
 }
@@ -166,7 +198,10 @@ func (f *fake) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowReques
 	if err != nil || i < 0 {
 		return nil, connect.NewError(connect.CodeNotFound, errors.New("there is no machine "+r.Msg.Name))
 	}
-	return connect.NewResponse(&apipb.VmShowResponse{Group: s.Msg.Groups[i], Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Settings: "name: " + r.Msg.Name, CpuModel: "x86-64-v2", Disks: []*apipb.VmDiskInfo{{Path: "disk0.raw", Size: 40 << 30, Bus: "virtio"}}}), nil
+	return connect.NewResponse(&apipb.VmShowResponse{
+		Group: s.Msg.Groups[i], Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Settings: "name: " + r.Msg.Name, CpuModel: "x86-64-v2",
+		Disks: []*apipb.VmDiskInfo{{Path: "disk0.raw", Size: 40 << 30, Bus: "virtio"}},
+	}), nil
 }
 
 func (f *fake) say(ctx context.Context, text string, values ...any) {
@@ -189,7 +224,9 @@ func (f *fake) done() []string {
 }
 
 // LiveMigrate completes the migration immediately.
-func (f *fake) LiveMigrate(ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (f *fake) LiveMigrate(
+	ctx context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	f.say(ctx, "moves %s to %q", r.Msg.Vm, r.Msg.To)
 	f.change(func(s *apipb.StatusResponse) { groupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
 	return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm})
@@ -202,15 +239,21 @@ func (f *fake) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopReques
 
 func (f *fake) CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
 	ms := uint64(time.Now().UnixMilli() % 1e9)
-	return connect.NewResponse(&apipb.CsvTrafficResponse{Traffic: []*apipb.VolumeTraffic{{Volume: "Volume1", Node: "WS08R2-S1", ReadBytes: ms * 84_000, WrittenBytes: ms * 31_000}}}), nil
+	return connect.NewResponse(&apipb.CsvTrafficResponse{
+		Traffic: []*apipb.VolumeTraffic{{Volume: "Volume1", Node: "WS08R2-S1", ReadBytes: ms * 84_000, WrittenBytes: ms * 31_000}},
+	}), nil
 }
 
 func (f *fake) ConfigList(context.Context, *connect.Request[apipb.ConfigListRequest]) (*connect.Response[apipb.ConfigListResponse], error) {
-	return connect.NewResponse(&apipb.ConfigListResponse{Administrators: []*apipb.AdministratorInfo{{User: "anna"}, {User: "oleg"}, {User: "rita"}}}), nil
+	return connect.NewResponse(&apipb.ConfigListResponse{
+		Administrators: []*apipb.AdministratorInfo{{User: "anna"}, {User: "oleg"}, {User: "rita"}},
+	}), nil
 }
 
 func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
-	return connect.NewResponse(&apipb.MediaListResponse{Media: []*apipb.MediumInfo{{Name: "debian.iso", Kind: "iso", Size: 600 << 20}, {Name: "shop.ova", Kind: "ova", Size: 3 << 30}}}), nil
+	return connect.NewResponse(&apipb.MediaListResponse{
+		Media: []*apipb.MediumInfo{{Name: "debian.iso", Kind: "iso", Size: 600 << 20}, {Name: "shop.ova", Kind: "ova", Size: 3 << 30}},
+	}), nil
 }
 
 func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
@@ -230,7 +273,9 @@ func (f *fake) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportRe
 	if !r.Msg.Check {
 		f.say(ctx, "imports %s", r.Msg.Files)
 	}
-	return connect.NewResponse(&apipb.VmImportResponse{Name: "shop", Volume: "Volume1", MemoryMib: 2048, Cpus: 2, Os: "linux", Left: []string{"the sound card"}}), nil
+	return connect.NewResponse(&apipb.VmImportResponse{
+		Name: "shop", Volume: "Volume1", MemoryMib: 2048, Cpus: 2, Os: "linux", Left: []string{"the sound card"},
+	}), nil
 }
 
 func (f *fake) CsvEnable(context.Context, *connect.Request[apipb.CsvEnableRequest]) (*connect.Response[apipb.CsvEnableResponse], error) {
@@ -242,41 +287,63 @@ func (f *fake) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddReques
 	return connect.NewResponse(&apipb.CsvAddResponse{Volume: &apipb.VolumeInfo{Name: "Volume2", Path: "/ClusterStorage/Volume2"}}), nil
 }
 
-func (f *fake) QuorumSet(ctx context.Context, r *connect.Request[apipb.QuorumSetRequest]) (*connect.Response[apipb.QuorumSetResponse], error) {
+func (f *fake) QuorumSet(
+	ctx context.Context, r *connect.Request[apipb.QuorumSetRequest],
+) (*connect.Response[apipb.QuorumSetResponse], error) {
 	f.say(ctx, "sets %s %s", r.Msg.Mode, r.Msg.Witness)
 	return connect.NewResponse(&apipb.QuorumSetResponse{Quorum: &apipb.QuorumInfo{Mode: r.Msg.Mode, Have: 3, Total: 3, Needed: 2}}), nil
 }
 
-func (f *fake) NodeDrain(ctx context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
+func (f *fake) NodeDrain(
+	ctx context.Context, r *connect.Request[apipb.NodeDrainRequest],
+) (*connect.Response[apipb.NodeDrainResponse], error) {
 	if !r.Msg.Check {
 		f.say(ctx, "drains %s %s", r.Msg.Node, r.Msg.Force)
 		f.change(func(s *apipb.StatusResponse) { nodeNamed(s, r.Msg.Node).Drain = &apipb.DrainInfo{State: "drained"} })
 	}
-	return connect.NewResponse(&apipb.NodeDrainResponse{Node: r.Msg.Node, Plan: []*apipb.DrainItem{{Name: "vWS08-SQL01", Kind: "machine", How: "live", To: "WS08R2-S2"}}}), nil
+	return connect.NewResponse(&apipb.NodeDrainResponse{
+		Node: r.Msg.Node, Plan: []*apipb.DrainItem{{Name: "vWS08-SQL01", Kind: "machine", How: "live", To: "WS08R2-S2"}},
+	}), nil
 }
 
-func (f *fake) Validate(_ context.Context, _ *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate]) error {
+func (f *fake) Validate(
+	_ context.Context, _ *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate],
+) error {
 	if err := out.Send(&apipb.ValidateUpdate{Running: "testing the clocks"}); err != nil {
 		return err
 	}
 	return out.Send(&apipb.ValidateUpdate{Report: &apipb.Report{Warnings: 1, Checks: []*apipb.Check{
-		{Name: "Clocks", Result: "warning", Text: "they differ by 1.4 s", Advice: "Run a time service on every node."}, {Name: "Ports", Subject: "192.168.100.0/24", Result: "passed", Text: "all are open"},
+		{Name: "Clocks", Result: "warning", Text: "they differ by 1.4 s", Advice: "Run a time service on every node."},
+		{Name: "Ports", Subject: "192.168.100.0/24", Result: "passed", Text: "all are open"},
 	}}})
 }
 
 func (f *fake) BalanceShow(context.Context, *connect.Request[apipb.BalanceShowRequest]) (*connect.Response[apipb.BalanceInfo], error) {
-	return connect.NewResponse(&apipb.BalanceInfo{Nodes: []*apipb.NodeLoad{{Node: "WS08R2-S1", Known: true, Load: &apipb.LoadResponse{Used: &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10}, Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}}}}}}), nil
+	return connect.NewResponse(&apipb.BalanceInfo{
+		Nodes: []*apipb.NodeLoad{
+			{
+				Node: "WS08R2-S1", Known: true, Load: &apipb.LoadResponse{
+					Used:     &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10},
+					Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}},
+				},
+			},
+		},
+	}), nil
 }
 
 func (f *fake) Explain(context.Context, *connect.Request[apipb.ExplainRequest]) (*connect.Response[apipb.ExplainResponse], error) {
-	return connect.NewResponse(&apipb.ExplainResponse{Best: "WS08R2-S2", Why: "it has the most free memory", Nodes: []*apipb.NodeVerdict{{Node: "WS08R2-S1", Why: "it runs there"}}}), nil
+	return connect.NewResponse(&apipb.ExplainResponse{
+		Best: "WS08R2-S2", Why: "it has the most free memory", Nodes: []*apipb.NodeVerdict{{Node: "WS08R2-S1", Why: "it runs there"}},
+	}), nil
 }
 
 func (f *fake) Plan(_ context.Context, r *connect.Request[apipb.PlanRequest]) (*connect.Response[apipb.PlanResponse], error) {
 	if slices.Contains(r.Msg.Lost, "WS08R2-S2") {
 		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New("no node would be left"))
 	}
-	return connect.NewResponse(&apipb.PlanResponse{Items: []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}}}), nil
+	return connect.NewResponse(&apipb.PlanResponse{
+		Items: []*apipb.PlanItem{{Name: "vWS08-SQL01", Kind: "machine", To: "WS08R2-S2", Why: "it is the only other node"}},
+	}), nil
 }
 
 func (f *fake) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error) {

@@ -33,7 +33,8 @@ var troubles = map[string]string{
 	"quorum": "The quorum needs attention.", "witness": "The witness %s needs attention.", "node": "The node %s needs attention.",
 	"version": "The node %s needs attention.", "watchdog": "The node %s needs attention.", "volume": "The volume %s needs attention.",
 	"path": "The volume %s needs attention.", "space": "The volume %s is nearly full.", "machine": "The VM %s needs attention.",
-	"group": "The service %s needs attention.", "network": "The network %s needs attention.", "reserve": "There is not enough spare capacity to survive a node failure.",
+	"group": "The service %s needs attention.", "network": "The network %s needs attention.",
+	"reserve":  "There is not enough spare capacity to survive a node failure.",
 	"san-path": "The path to the SAN over %s needs attention.",
 	"disarmed": "The cluster is disarmed.", "update": "The update has stopped.",
 }
@@ -69,7 +70,9 @@ func (p page) concernsAll(x *apipb.ProblemInfo) bool { return x.Kind == "quorum"
 // explain adds the problems of the page's subject to its banner, with their impact and remedy.
 func (p *page) explain(subject string, kinds ...string) {
 	if p.Status.Stale {
-		p.Health = health{Sign: "bad", Title: p.T("The state of %s is not known.", subject), Texts: []string{p.T("Last known: %s", p.Health.Title)}}
+		p.Health = health{
+			Sign: "bad", Title: p.T("The state of %s is not known.", subject), Texts: []string{p.T("Last known: %s", p.Health.Title)},
+		}
 	}
 	for _, x := range p.Status.Problems {
 		if x.Subject == subject && slices.Contains(kinds, x.Kind) || p.concernsAll(x) {

@@ -34,7 +34,8 @@ func FuzzProse(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		got := strings.NewReplacer("<code>", "", "</code>", "", "`", "").Replace(unmarked(string(prose(text))))
-		if want := strings.NewReplacer("`", "", "\x00", "\uFFFD").Replace(text); strings.ContainsAny(got, `<>"'`) || html.UnescapeString(got) != want {
+		if want := strings.NewReplacer("`", "", "\x00", "\uFFFD").Replace(text); strings.ContainsAny(got, `<>"'`) ||
+			html.UnescapeString(got) != want {
 			t.Errorf("%q is written as %q", text, prose(text))
 		}
 	})

@@ -186,7 +186,8 @@ func (c *Console) render(w http.ResponseWriter, file string, p page) {
 
 var functions = template.FuncMap{
 	"sign": func(kind string) template.HTML {
-		return template.HTML(`<svg class="sign ` + kind + `" aria-hidden="true"><use href="#sign-` + kind + `"/></svg>`) //nolint:gosec // kind is a word of this program
+		return template.HTML(`<svg class="sign ` + kind + `" aria-hidden="true"><use href="#sign-` + kind +
+			`"/></svg>`) //nolint:gosec // kind is a word of this program
 	},
 	"size":    func(bytes int64) string { return unbroken(quantity.Text(bytes)) },
 	"mib":     func(mib uint64) string { return unbroken(quantity.Text(int64(mib) << 20)) },

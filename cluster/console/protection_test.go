@@ -29,22 +29,30 @@ func (f *fake) userText(plain string) string {
 	return harmful
 }
 
-func (f *fake) CheckpointList(_ context.Context, r *connect.Request[apipb.CheckpointListRequest]) (*connect.Response[apipb.CheckpointListResponse], error) {
+func (f *fake) CheckpointList(
+	_ context.Context, r *connect.Request[apipb.CheckpointListRequest],
+) (*connect.Response[apipb.CheckpointListResponse], error) {
 	if r.Msg.Name != protected {
 		return connect.NewResponse(&apipb.CheckpointListResponse{}), nil
 	}
-	return connect.NewResponse(&apipb.CheckpointListResponse{ChangedBytes: 80 << 20, Merging: true, MergedBytes: 1 << 30, MergeBytes: 3 << 30, Checkpoints: []*apipb.CheckpointInfo{
-		{Id: 1, Name: "old", State: "deleted", AtMs: pointMs, Bytes: 3 << 30},
-		{Id: 2, Name: f.userText("before the patch"), State: "ready", AtMs: pointMs, By: "anna", Memory: true, Current: true, Bytes: 1 << 30},
-	}}), nil
+	return connect.NewResponse(&apipb.CheckpointListResponse{
+		ChangedBytes: 80 << 20, Merging: true, MergedBytes: 1 << 30, MergeBytes: 3 << 30, Checkpoints: []*apipb.CheckpointInfo{
+			{Id: 1, Name: "old", State: "deleted", AtMs: pointMs, Bytes: 3 << 30},
+			{Id: 2, Name: f.userText("before the patch"), State: "ready", AtMs: pointMs, By: "anna", Memory: true, Current: true, Bytes: 1 << 30},
+		},
+	}), nil
 }
 
-func (f *fake) CheckpointRevert(ctx context.Context, r *connect.Request[apipb.CheckpointRevertRequest]) (*connect.Response[apipb.CheckpointRevertResponse], error) {
+func (f *fake) CheckpointRevert(
+	ctx context.Context, r *connect.Request[apipb.CheckpointRevertRequest],
+) (*connect.Response[apipb.CheckpointRevertResponse], error) {
 	f.say(ctx, "reverts %s to %s", r.Msg.Name, r.Msg.Checkpoint)
 	return connect.NewResponse(&apipb.CheckpointRevertResponse{}), nil
 }
 
-func (f *fake) BackupTargetList(context.Context, *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error) {
+func (f *fake) BackupTargetList(
+	context.Context, *connect.Request[apipb.BackupTargetListRequest],
+) (*connect.Response[apipb.BackupTargetListResponse], error) {
 	targets := []*apipb.BackupTargetInfo{{Name: "nas"}}
 	if f.hangs != nil {
 		targets = append(targets, &apipb.BackupTargetInfo{Name: "far"})
@@ -52,14 +60,22 @@ func (f *fake) BackupTargetList(context.Context, *connect.Request[apipb.BackupTa
 	return connect.NewResponse(&apipb.BackupTargetListResponse{Targets: targets}), nil
 }
 
-func (f *fake) BackupList(_ context.Context, r *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error) {
+func (f *fake) BackupList(
+	_ context.Context, r *connect.Request[apipb.BackupListRequest],
+) (*connect.Response[apipb.BackupListResponse], error) {
 	if r.Msg.Target == "far" {
 		<-f.hangs
 		return connect.NewResponse(&apipb.BackupListResponse{Faults: []string{"the share is not mounted"}}), nil
 	}
 	return connect.NewResponse(&apipb.BackupListResponse{Points: []*apipb.BackupPointInfo{
-		{Machine: r.Msg.Machine, Id: "p1", Target: "nas", AtMs: pointMs, Full: true, Stored: 12 << 30, VerifiedMs: pointMs + 3_600_000, Encrypted: true},
-		{Machine: r.Msg.Machine, Id: "p2", Target: "nas", AtMs: pointMs + 86_400_000, Stored: 580 << 20, Damage: f.userText("disk0 has a wrong checksum")},
+		{
+			Machine: r.Msg.Machine, Id: "p1", Target: "nas", AtMs: pointMs, Full: true, Stored: 12 << 30, VerifiedMs: pointMs + 3_600_000,
+			Encrypted: true,
+		},
+		{
+			Machine: r.Msg.Machine, Id: "p2", Target: "nas", AtMs: pointMs + 86_400_000, Stored: 580 << 20,
+			Damage: f.userText("disk0 has a wrong checksum"),
+		},
 		{Machine: r.Msg.Machine, Id: "p3", Target: "nas", AtMs: pointMs + 2*86_400_000, Stored: 612 << 20},
 	}}), nil
 }
@@ -69,7 +85,9 @@ func (*fake) BackupShow(_ context.Context, r *connect.Request[apipb.BackupShowRe
 	return connect.NewResponse(&apipb.BackupPointInfo{Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30}), nil
 }
 
-func (*fake) BackupJobs(_ context.Context, r *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+func (*fake) BackupJobs(
+	_ context.Context, r *connect.Request[apipb.BackupJobsRequest],
+) (*connect.Response[apipb.BackupJobsResponse], error) {
 	res := &apipb.BackupJobsResponse{}
 	if cmp.Or(r.Msg.Machine, protected) == protected {
 		res.Jobs = []*apipb.BackupJobInfo{{Id: 7, Machine: protected, Target: "nas", State: "running", Read: 10 << 30, Total: 40 << 30}}
@@ -77,18 +95,26 @@ func (*fake) BackupJobs(_ context.Context, r *connect.Request[apipb.BackupJobsRe
 	return connect.NewResponse(res), nil
 }
 
-func (f *fake) BackupCancel(ctx context.Context, r *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
+func (f *fake) BackupCancel(
+	ctx context.Context, r *connect.Request[apipb.BackupCancelRequest],
+) (*connect.Response[apipb.BackupCancelResponse], error) {
 	f.say(ctx, "cancels the job %d", r.Msg.Job)
 	return connect.NewResponse(&apipb.BackupCancelResponse{Cancelled: 1}), nil
 }
 
-func (*fake) BackupStatus(context.Context, *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error) {
+func (*fake) BackupStatus(
+	context.Context, *connect.Request[apipb.BackupStatusRequest],
+) (*connect.Response[apipb.BackupStatusResponse], error) {
 	return connect.NewResponse(&apipb.BackupStatusResponse{Machines: []*apipb.BackupStanding{
-		{Machine: "vWS08-DC01", Point: "p3", AtMs: time.Now().UnixMilli()}, {Machine: "vWS08-FS01", Point: "p1", AtMs: time.Now().Add(-2 * recentPoint).UnixMilli()}, {Machine: "vWS08-WEB01"},
+		{Machine: "vWS08-DC01", Point: "p3", AtMs: time.Now().UnixMilli()},
+		{Machine: "vWS08-FS01", Point: "p1", AtMs: time.Now().Add(-2 * recentPoint).UnixMilli()},
+		{Machine: "vWS08-WEB01"},
 	}}), nil
 }
 
-func (f *fake) BackupRestore(ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
+func (f *fake) BackupRestore(
+	ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate],
+) error {
 	p := r.Msg.Point
 	if r.Msg.AfterStop && f.busy.Load() {
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New("its storage move is in progress (task 17)"))
@@ -121,7 +147,8 @@ func TestProtectionIsShownByRole(t *testing.T) {
 	for name, allowed := range map[string]int{"rita": 0, "oleg": 4, "anna": len(buttons)} {
 		b := browser(t, c, s, name)
 		page := pageWith(t, b, s.URL+"/machine?name="+protected, "not verified")
-		hasAll(t, page, "incremental, 612\u00a0MiB", "damaged:", "10\u00a0GiB of 40\u00a0GiB are read.", "1\u00a0GiB of 3\u00a0GiB are copied.", "sends to site-b", "The lag is 42 s.")
+		hasAll(t, page, "incremental, 612\u00a0MiB", "damaged:", "10\u00a0GiB of 40\u00a0GiB are read.", "1\u00a0GiB of 3\u00a0GiB are copied.",
+			"sends to site-b", "The lag is 42 s.")
 		for i, button := range buttons {
 			if strings.Contains(page, button) != (i < allowed) {
 				t.Errorf("%s: the button %q should be there: %v", name, button, i < allowed)
@@ -193,7 +220,8 @@ func TestRestoreInPlace(t *testing.T) {
 	}
 	hasAll(t, ask(protected), "has checkpoints, which would not match the restored disks")
 	question := ask("vWS08-DC01")
-	hasAll(t, question, "All data that vWS08-DC01 wrote since this restore point will be lost", "Its power is cut", "backup restore vWS08-DC01@p3 --target nas --replace")
+	hasAll(t, question, "All data that vWS08-DC01 wrote since this restore point will be lost", "Its power is cut",
+		"backup restore vWS08-DC01@p3 --target nas --replace")
 	stale := confirm(question)
 	stale.Set("was", "WS08R2-S2/0/stopped/")
 	hasAll(t, send(t, b, s.URL+"/wizard", stale), "so nothing more was done")
@@ -203,12 +231,17 @@ func TestRestoreInPlace(t *testing.T) {
 	if len(f.done()) > 0 {
 		t.Fatalf("the cluster was asked: %q", f.done())
 	}
-	for _, step := range []struct{ question, ends string }{{question, "was restored, and was told to start."}, {ask("vWS08-EX01"), "is switched off, and was not restored: the volume is full"}} {
+	for _, step := range []struct{ question, ends string }{
+		{question, "was restored, and was told to start."}, {ask("vWS08-EX01"), "is switched off, and was not restored: the volume is full"},
+	} {
 		form := confirm(step.question)
 		send(t, b, s.URL+"/wizard", form)
 		pageWith(t, b, s.URL+"/job?id="+form.Get("form"), step.ends)
 	}
-	want := []string{"anna stops vWS08-DC01, hard true", "anna restores vWS08-DC01@p3, replace true", "anna starts vWS08-DC01", "anna stops vWS08-EX01, hard true"}
+	want := []string{
+		"anna stops vWS08-DC01, hard true", "anna restores vWS08-DC01@p3, replace true", "anna starts vWS08-DC01",
+		"anna stops vWS08-EX01, hard true",
+	}
 	if !slices.Equal(f.done(), want) {
 		t.Errorf("the cluster was asked: %q", f.done())
 	}

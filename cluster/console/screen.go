@@ -117,7 +117,8 @@ func (c *Console) join(to remote) http.HandlerFunc {
 			return
 		}
 		name := r.URL.Query().Get("name")
-		c.Log.Info("guest console opened in the web console", zap.String("user", u.name), zap.String("machine", name), zap.String("path", r.URL.Path))
+		c.Log.Info("guest console opened in the web console", zap.String("user", u.name), zap.String("machine", name),
+			zap.String("path", r.URL.Path))
 		_ = ws.Close(closeReason(c.relay(r, ws, u, name, to))) // the browser may have disconnected
 	}
 }

@@ -135,7 +135,8 @@ func boot(t *testing.T, dir string) (stop func()) {
 		t.Fatal(err)
 	}
 	cmd := exec.Command("qemu-system-x86_64", "-accel", "tcg", "-m", "16", "-nodefaults", "-vga", "std", "-drive", "format=raw,file="+image,
-		"-vnc", "unix:"+filepath.Join(dir, "vnc"), "-chardev", "socket,id=serial,server=on,wait=off,path="+filepath.Join(dir, "serial"), "-serial", "chardev:serial")
+		"-vnc", "unix:"+filepath.Join(dir, "vnc"), "-chardev", "socket,id=serial,server=on,wait=off,path="+filepath.Join(dir, "serial"),
+		"-serial", "chardev:serial")
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

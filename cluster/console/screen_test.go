@@ -90,7 +90,8 @@ func echo(s *chunks, user string) error {
 // dial opens the WebSocket of a page, from an origin.
 func dial(t *testing.T, b *http.Client, address, origin string) (*websocket.Conn, *http.Response, error) {
 	t.Helper()
-	ws, res, err := websocket.Dial(t.Context(), address, &websocket.DialOptions{HTTPClient: b, HTTPHeader: http.Header{"Origin": {origin}}}) //nolint:bodyclose // it needs not be closed
+	ws, res, err := websocket.Dial(t.Context(), address,
+		&websocket.DialOptions{HTTPClient: b, HTTPHeader: http.Header{"Origin": {origin}}}) //nolint:bodyclose // it needs not be closed
 	if err == nil {
 		t.Cleanup(func() { _ = ws.CloseNow() })
 	}
@@ -123,7 +124,12 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 		code    websocket.StatusCode
 		why     string
 	}{
-		"an operator":            {oleg, "vWS08-SQL01", []string{"one", strings.Repeat("x", maxInput), "bye"}, "hello oleg" + "one" + strings.Repeat("x", maxInput), websocket.StatusGoingAway, ""},
+		"an operator": {
+			oleg, "vWS08-SQL01",
+			[]string{"one", strings.Repeat("x", maxInput), "bye"},
+			"hello oleg" + "one" + strings.Repeat("x", maxInput),
+			websocket.StatusGoingAway, "",
+		},
 		"a large message":        {oleg, "vWS08-SQL01", []string{strings.Repeat("x", maxInput+1)}, "", websocket.StatusMessageTooBig, ""},
 		"the second":             {oleg, "vWS08-FS01", []string{"x"}, "held", websocket.StatusGoingAway, ""},
 		"a machine that is off":  {oleg, "vWS08-WEB01", nil, "", websocket.StatusInternalError, `"vWS08-WEB01" does not run`},
@@ -148,7 +154,8 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 			}
 		}
 	}
-	if _, res, err := dial(t, oleg, s.URL+"/screen/data?name=vWS08-SQL01", "https://example.com"); err == nil || res == nil || res.StatusCode != http.StatusForbidden {
+	if _, res, err := dial(t, oleg, s.URL+"/screen/data?name=vWS08-SQL01", "https://example.com"); err == nil || res == nil ||
+		res.StatusCode != http.StatusForbidden {
 		t.Errorf("a page of another site is joined to the machine: %v, %v", res, err)
 	}
 	// A slot is released shortly after the browser sees the close.
@@ -166,7 +173,8 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 	c, s := serve(t, &fake{})
 	for path, command := range map[string]string{"/screen": "clusterctl vm vnc vWS08-SQL01", "/serial": "clusterctl vm console vWS08-SQL01"} {
 		address := s.URL + path + "?name=vWS08-SQL01"
-		if _, text := read(t, browser(t, c, s, "rita"), address); !strings.Contains(text, "that needs the role operator") || strings.Contains(text, `type="module"`) {
+		if _, text := read(t, browser(t, c, s, "rita"), address); !strings.Contains(text, "that needs the role operator") ||
+			strings.Contains(text, `type="module"`) {
 			t.Errorf("%s: a reader sees\n%s", path, text)
 		}
 		was := remotes[path]
@@ -193,7 +201,9 @@ func TestOpenScreenEndsWithTheSession(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.Jar.SetCookies(at, []*http.Cookie{{Name: cookie, Value: sign(secret, session{User: "anna", Ends: time.Now().Add(2 * time.Second).Unix()}), Path: "/", Secure: true}})
+	b.Jar.SetCookies(at, []*http.Cookie{
+		{Name: cookie, Value: sign(secret, session{User: "anna", Ends: time.Now().Add(2 * time.Second).Unix()}), Path: "/", Secure: true},
+	})
 	ws, _, err := dial(t, b, s.URL+"/screen/data?name=vWS08-SQL01", s.URL)
 	if err != nil {
 		t.Fatal(err)

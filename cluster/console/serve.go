@@ -34,8 +34,14 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 		if err != nil {
 			return err
 		}
-		conf := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig(o, hello) }}
-		s := &http.Server{Handler: c.Handler(), TLSConfig: conf, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout, ErrorLog: complaints}
+		conf := &tls.Config{
+			MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"},
+			GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) { return c.tlsConfig(o, hello) },
+		}
+		s := &http.Server{
+			Handler: c.Handler(), TLSConfig: conf, ReadHeaderTimeout: headerTimeout, ReadTimeout: requestTimeout, IdleTimeout: idleTimeout,
+			ErrorLog: complaints,
+		}
 		s.BaseContext = func(net.Listener) context.Context { return ctx } // Close does not end open screens
 		defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 		ctx, cancel := context.WithCancel(ctx)

@@ -104,5 +104,7 @@ func (c *Console) signedIn(next func(http.ResponseWriter, *http.Request, user)) 
 }
 
 func setCookie(w http.ResponseWriter, value string, ends time.Time) {
-	http.SetCookie(w, &http.Cookie{Name: cookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, Expires: ends})
+	http.SetCookie(w, &http.Cookie{
+		Name: cookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode, Expires: ends,
+	})
 }

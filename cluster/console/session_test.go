@@ -34,7 +34,8 @@ func TestSessions(t *testing.T) {
 	}
 	for what, wrong := range map[string]string{
 		"nothing": "", "another secret": sign([]byte("another"), session{"anna", nil, now.Add(time.Hour).Unix()}), "cut off": text[:len(text)-4],
-		"over": sign(secret, session{"anna", nil, now.Unix()}), "another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
+		"over":         sign(secret, session{"anna", nil, now.Unix()}),
+		"another user": sign(secret, session{"eve", nil, now.Add(time.Hour).Unix()})[:20] + text[20:],
 	} {
 		if got, is := verify(secret, wrong, now); is {
 			t.Errorf("verify(%s) accepted the session %v, want a rejection", what, got)
@@ -153,8 +154,10 @@ func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		leaf, err := x509.ParseCertificate(cert.Certificate[0])
-		if err != nil || leaf.VerifyHostname(host) != nil || leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
-			t.Errorf("certificate for %s: parse error %v, host name error %v, want a valid self-signed certificate", host, err, leaf.VerifyHostname(host))
+		if err != nil || leaf.VerifyHostname(host) != nil ||
+			leaf.CheckSignature(leaf.SignatureAlgorithm, leaf.RawTBSCertificate, leaf.Signature) != nil {
+			t.Errorf("certificate for %s: parse error %v, host name error %v, want a valid self-signed certificate",
+				host, err, leaf.VerifyHostname(host))
 		}
 		again, err := certificate(secret, host)
 		if err != nil || !bytes.Equal(again.Certificate[0], cert.Certificate[0]) {
@@ -194,7 +197,8 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 		}
 		return here == nil
 	}
-	if text := send(t, rita, s.URL+"/sessions", url.Values{"user": {"oleg"}}); !strings.Contains(text, "Your role does not allow this") || !counts(oleg) {
+	if text := send(t, rita, s.URL+"/sessions", url.Values{"user": {"oleg"}}); !strings.Contains(text, "Your role does not allow this") ||
+		!counts(oleg) {
 		t.Errorf("a reader ends the sessions of another user:\n%s", text)
 	}
 	send(t, anna, s.URL+"/sessions", url.Values{"user": {"oleg"}})

@@ -27,7 +27,9 @@ func volumeRows(a viewRequest) (out []volumeRow) {
 			}
 		}
 		if to := upNodesExcept(a.Status, v.Coordinator); v.State == "online" && v.Directory == "" && len(to) > 0 {
-			move := act{Name: "coordinate", On: v.Name, Was: volumeState(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to}
+			move := act{
+				Name: "coordinate", On: v.Name, Was: volumeState(v), Says: strings.TrimSpace(a.T("Move the coordinator to %s", "")), Choices: to,
+			}
 			if len(to) == 1 {
 				move.To, move.Says, move.Choices = to[0], a.T("Move the coordinator to %s", to[0]), nil
 			}

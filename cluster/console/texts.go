@@ -91,7 +91,9 @@ func plain(lang string, err error) string {
 
 // sentence capitalizes text, unless it begins with a name, and ends it with a full stop.
 func sentence(text string) string {
-	for _, word := range []string{"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "type ", "too ", "network ", "node "} {
+	for _, word := range []string{
+		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "type ", "too ", "network ", "node ",
+	} {
 		if strings.HasPrefix(text, word) {
 			text = strings.ToUpper(text[:1]) + text[1:]
 		}

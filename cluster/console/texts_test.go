@@ -25,7 +25,9 @@ func TestEveryTextIsTranslated(t *testing.T) {
 			if strings.HasSuffix(path, "_test.go") {
 				continue
 			}
-			for _, m := range regexp.MustCompile(`(?:\.T[ (]|\b(?:say|fault)\(|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).FindAllStringSubmatch(string(text), -1) {
+			for _, m := range regexp.MustCompile(
+				`(?:\.T[ (]|\b(?:say|fault)\(|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).
+				FindAllStringSubmatch(string(text), -1) {
 				used[m[1]] = true
 			}
 		}

@@ -32,7 +32,9 @@ func pointPlan(a viewRequest, in input) (*apipb.BackupPointInfo, plan, error) {
 	if err != nil {
 		return nil, plan{}, err
 	}
-	return p, plan{PointMs: p.AtMs, Facts: []fact{{a.T("Restore point"), p.Id}, {a.T("Backup target"), p.Target}, {a.T("Disks"), quantity.Text(p.Size)}}}, nil
+	return p, plan{
+		PointMs: p.AtMs, Facts: []fact{{a.T("Restore point"), p.Id}, {a.T("Backup target"), p.Target}, {a.T("Disks"), quantity.Text(p.Size)}},
+	}, nil
 }
 
 // followPoint reports the progress of reading a restore point, and returns the last update.
@@ -52,8 +54,9 @@ func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell
 }
 
 var verifyPoint = wizard{
-	title: "Verify a backup", intro: "All data of the restore point is read and verified against its checksums. The VM is not affected.", operators: true,
-	fields: func(viewRequest, input) ([]field, error) { return pointFields(), nil },
+	title: "Verify a backup", intro: "All data of the restore point is read and verified against its checksums. The VM is not affected.",
+	operators: true,
+	fields:    func(viewRequest, input) ([]field, error) { return pointFields(), nil },
 	check: func(a viewRequest, in input) (plan, error) {
 		point, p, err := pointPlan(a, in)
 		if err == nil {

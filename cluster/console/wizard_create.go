@@ -18,8 +18,14 @@ var createCluster = wizard{
 	fields: func(viewRequest, input) ([]field, error) {
 		return []field{
 			{Name: "name", Label: "Name", Hint: "Letters, digits and hyphens.", Kind: "text", Must: true},
-			{Name: "address", Label: "Address", Hint: "A free address in the clients' network. It moves to another node if its node fails.", Kind: "text"},
-			{Name: "nodes", Label: "Other servers", Hint: "One per line: what `clusterctl node enroll` printed there, or plain names if all servers have the same enrolment key.", Kind: "lines"},
+			{
+				Name: "address", Label: "Address", Hint: "A free address in the clients' network. It moves to another node if its node fails.",
+				Kind: "text",
+			},
+			{
+				Name: "nodes", Label: "Other servers", Hint: "One per line: what `clusterctl node enroll` printed there, " +
+					"or plain names if all servers have the same enrolment key.", Kind: "lines",
+			},
 			{Name: "portal", Label: "Portal of the SAN", Hint: "Its LUNs become witness and volumes.", Kind: "text"},
 		}, nil
 	},
@@ -43,8 +49,13 @@ var createCluster = wizard{
 		}
 		here := " --node " + shell.Quote(a.Node)
 		return plan{
-			Title: a.T("Run this as root on %s", a.Node), Facts: []fact{{a.T("First"), a.T("the servers are tested, and nothing is changed")}, {a.T("Then"), a.T("the cluster is created, and the witness disk is written to")}, {a.T("Finally"), a.T("you reload this page, and sign in")}},
-			Command: fmt.Sprintf("clusterctl validate%s%s\nclusterctl create --name %s%s%s%s", here, servers, shell.Quote(name), address, here, servers),
+			Title: a.T("Run this as root on %s", a.Node), Facts: []fact{
+				{a.T("First"), a.T("the servers are tested, and nothing is changed")}, {
+					a.T("Then"), a.T("the cluster is created, and the witness disk is written to"),
+				}, {a.T("Finally"), a.T("you reload this page, and sign in")},
+			},
+			Command: fmt.Sprintf("clusterctl validate%s%s\nclusterctl create --name %s%s%s%s",
+				here, servers, shell.Quote(name), address, here, servers),
 		}, nil
 	},
 }
@@ -60,9 +71,13 @@ func (c *Console) createPage(w http.ResponseWriter, r *http.Request) {
 	}
 	in := input(r.Form)
 	v := &wizardView{Form: rand.Text(), Intro: createCluster.intro, OnlyRoot: true}
-	p := page{Lang: langOf(r), Node: c.Node, Path: "/create", Still: true, View: v, Status: &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: c.Node}}}
+	p := page{
+		Lang: langOf(r), Node: c.Node, Path: "/create", Still: true, View: v,
+		Status: &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Name: c.Node}},
+	}
 	p.Health.Title = p.T(createCluster.title)
-	if err := createCluster.step(viewRequest{ctx: r.Context(), q: r.Form, console: c, page: &p}, v, in, r.Method == http.MethodPost && in.get("step") != "change"); err != nil {
+	if err := createCluster.step(viewRequest{ctx: r.Context(), q: r.Form, console: c, page: &p}, v, in,
+		r.Method == http.MethodPost && in.get("step") != "change"); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}

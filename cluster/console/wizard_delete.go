@@ -13,7 +13,10 @@ import (
 var deleteMachine = wizard{
 	title: "Delete a VM", intro: "The VM's disks are deleted too. The VM must be off.",
 	fields: func(_ viewRequest, in input) ([]field, error) {
-		return []field{{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, {Name: "confirm", Label: "Type its name once more", Kind: "text", Must: true}}, nil
+		return []field{
+			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")},
+			{Name: "confirm", Label: "Type its name once more", Kind: "text", Must: true},
+		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
 		name := in.get("name")
@@ -24,7 +27,10 @@ var deleteMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		p := plan{Title: a.T("Delete %s?", name), Warning: a.T("All data on its disks will be lost."), Facts: []fact{{a.T("Directory"), res.Msg.Folder}}, Command: command("vm delete", shell.Quote(name))}
+		p := plan{
+			Title: a.T("Delete %s?", name), Warning: a.T("All data on its disks will be lost."), Facts: []fact{{a.T("Directory"), res.Msg.Folder}},
+			Command: command("vm delete", shell.Quote(name)),
+		}
 		if len(res.Msg.Foreign) > 0 {
 			p.Facts = append(p.Facts, fact{a.T("Deleted with it"), strings.Join(res.Msg.Foreign, ", ")})
 		}

@@ -21,7 +21,10 @@ var drainNode = wizard{
 		}
 		return []field{
 			choose(field{Name: "node", Label: "Node", Value: in.get("node")}, names(up)...),
-			choose(field{Name: "force", Label: "VMs that cannot be migrated"}, option{Text: a.T("refuse to drain")}, option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{Value: "wait", Text: a.T("wait for them")}),
+			choose(field{Name: "force", Label: "VMs that cannot be migrated"}, option{Text: a.T("refuse to drain")},
+				option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{
+					Value: "wait", Text: a.T("wait for them"),
+				}),
 			{Name: "why", Label: "Reason", Hint: "Other users see it.", Kind: "text"},
 		}, nil
 	},

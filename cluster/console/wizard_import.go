@@ -15,7 +15,8 @@ import (
 )
 
 var importMachine = wizard{
-	title: "Import a VM", intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
+	title: "Import a VM",
+	intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		files, err := mediaOf(a, "ova", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
 		if err == nil && len(files) == 0 {
@@ -32,7 +33,8 @@ var importMachine = wizard{
 			{Name: "memory", Label: "Memory", Hint: "Empty: as in the files.", Kind: "text"},
 			{Name: "cpus", Label: "CPUs", Hint: "Empty: as in the files.", Kind: "text"},
 			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
-			choose(field{Name: "os", Label: "System"}, option{Text: a.T("as the files say")}, option{Value: "linux", Text: "Linux"}, option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
+			choose(field{Name: "os", Label: "System"}, option{Text: a.T("as the files say")}, option{Value: "linux", Text: "Linux"},
+				option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
 		}, err
 	},
 	check: func(a viewRequest, in input) (plan, error) {
@@ -50,7 +52,10 @@ var importMachine = wizard{
 			return plan{}, errors.New(strings.Join(m.Needs, "; "))
 		}
 		p := plan{Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Facts: []fact{
-			{a.T("Memory"), quantity.Text(m.MemoryMib << 20)}, {a.T("CPUs"), strconv.Itoa(int(m.Cpus))}, {a.T("System"), m.Os}, {a.T("Directory"), m.Folder},
+			{a.T("Memory"), quantity.Text(m.MemoryMib << 20)},
+			{a.T("CPUs"), strconv.Itoa(int(m.Cpus))},
+			{a.T("System"), m.Os},
+			{a.T("Directory"), m.Folder},
 		}}
 		words := []string{"vm import"}
 		for _, f := range r.Files {

@@ -28,7 +28,8 @@ var newMachine = wizard{
 		none := option{Text: a.T("none")}
 		return []field{
 			{Name: "name", Label: "Name", Kind: "text", Must: true},
-			choose(field{Name: "os", Label: "System", Hint: "Determines the hardware defaults."}, option{Value: "linux", Text: "Linux"}, option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
+			choose(field{Name: "os", Label: "System", Hint: "Determines the hardware defaults."}, option{Value: "linux", Text: "Linux"},
+				option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
 			choose(field{Name: "volume", Label: "Volume"}, volumes...),
 			{Name: "memory", Label: "Memory", Kind: "text", Value: "4 GiB", Must: true},
 			{Name: "cpus", Label: "CPUs", Kind: "text", Value: "2", Must: true},
@@ -50,9 +51,18 @@ var newMachine = wizard{
 				return plan{}, fault("there is a VM or group %s already: choose another name", g.Name)
 			}
 		}
-		words := []string{"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", exactSize(r.MemoryMib << 20), "--cpus", strconv.Itoa(int(r.Cpus)), "--disk-size", exactSize(r.DiskSize)}
-		facts := []fact{{a.T("Memory"), quantity.Text(r.MemoryMib << 20)}, {a.T("CPUs"), strconv.Itoa(int(r.Cpus))}, {a.T("Disk"), quantity.Text(r.DiskSize) + ", " + r.Volume}}
-		for _, x := range []struct{ label, flag, value string }{{"ISO image", "--iso", r.Iso}, {"Image for the disk", "--image", r.Image}, {"Network", "--network", in.get("network")}} {
+		words := []string{
+			"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", exactSize(r.MemoryMib << 20),
+			"--cpus", strconv.Itoa(int(r.Cpus)), "--disk-size", exactSize(r.DiskSize),
+		}
+		facts := []fact{
+			{a.T("Memory"), quantity.Text(r.MemoryMib << 20)},
+			{a.T("CPUs"), strconv.Itoa(int(r.Cpus))},
+			{a.T("Disk"), quantity.Text(r.DiskSize) + ", " + r.Volume},
+		}
+		for _, x := range []struct{ label, flag, value string }{
+			{"ISO image", "--iso", r.Iso}, {"Image for the disk", "--image", r.Image}, {"Network", "--network", in.get("network")},
+		} {
 			if x.value != "" {
 				words = append(words, x.flag, shell.Quote(x.value))
 				facts = append(facts, fact{a.T(x.label), x.value})
@@ -64,7 +74,8 @@ var newMachine = wizard{
 		} else if in.get("start") != "" {
 			return plan{}, fault("the cluster starts only VMs that are highly available: choose both, or do not start it")
 		}
-		facts = append(facts, fact{a.T("Make it highly available"), a.yesOrNo(in.get("protect"))}, fact{a.T("Start it"), a.yesOrNo(in.get("start"))})
+		facts = append(facts, fact{a.T("Make it highly available"), a.yesOrNo(in.get("protect"))},
+			fact{a.T("Start it"), a.yesOrNo(in.get("start"))})
 		return plan{Title: a.T("Create %s?", r.Name), Facts: facts, Command: text}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
@@ -77,7 +88,10 @@ var newMachine = wizard{
 			return outcome{}, err
 		}
 		if in.get("protect") == "" {
-			return outcome{Text: say("%s was created on %s.", r.Name, r.Volume), Next: []link{{"/wizard?do=protect&name=" + escape(r.Name), "Make a VM highly available"}}}, nil
+			return outcome{
+				Text: say("%s was created on %s.", r.Name, r.Volume),
+				Next: []link{{"/wizard?do=protect&name=" + escape(r.Name), "Make a VM highly available"}},
+			}, nil
 		}
 		return protect(ctx, api, r.Name, r.Volume, in.get("start") != "", tell)
 	},

@@ -22,14 +22,19 @@ var moveStorage = wizard{
 		if len(volumes) == 0 {
 			return nil, fault("there is no other volume that is online: add one under Storage")
 		}
-		return []field{{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...)}, nil
+		return []field{
+			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...),
+		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
 		g := groupNamed(a.Status, in.get("name"))
 		if g == nil {
 			return plan{}, fault("there is no VM %q", in.get("name"))
 		}
-		return plan{Title: a.T("Move %s to %s?", g.Name, in.get("to")), Facts: []fact{{a.T("From"), g.Volume}, {a.T("To"), in.get("to")}}, Command: command("vm move-storage", shell.Quote(g.Name), "--to", shell.Quote(in.get("to")))}, nil
+		return plan{
+			Title: a.T("Move %s to %s?", g.Name, in.get("to")), Facts: []fact{{a.T("From"), g.Volume}, {a.T("To"), in.get("to")}},
+			Command: command("vm move-storage", shell.Quote(g.Name), "--to", shell.Quote(in.get("to"))),
+		}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		name, to := in.get("name"), in.get("to")

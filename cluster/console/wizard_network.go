@@ -11,7 +11,8 @@ import (
 )
 
 var setNetwork = wizard{
-	title: "Configure a network", intro: "The cluster finds the networks of its nodes by itself. You can name them, and say what they are for.",
+	title: "Configure a network",
+	intro: "The cluster finds the networks of its nodes by itself. You can name them, and say what they are for.",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		var all []option
 		for _, n := range a.Status.Networks {
@@ -39,7 +40,8 @@ var setNetwork = wizard{
 		}, nil
 	},
 	do: func(ctx context.Context, api service, in input, _ func(phrase)) (outcome, error) {
-		_, err := api.NetworkSet(ctx, connect.NewRequest(&apipb.NetworkSetRequest{Network: in.get("network"), Name: in.get("name"), Role: in.get("role")}))
+		_, err := api.NetworkSet(ctx,
+			connect.NewRequest(&apipb.NetworkSetRequest{Network: in.get("network"), Name: in.get("name"), Role: in.get("role")}))
 		return outcome{Text: say("%s was changed.", in.get("network")), Next: []link{{"/networks", "Networks"}}}, err
 	},
 }

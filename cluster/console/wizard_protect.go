@@ -43,7 +43,11 @@ var protectMachine = wizard{
 	title: "Make a VM highly available", intro: "For a VM whose directory is on a shared volume, and that the cluster does not manage yet.",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
-		return []field{{Name: "name", Label: "Name", Kind: "text", Must: true}, choose(field{Name: "volume", Label: "Volume"}, volumes...), {Name: "start", Label: "Start it", Kind: "tick", Value: "yes"}}, nil
+		return []field{
+			{Name: "name", Label: "Name", Kind: "text", Must: true},
+			choose(field{Name: "volume", Label: "Volume"}, volumes...),
+			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
+		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
 		name := in.get("name")
@@ -56,7 +60,11 @@ var protectMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		return plan{Title: a.T("Make %s highly available?", name), Facts: []fact{{a.T("Directory"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))}}, Command: protectCommands(name, in.get("volume"), in.get("start") != "")}, nil
+		return plan{
+			Title: a.T("Make %s highly available?", name), Facts: []fact{
+				{a.T("Directory"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))},
+			}, Command: protectCommands(name, in.get("volume"), in.get("start") != ""),
+		}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
 		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)

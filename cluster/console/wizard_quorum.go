@@ -35,7 +35,10 @@ var setQuorum = wizard{
 		return []field{
 			choose(field{Name: "mode", Label: "Mode", Value: a.Status.Quorum.GetMode()}, modes...),
 			choose(field{Name: "witness", Label: "Witness disk"}, disks...),
-			{Name: "share", Label: "Directory of the file share", Hint: "With the same path on all nodes, for node-and-share-majority.", Kind: "text", Value: a.Status.Quorum.GetWitness().GetShare()},
+			{
+				Name: "share", Label: "Directory of the file share", Hint: "With the same path on all nodes, for node-and-share-majority.",
+				Kind: "text", Value: a.Status.Quorum.GetWitness().GetShare(),
+			},
 		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
@@ -64,7 +67,10 @@ var setQuorum = wizard{
 			return outcome{}, err
 		}
 		q := res.Msg.Quorum
-		return outcome{Text: say("The quorum mode is %s: %d of %d votes are present, and %d are needed.", q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded())}, nil
+		return outcome{
+			Text: say("The quorum mode is %s: %d of %d votes are present, and %d are needed.",
+				q.GetMode(), q.GetHave(), q.GetTotal(), q.GetNeeded()),
+		}, nil
 	},
 }
 

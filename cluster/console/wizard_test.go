@@ -38,15 +38,46 @@ func TestWizards(t *testing.T) {
 	}{
 		{
 			"machine",
-			url.Values{"name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1,5 ГБ"}, "cpus": {"2"}, "disk": {"40 GiB"}, "iso": {"debian.iso"}, "protect": {"yes"}, "start": {"yes"}},
-			"clusterctl vm create web1 --os linux --volume Volume1 --memory 1536MiB --cpus 2 --disk-size 40GiB --iso debian.iso", "Web1 runs on WS08R2-S2.",
+			url.Values{
+				"name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1,5 ГБ"}, "cpus": {"2"}, "disk": {"40 GiB"},
+				"iso": {"debian.iso"}, "protect": {"yes"}, "start": {"yes"},
+			},
+			"clusterctl vm create web1 --os linux --volume Volume1 --memory 1536MiB --cpus 2 --disk-size 40GiB --iso debian.iso",
+			"Web1 runs on WS08R2-S2.",
 			[]string{"anna creates web1 with 1536 MiB, 2 processors, 42949672960 bytes and debian.iso", "anna adds web1", "anna starts web1"},
 		},
-		{"import", url.Values{"files": {"shop.ova"}, "volume": {"Volume1"}}, "the sound card", "shop is highly available", []string{"anna imports [shop.ova]", "anna adds shop"}},
-		{"volume", url.Values{"disk": {"Cluster Disk 3"}}, "clusterctl csv add", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force false"}},
-		{"volume", url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}}, "All data on Cluster Disk 3 will be lost.", "Volume2 is there", []string{"anna adds the volume Cluster Disk 3, force true"}},
-		{"quorum", url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}}, "The nodes and a witness disk vote.", "3 of 3 votes are present", []string{"anna sets node-and-disk-majority Cluster Disk 3"}},
-		{"drain", url.Values{"node": {"WS08R2-S1"}, "force": {"save"}}, "migrates live → WS08R2-S2", "WS08R2-S1 is drained", []string{"anna drains WS08R2-S1 save"}},
+		{
+			"import",
+			url.Values{"files": {"shop.ova"}, "volume": {"Volume1"}},
+			"the sound card", "shop is highly available",
+			[]string{"anna imports [shop.ova]", "anna adds shop"},
+		},
+		{
+			"volume",
+			url.Values{"disk": {"Cluster Disk 3"}},
+			"clusterctl csv add", "Volume2 is there",
+			[]string{"anna adds the volume Cluster Disk 3, force false"},
+		},
+		{
+			"volume",
+			url.Values{"disk": {"Cluster Disk 3"}, "confirm": {"cluster disk 3"}},
+			"All data on Cluster Disk 3 will be lost.",
+			"Volume2 is there",
+			[]string{"anna adds the volume Cluster Disk 3, force true"},
+		},
+		{
+			"quorum",
+			url.Values{"mode": {"node-and-disk-majority"}, "witness": {"Cluster Disk 3"}},
+			"The nodes and a witness disk vote.",
+			"3 of 3 votes are present",
+			[]string{"anna sets node-and-disk-majority Cluster Disk 3"},
+		},
+		{
+			"drain",
+			url.Values{"node": {"WS08R2-S1"}, "force": {"save"}},
+			"migrates live → WS08R2-S2", "WS08R2-S1 is drained",
+			[]string{"anna drains WS08R2-S1 save"},
+		},
 		{"validate", nil, "clusterctl validate", "Run a time service on every node.", nil},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -84,7 +115,10 @@ func TestWizardsRefuse(t *testing.T) {
 	c, s := serve(t, f)
 	anna, oleg, rita := browser(t, c, s, "anna"), browser(t, c, s, "oleg"), browser(t, c, s, "rita")
 	machine := func(change string, value string) url.Values {
-		v := url.Values{"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"2"}, "disk": {"40 GiB"}}
+		v := url.Values{
+			"do": {"machine"}, "step": {"check"}, "name": {"web1"}, "os": {"linux"}, "volume": {"Volume1"}, "memory": {"1 GiB"}, "cpus": {"2"},
+			"disk": {"40 GiB"},
+		}
 		v.Set(change, value)
 		return v
 	}
@@ -100,7 +134,11 @@ func TestWizardsRefuse(t *testing.T) {
 		{anna, machine("start", "yes"), "only VMs that are highly available"},
 		{anna, machine("cpus", "0"), "is not a number of CPUs"},
 		{anna, url.Values{"do": {"delete"}, "step": {"do"}, "name": {"web1"}, "confirm": {"web2"}}, "type web1 to confirm"},
-		{anna, url.Values{"do": {"volume"}, "step": {"check"}, "disk": {"Cluster Disk 3"}, "confirm": {"Cluster Disk 2"}}, "type Cluster Disk 3 to confirm"},
+		{
+			anna,
+			url.Values{"do": {"volume"}, "step": {"check"}, "disk": {"Cluster Disk 3"}, "confirm": {"Cluster Disk 2"}},
+			"type Cluster Disk 3 to confirm",
+		},
 		{oleg, machine("step", "do"), "your role does not allow this"},
 		{rita, url.Values{"do": {"drain"}, "step": {"do"}, "node": {"WS08R2-S1"}}, "your role does not allow this"},
 	} {
@@ -129,7 +167,8 @@ func TestRecords(t *testing.T) {
 		t.Errorf("there are %d samples of an hour and %d of a day", len(s.hour), len(s.day))
 	}
 	charts := r.charts(&page{}, "vm/vWS08-SQL01", 2, 4<<10)
-	if len(charts) != 2 || charts[0].CPUNow != "35\u00a0%" || charts[0].MemoryNow != "50\u00a0%" || !strings.HasSuffix(charts[0].CPU, "100.0,65.0") {
+	if len(charts) != 2 || charts[0].CPUNow != "35\u00a0%" || charts[0].MemoryNow != "50\u00a0%" ||
+		!strings.HasSuffix(charts[0].CPU, "100.0,65.0") {
 		t.Errorf("charts = %+v, want two charts at 35 %% CPU and 50 %% memory", charts)
 	}
 	delete(info.Msg.Nodes[0].Load.Machines, "vWS08-SQL01")
@@ -147,11 +186,16 @@ func TestServerInNoCluster(t *testing.T) {
 	if _, text := read(t, s.Client(), s.URL+"/"); !strings.Contains(text, "This server is in no cluster.") {
 		t.Errorf("its page:\n%s", text)
 	}
-	text := send(t, s.Client(), s.URL+"/create", url.Values{"name": {"ws08r2-cl01"}, "address": {"192.168.100.200"}, "nodes": {"s2\r\n  quorate1 abc; reboot \r\n"}, "portal": {"192.168.0.1:3260"}, "step": {"check"}})
-	if want := "clusterctl create --name ws08r2-cl01 --ip 192.168.100.200 --node WS08R2-S1 --node s2 --node &#39;quorate1 abc; reboot&#39; --portal 192.168.0.1:3260"; !strings.Contains(text, want) {
+	text := send(t, s.Client(), s.URL+"/create", url.Values{
+		"name": {"ws08r2-cl01"}, "address": {"192.168.100.200"}, "nodes": {"s2\r\n  quorate1 abc; reboot \r\n"}, "portal": {"192.168.0.1:3260"},
+		"step": {"check"},
+	})
+	if want := "clusterctl create --name ws08r2-cl01 --ip 192.168.100.200 --node WS08R2-S1 --node s2 --node &#39;quorate1 abc; reboot&#39; " +
+		"--portal 192.168.0.1:3260"; !strings.Contains(text, want) {
 		t.Errorf("%q is not in\n%s", want, text)
 	}
-	if text := send(t, s.Client(), s.URL+"/create", url.Values{"name": {"my cluster"}, "step": {"check"}}); !strings.Contains(text, "The name of a cluster") {
+	if text := send(t, s.Client(), s.URL+"/create", url.Values{"name": {"my cluster"}, "step": {"check"}}); !strings.Contains(text,
+		"The name of a cluster") {
 		t.Errorf("a wrong name:\n%s", text)
 	}
 	if text := send(t, s.Client(), s.URL+"/signin", url.Values{"code": {"x"}}); !strings.Contains(text, "in no cluster") || len(f.asked) > 0 {

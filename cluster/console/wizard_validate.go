@@ -10,10 +10,14 @@ import (
 )
 
 var validateCluster = wizard{
-	title: "Validate the cluster", intro: "Tests networks, servers and storage. Tests that would disturb the running cluster are skipped.", operators: true,
-	fields: func(viewRequest, input) ([]field, error) { return nil, nil },
+	title: "Validate the cluster", intro: "Tests networks, servers and storage. Tests that would disturb the running cluster are skipped.",
+	operators: true,
+	fields:    func(viewRequest, input) ([]field, error) { return nil, nil },
 	check: func(a viewRequest, _ input) (plan, error) {
-		return plan{Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}}, Command: command("validate")}, nil
+		return plan{
+			Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}},
+			Command: command("validate"),
+		}, nil
 	},
 	do: func(ctx context.Context, api service, _ input, tell func(phrase)) (outcome, error) {
 		stream, err := api.Validate(ctx, connect.NewRequest(&apipb.ValidateRequest{}))
@@ -37,6 +41,8 @@ var validateCluster = wizard{
 		if report == nil {
 			return outcome{}, fault("the tests ended without a report")
 		}
-		return outcome{Text: say("%d tests were run. Errors: %d. Warnings: %d.", len(report.Checks), report.Errors, report.Warnings), Report: report}, nil
+		return outcome{
+			Text: say("%d tests were run. Errors: %d. Warnings: %d.", len(report.Checks), report.Errors, report.Warnings), Report: report,
+		}, nil
 	},
 }

@@ -68,11 +68,16 @@ var newVolume = wizard{
 		if err != nil {
 			return outcome{}, err
 		}
-		return outcome{Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()), Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New VM"}}}, nil
+		return outcome{
+			Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()),
+			Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New VM"}},
+		}, nil
 	},
 }
 
 func volumeOf(in input) *apipb.CsvAddRequest {
 	disk := in.get("disk")
-	return &apipb.CsvAddRequest{Disk: disk, Name: in.get("name"), Keep: in.get("keep") != "", Force: disk != "" && strings.EqualFold(in.get("confirm"), disk)}
+	return &apipb.CsvAddRequest{
+		Disk: disk, Name: in.get("name"), Keep: in.get("keep") != "", Force: disk != "" && strings.EqualFold(in.get("confirm"), disk),
+	}
 }

@@ -225,7 +225,9 @@ func (k *Keeper) inheritAddress(addr netip.Addr) error {
 	return nil
 }
 
-func (s service) HoldAddress(ctx context.Context, r *connect.Request[keeperpb.HoldAddressRequest]) (*connect.Response[keeperpb.HoldAddressResponse], error) {
+func (s service) HoldAddress(
+	ctx context.Context, r *connect.Request[keeperpb.HoldAddressRequest],
+) (*connect.Response[keeperpb.HoldAddressResponse], error) {
 	addr, err := netip.ParseAddr(r.Msg.Address)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
@@ -240,7 +242,9 @@ func (s service) HoldAddress(ctx context.Context, r *connect.Request[keeperpb.Ho
 	return connect.NewResponse(&keeperpb.HoldAddressResponse{}), nil
 }
 
-func (s service) DropAddress(_ context.Context, r *connect.Request[keeperpb.DropAddressRequest]) (*connect.Response[keeperpb.DropAddressResponse], error) {
+func (s service) DropAddress(
+	_ context.Context, r *connect.Request[keeperpb.DropAddressRequest],
+) (*connect.Response[keeperpb.DropAddressResponse], error) {
 	addr, err := netip.ParseAddr(r.Msg.Address)
 	if err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)

@@ -99,7 +99,8 @@ func (k *Keeper) watchAddresses(ctx context.Context, changed func()) {
 		}
 		if said != err.Error() {
 			said = err.Error()
-			k.log.Warn("cannot follow the kernel's notifications: the cluster's addresses are only checked periodically until that works again", zap.Error(err))
+			k.log.Warn("cannot follow the kernel's notifications: the cluster's addresses are only checked periodically until that works again",
+				zap.Error(err))
 		}
 		changed()
 		select {

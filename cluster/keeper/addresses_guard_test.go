@@ -116,7 +116,8 @@ func holding(t *testing.T) (*testNode, *rig) {
 func (n *testNode) holdAll(t *testing.T) {
 	t.Helper()
 	for _, a := range kept {
-		_, err := n.api.HoldAddress(background, connect.NewRequest(&keeperpb.HoldAddressRequest{Address: a.addr.String(), Subnet: a.subnet, NodeEpoch: 1}))
+		_, err := n.api.HoldAddress(background,
+			connect.NewRequest(&keeperpb.HoldAddressRequest{Address: a.addr.String(), Subnet: a.subnet, NodeEpoch: 1}))
 		must(t, err)
 	}
 }

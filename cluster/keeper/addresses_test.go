@@ -220,7 +220,8 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	r := newRig(t)
 	n, p := r.withFakeAddresses(1)
 	p.used = "52:54:00:00:00:09"
-	if err := n.hold(); err == nil || !strings.Contains(err.Error(), p.used) || connect.CodeOf(err) != connect.CodeFailedPrecondition || p.holds() {
+	if err := n.hold(); err == nil || !strings.Contains(err.Error(), p.used) || connect.CodeOf(err) != connect.CodeFailedPrecondition ||
+		p.holds() {
 		t.Fatalf("HoldAddress of an address in use = %v, want FailedPrecondition that names %s", err, p.used)
 	}
 	must(t, n.hold(p.used)) // the MAC of a fenced node
@@ -237,7 +238,8 @@ func TestNodedRemovesAddressesOfItsPredecessor(t *testing.T) {
 	dir := t.TempDir()
 	p := &fakeAddresses{has: map[netip.Addr]bool{held: true}}
 	o := DefaultOptions("s1", zap.NewNop())
-	o.StateDir, o.RunDir, o.StorageDir, o.Listen = filepath.Join(dir, "state"), filepath.Join(dir, "run"), filepath.Join(dir, "storage"), "127.0.0.1:0"
+	o.StateDir, o.RunDir, o.StorageDir, o.Listen = filepath.Join(dir, "state"), filepath.Join(dir, "run"),
+		filepath.Join(dir, "storage"), "127.0.0.1:0"
 	o.Kill, o.wire = func() int { return 0 }, p
 	must(t, os.MkdirAll(o.RunDir, 0o755))
 	must(t, os.WriteFile(filepath.Join(o.RunDir, heldFile), []byte(`["192.0.2.200"]`), 0o600))

@@ -33,11 +33,15 @@ func (c *counted) Session() uint64 { return c.LUN.(disk.Sessioned).Session() }
 // commands at the reset (TAS=0). It checks that none of them resets the LUN in turn, which would drop the
 // others' commands again.
 func TestFenceIsTheOnlyReset(t *testing.T) {
-	_, portal := tgttest.Start(t, tgt.Options{IQN: target, Drops: true, LUNs: []tgt.LUN{{Number: 1, Name: "V", Size: 64 << 20, ID: "51000002", Serial: "B0002", Sync: true}}})
+	_, portal := tgttest.Start(t, tgt.Options{
+		IQN: target, Drops: true, LUNs: []tgt.LUN{{Number: 1, Name: "V", Size: 64 << 20, ID: "51000002", Serial: "B0002", Sync: true}},
+	})
 	ctx, cancel := context.WithTimeout(background, 2*time.Minute)
 	defer cancel()
 	open := func(n int) (*counted, *gate) {
-		l, err := iscsi.Open(ctx, iscsi.Options{Portal: portal, Target: target, LUN: 1, InitiatorName: fmt.Sprintf("iqn.2026-11.test.quorate:n%d", n), Timeout: 3 * time.Second})
+		l, err := iscsi.Open(ctx, iscsi.Options{
+			Portal: portal, Target: target, LUN: 1, InitiatorName: fmt.Sprintf("iqn.2026-11.test.quorate:n%d", n), Timeout: 3 * time.Second,
+		})
 		must(t, err)
 		c := &counted{LUN: l}
 		guard, err := disk.NewGuard(c, disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})

@@ -114,7 +114,9 @@ func (k *Keeper) writeClosed(ctx context.Context, name string, at *keeperpb.Lun,
 	if err != nil {
 		return err
 	}
-	a := &attached{name: name, lun: at, id: lun.Info().ID, key: key, typ: disk.WriteExclusiveRegistrantsOnly, log: k.log.With(zap.String("volume", name))}
+	a := &attached{
+		name: name, lun: at, id: lun.Info().ID, key: key, typ: disk.WriteExclusiveRegistrantsOnly, log: k.log.With(zap.String("volume", name)),
+	}
 	if err := k.updateConfig(func(c *config) { c.LUNs[name] = usedLUN{a.lun, a.key, a.id} }); err != nil {
 		return errors.Join(err, lun.Close())
 	}
@@ -167,7 +169,8 @@ func (k *Keeper) adopt(ctx context.Context, m *keeperpb.AdoptRequest) (*keeperpb
 	if err != nil {
 		return nil, err
 	}
-	k.log.Info("existing volume added", zap.String("volume", res.Volume), zap.String("previous cluster", res.Cluster), zap.String("previous name", old.Name))
+	k.log.Info("existing volume added", zap.String("volume", res.Volume), zap.String("previous cluster", res.Cluster),
+		zap.String("previous name", old.Name))
 	return res, nil
 }
 
@@ -182,7 +185,8 @@ func (k *Keeper) ensureUnused(ctx context.Context, lun disk.LUN, own disk.Key, f
 		switch {
 		case err != nil || other == own:
 		case !force:
-			err = fmt.Errorf("a node of another cluster may use it (registration key %s). Stop that cluster first, or take the LUN with --force", other)
+			err = fmt.Errorf("a node of another cluster may use it (registration key %s). Stop that cluster first, or take the LUN with --force",
+				other)
 		default:
 			typ := r.Type
 			if typ == 0 {

@@ -37,7 +37,8 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	r.coordinate(a, 1)
 	must(t, os.WriteFile(filepath.Join(path, "x"), []byte("kept"), 0o600))
 	check := func(repair bool) (*keeperpb.CheckResponse, error) {
-		res, err := a.api.Check(background, connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1", Lun: r.at(), Key: 0x101, Epoch: 2, Repair: repair}))
+		res, err := a.api.Check(background,
+			connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1", Lun: r.at(), Key: 0x101, Epoch: 2, Repair: repair}))
 		if err != nil {
 			return nil, err
 		}
@@ -67,7 +68,8 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 	}
 
 	adopt := func(cluster string, force bool) (*keeperpb.AdoptResponse, error) {
-		res, err := a.api.Adopt(background, connect.NewRequest(&keeperpb.AdoptRequest{Lun: r.at(), Volume: "Archive", ClusterId: cluster, Force: force, Key: 0x101}))
+		res, err := a.api.Adopt(background,
+			connect.NewRequest(&keeperpb.AdoptRequest{Lun: r.at(), Volume: "Archive", ClusterId: cluster, Force: force, Key: 0x101}))
 		if err != nil {
 			return nil, err
 		}
@@ -86,7 +88,8 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 		t.Fatalf("Adopt = %v with the keys %v left, want volume Archive of cluster1, epoch >= 3 and no keys", res, k)
 	}
 	at, err := a.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
-		Volume: "Archive", Lun: r.at(), Key: 0x101, Epoch: res.Epoch + 1, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
+		Volume: "Archive", Lun: r.at(), Key: 0x101, Epoch: res.Epoch + 1,
+		Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
 	}))
 	must(t, err)
 	_, err = a.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Archive", Epoch: res.Epoch + 1}))

@@ -70,7 +70,8 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	}
 	k.mu.Unlock()
 	if !ok {
-		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")), unix.Unmount(path, unix.MNT_DETACH))
+		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")),
+			unix.Unmount(path, unix.MNT_DETACH))
 	}
 	k.log.Info("directory attached", zap.String("volume", s.name), zap.String("directory", s.dir), zap.String("path", s.path))
 	return path, nil
@@ -110,7 +111,9 @@ func (k *Keeper) probeDirectories(ctx context.Context) {
 func (s *directoryVolume) status(now time.Duration) *keeperpb.VolumeStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	v := &keeperpb.VolumeStatus{Name: s.name, Path: s.path, State: csv.Direct.String(), Epoch: s.epoch, Size: s.size, Used: s.size - s.free, Free: s.free}
+	v := &keeperpb.VolumeStatus{
+		Name: s.name, Path: s.path, State: csv.Direct.String(), Epoch: s.epoch, Size: s.size, Used: s.size - s.free, Free: s.free,
+	}
 	if now-s.seen > directoryLost {
 		v.State, v.Reason = csv.Paused.String(), string(csv.ReasonPathLost)
 		if s.fault != nil {

@@ -115,7 +115,8 @@ func (k *Keeper) groupDisk(name string) *groupDisk {
 
 // attachDisk opens a LUN as a group's disk.
 func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) (string, error) {
-	if m.Name == "" || strings.ContainsAny(m.Name, "/\x00") || m.Name[0] == '.' || m.Lun.GetUrl() == "" || m.Id == "" || m.Key == 0 || m.NodeEpoch == 0 {
+	if m.Name == "" || strings.ContainsAny(m.Name, "/\x00") || m.Name[0] == '.' || m.Lun.GetUrl() == "" || m.Id == "" || m.Key == 0 ||
+		m.NodeEpoch == 0 {
 		return "", rpcerr.Invalidf("attach disk %q: name, id, lun, key and node_epoch are required", m.Name)
 	}
 	if err := k.needLeaseOf(m.NodeEpoch); err != nil {
@@ -147,7 +148,8 @@ func (k *Keeper) attachDisk(ctx context.Context, m *keeperpb.AttachDiskRequest) 
 	k.disks[d.name] = d
 	k.mu.Unlock()
 	if !ok {
-		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")), k.forceDetachDisk(ctx, d))
+		return "", errors.Join(connect.NewError(connect.CodeFailedPrecondition, errors.New("the lease was lost meanwhile")),
+			k.forceDetachDisk(ctx, d))
 	}
 	d.log.Info("disk attached", zap.Stringer("key", d.key), zap.Duration("took", k.o.Clock()-began))
 	return d.path(), nil
@@ -160,8 +162,9 @@ func (k *Keeper) openDisk(ctx context.Context, m *keeperpb.AttachDiskRequest, in
 		return nil, err
 	}
 	d := &groupDisk{
-		name: m.Name, dir: filepath.Join(k.o.disksDir(), m.Name), key: disk.Key(m.Key), pathTimeout: time.Duration(m.PatienceMs) * time.Millisecond,
-		log: k.log.With(zap.String("disk", m.Name)),
+		name: m.Name, dir: filepath.Join(k.o.disksDir(), m.Name), key: disk.Key(m.Key),
+		pathTimeout: time.Duration(m.PatienceMs) * time.Millisecond,
+		log:         k.log.With(zap.String("disk", m.Name)),
 	}
 	var guard *disk.Guard
 	if id := l.Info().ID; id != m.Id {
@@ -222,7 +225,8 @@ func checkNoForeignKeys(ctx context.Context, l disk.LUN, own disk.Key) error {
 	})
 	other := slices.IndexFunc(r.Keys, func(k disk.Key) bool { return k>>32 != own>>32 && uint64(k)>>32 != san.ProbeKeys>>32 })
 	if err == nil && other >= 0 {
-		return rpcerr.Refusedf("key %s is registered on %s: another cluster uses that LUN. If the cluster no longer exists, clear its keys on the SAN", r.Keys[other], l.Info().URL)
+		return rpcerr.Refusedf("key %s is registered on %s: another cluster uses that LUN. If the cluster no longer exists, "+
+			"clear its keys on the SAN", r.Keys[other], l.Info().URL)
 	}
 	return err
 }
@@ -341,7 +345,8 @@ func (k *Keeper) clearDisk(name string) error {
 	if err := shutDownFilesystem(dir); err != nil {
 		return fmt.Errorf("clean up disk %s after an earlier noded: %w", name, err)
 	}
-	if err := syscall.Unmount(dir, syscall.MNT_DETACH|syscall.MNT_FORCE); err != nil && !errors.Is(err, syscall.EINVAL) && !errors.Is(err, syscall.ENOENT) {
+	if err := syscall.Unmount(dir, syscall.MNT_DETACH|syscall.MNT_FORCE); err != nil && !errors.Is(err, syscall.EINVAL) &&
+		!errors.Is(err, syscall.ENOENT) {
 		return fmt.Errorf("clean up disk %s after an earlier noded: %w", name, err)
 	}
 	return nil
@@ -421,7 +426,9 @@ func (k *Keeper) diskStatuses() []*keeperpb.DiskStatus {
 	return out
 }
 
-func (s service) AttachDisk(ctx context.Context, r *connect.Request[keeperpb.AttachDiskRequest]) (*connect.Response[keeperpb.AttachDiskResponse], error) {
+func (s service) AttachDisk(
+	ctx context.Context, r *connect.Request[keeperpb.AttachDiskRequest],
+) (*connect.Response[keeperpb.AttachDiskResponse], error) {
 	path, err := s.k.attachDisk(ctx, r.Msg)
 	if err != nil {
 		return nil, err
@@ -429,7 +436,9 @@ func (s service) AttachDisk(ctx context.Context, r *connect.Request[keeperpb.Att
 	return connect.NewResponse(&keeperpb.AttachDiskResponse{Path: path}), nil
 }
 
-func (s service) DetachDisk(ctx context.Context, r *connect.Request[keeperpb.DetachDiskRequest]) (*connect.Response[keeperpb.DetachDiskResponse], error) {
+func (s service) DetachDisk(
+	ctx context.Context, r *connect.Request[keeperpb.DetachDiskRequest],
+) (*connect.Response[keeperpb.DetachDiskResponse], error) {
 	if err := s.k.detachDisk(ctx, r.Msg.Name, r.Msg.Force); err != nil {
 		return nil, err
 	}

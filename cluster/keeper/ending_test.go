@@ -19,7 +19,8 @@ func TestStopRemovesTheKeyFromAllPathsOfTheKernel(t *testing.T) {
 	for nexus, key := range map[string]disk.Key{"lost path": own, "path in use": own, "other node": other} {
 		must(t, reserve(background, r.lun.Nexus(nexus), disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: key}))
 	}
-	must(t, reserve(background, r.lun.Nexus("other node"), disk.ReserveOut{Action: disk.ReserveAction, Key: other, Type: disk.WriteExclusiveRegistrantsOnly}))
+	must(t, reserve(background, r.lun.Nexus("other node"),
+		disk.ReserveOut{Action: disk.ReserveAction, Key: other, Type: disk.WriteExclusiveRegistrantsOnly}))
 
 	a := &attached{name: "Volume1", lun: &keeperpb.Lun{Url: "/dev/mapper/mpatha"}, key: own, log: zap.NewNop()}
 	must(t, a.settle(background, func(context.Context) (disk.LUN, error) { return r.lun.Nexus("path in use"), nil }))

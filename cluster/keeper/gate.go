@@ -155,7 +155,8 @@ func pathLost(err error) bool {
 	var sense *disk.SenseError
 	var ua *disk.AttentionError
 	return err != nil && !errors.As(err, &sense) && !errors.As(err, &ua) &&
-		!errors.Is(err, disk.ErrFenced) && !errors.Is(err, disk.ErrWithdrawn) && !errors.Is(err, disk.ErrConflict) && !errors.Is(err, context.Canceled)
+		!errors.Is(err, disk.ErrFenced) && !errors.Is(err, disk.ErrWithdrawn) && !errors.Is(err, disk.ErrConflict) &&
+		!errors.Is(err, context.Canceled)
 }
 
 // recordResult records the result of a command.

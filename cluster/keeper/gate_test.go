@@ -56,7 +56,8 @@ func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 // TestWaitForResetCanBeCancelled checks that I/O waiting for a reset can be cancelled, so that it can be
 // redirected through the coordinator.
 func TestWaitForResetCanBeCancelled(t *testing.T) {
-	guard, err := disk.NewGuard(disk.NewMemory(1<<20, 512).Nexus("n"), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
+	guard, err := disk.NewGuard(disk.NewMemory(1<<20, 512).Nexus("n"),
+		disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
 	must(t, err)
 	must(t, guard.Admit(background, 0x101))
 	g := newGate(guard, nil)
@@ -87,7 +88,8 @@ func TestWaitForResetCanBeCancelled(t *testing.T) {
 func TestUnansweredResetTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := disk.NewMemory(1<<20, 512)
-		guard, err := disk.NewGuard(mem.Nexus("n"), disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
+		guard, err := disk.NewGuard(mem.Nexus("n"),
+			disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }})
 		must(t, err)
 		must(t, guard.Admit(background, 0x101))
 		a := &attached{gate: newGate(guard, nil)}

@@ -95,7 +95,8 @@ func (k *Keeper) inherit(ctx context.Context, conf *config) bool {
 	defer cancel()
 	began := k.o.Clock()
 	if err = k.takeOver(ctx, conf, names, until); err == nil {
-		k.log.Info("continuing where the previous noded stopped; the VMs keep running", zap.Strings("volumes", names), zap.Duration("took", k.o.Clock()-began))
+		k.log.Info("continuing where the previous noded stopped; the VMs keep running", zap.Strings("volumes", names),
+			zap.Duration("took", k.o.Clock()-began))
 		return true
 	}
 	k.log.Error("cannot take over the state of the previous noded", zap.Error(err))

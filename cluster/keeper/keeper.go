@@ -129,7 +129,9 @@ func New(o Options) (*Keeper, error) {
 	return &Keeper{
 		attachCtx: patience, cancelAttach: rush, volumeLocks: namedLocks{taken: map[string]chan struct{}{}},
 		o: o, log: o.Log, state: unjoined, reason: "this node is not in a cluster",
-		peers: map[net.Conn]*x509.Certificate{}, held: map[netip.Addr]*heldAddress{}, taken: map[removalKey]*removalReport{}, volumes: map[string]*attached{}, shared: map[string]*directoryVolume{}, disks: map[string]*groupDisk{}, unclean: map[string]*attached{}, changed: make(chan struct{}),
+		peers: map[net.Conn]*x509.Certificate{}, held: map[netip.Addr]*heldAddress{}, taken: map[removalKey]*removalReport{},
+		volumes: map[string]*attached{}, shared: map[string]*directoryVolume{}, disks: map[string]*groupDisk{}, unclean: map[string]*attached{},
+		changed: make(chan struct{}),
 		renewed: make(chan struct{}, 1), diskLocks: namedLocks{taken: map[string]chan struct{}{}},
 	}, nil
 }

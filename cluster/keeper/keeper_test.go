@@ -27,7 +27,8 @@ func TestTwoNodes(t *testing.T) {
 	r := newRig(t)
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
-	if _, err := b.api.Format(background, connect.NewRequest(&keeperpb.FormatRequest{Lun: r.at(), Volume: "X"})); connect.CodeOf(err) != connect.CodeAlreadyExists {
+	if _, err := b.api.Format(background,
+		connect.NewRequest(&keeperpb.FormatRequest{Lun: r.at(), Volume: "X"})); connect.CodeOf(err) != connect.CodeAlreadyExists {
 		t.Fatalf("formatted over a volume: %v", err)
 	}
 	pa := r.attach(a, 0x101, a, 1)
@@ -317,7 +318,8 @@ func TestKeyRemoved(t *testing.T) {
 	_, err = a.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x102, VictimNode: 2}))
 	must(t, err)
 	// The keeper may already have noticed, and removed the mount.
-	if _, err := f.WriteAt([]byte("late"), 0); !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ECONNABORTED) && !errors.Is(err, syscall.ENOTCONN) {
+	if _, err := f.WriteAt([]byte("late"), 0); !errors.Is(err, syscall.EIO) && !errors.Is(err, syscall.ECONNABORTED) &&
+		!errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("a write after the fence: %v, want it refused", err)
 	}
 	<-killed

@@ -72,12 +72,14 @@ func TestInside(t *testing.T) {
 		}
 		_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 1}))
 		if err == nil {
-			_, err = b.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Supplant: a.shared().Session}))
+			_, err = b.api.Coordinate(background,
+				connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Supplant: a.shared().Session}))
 		}
 		for _, n := range []*testNode{a, b} {
 			if err == nil {
 				_, err = n.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
-					Volume: "Volume1", Lun: r.from(n), Key: 0x100 + n.id, Epoch: 2, Coordinator: &keeperpb.Coordinator{NodeId: 2, Addrs: []string{b.addr()}},
+					Volume: "Volume1", Lun: r.from(n), Key: 0x100 + n.id, Epoch: 2,
+					Coordinator: &keeperpb.Coordinator{NodeId: 2, Addrs: []string{b.addr()}},
 				}))
 			}
 		}

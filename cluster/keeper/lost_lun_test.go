@@ -94,7 +94,8 @@ func TestNameOfALostVolumeIsUsedAgain(t *testing.T) {
 		}
 	}
 	_, err := a.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
-		Volume: "Volume1", Id: r.lun.Info().ID, Lun: r.at(), Key: 0x101, Epoch: 1, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
+		Volume: "Volume1", Id: r.lun.Info().ID, Lun: r.at(), Key: 0x101, Epoch: 1,
+		Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
 	}))
 	if err == nil || !strings.Contains(err.Error(), errUnclean.Error()) {
 		t.Fatalf("error = %v, want an unclean release: the writes in progress were forgotten", err)
@@ -136,7 +137,8 @@ func TestUnresponsiveLUNBlocksNoOtherVolume(t *testing.T) {
 	ended := make(chan error, 1)
 	go func() {
 		_, err := a.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
-			Volume: "Volume2", Lun: &keeperpb.Lun{Url: "memory:silent"}, Key: 0x101, Epoch: 1, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
+			Volume: "Volume2", Lun: &keeperpb.Lun{Url: "memory:silent"}, Key: 0x101, Epoch: 1,
+			Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
 		}))
 		ended <- err
 	}()

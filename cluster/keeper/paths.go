@@ -64,7 +64,9 @@ func (k *Keeper) paths() (out []*keeperpb.LunPath) {
 	k.mu.Unlock()
 	for _, g := range gates {
 		for _, p := range disk.PathsOf(g.LUN()) {
-			out = append(out, &keeperpb.LunPath{Lun: p.LUN, Portal: p.Portal, State: string(p.State), Access: p.Access, LatencyUs: p.Latency.Microseconds(), Reason: p.Reason})
+			out = append(out, &keeperpb.LunPath{
+				Lun: p.LUN, Portal: p.Portal, State: string(p.State), Access: p.Access, LatencyUs: p.Latency.Microseconds(), Reason: p.Reason,
+			})
 		}
 	}
 	return out

@@ -30,7 +30,9 @@ type service struct{ k *Keeper }
 
 var _ keeperpbconnect.KeeperServiceHandler = service{}
 
-func (s service) Configure(_ context.Context, r *connect.Request[keeperpb.ConfigureRequest]) (*connect.Response[keeperpb.ConfigureResponse], error) {
+func (s service) Configure(
+	_ context.Context, r *connect.Request[keeperpb.ConfigureRequest],
+) (*connect.Response[keeperpb.ConfigureResponse], error) {
 	c, err := configOf(r.Msg)
 	if err != nil {
 		return nil, rpcerr.Invalidf("configure noded: %w", err)
@@ -82,7 +84,9 @@ func (k *Keeper) configure(c config) error {
 	return nil
 }
 
-func (s service) Attach(ctx context.Context, r *connect.Request[keeperpb.AttachRequest]) (*connect.Response[keeperpb.AttachResponse], error) {
+func (s service) Attach(
+	ctx context.Context, r *connect.Request[keeperpb.AttachRequest],
+) (*connect.Response[keeperpb.AttachResponse], error) {
 	path, err := s.k.attach(ctx, r.Msg)
 	switch { // so that the caller can detect this case
 	case errors.Is(err, disk.ErrNoUnit):
@@ -95,14 +99,18 @@ func (s service) Attach(ctx context.Context, r *connect.Request[keeperpb.AttachR
 	return connect.NewResponse(&keeperpb.AttachResponse{Path: path}), nil
 }
 
-func (s service) Detach(ctx context.Context, r *connect.Request[keeperpb.DetachRequest]) (*connect.Response[keeperpb.DetachResponse], error) {
+func (s service) Detach(
+	ctx context.Context, r *connect.Request[keeperpb.DetachRequest],
+) (*connect.Response[keeperpb.DetachResponse], error) {
 	if err := s.k.detach(ctx, r.Msg); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&keeperpb.DetachResponse{}), nil
 }
 
-func (s service) Coordinate(ctx context.Context, r *connect.Request[keeperpb.CoordinateRequest]) (*connect.Response[keeperpb.CoordinateResponse], error) {
+func (s service) Coordinate(
+	ctx context.Context, r *connect.Request[keeperpb.CoordinateRequest],
+) (*connect.Response[keeperpb.CoordinateResponse], error) {
 	a, err := s.k.volume(r.Msg.Volume)
 	if err == nil {
 		err = s.k.needLease()
@@ -125,7 +133,9 @@ func (s service) Coordinate(ctx context.Context, r *connect.Request[keeperpb.Coo
 	return connect.NewResponse(&keeperpb.CoordinateResponse{}), nil
 }
 
-func (s service) Relinquish(ctx context.Context, r *connect.Request[keeperpb.RelinquishRequest]) (*connect.Response[keeperpb.RelinquishResponse], error) {
+func (s service) Relinquish(
+	ctx context.Context, r *connect.Request[keeperpb.RelinquishRequest],
+) (*connect.Response[keeperpb.RelinquishResponse], error) {
 	a, err := s.k.volume(r.Msg.Volume)
 	if err != nil {
 		return nil, err
@@ -166,7 +176,9 @@ func (s service) Grow(ctx context.Context, r *connect.Request[keeperpb.GrowReque
 	return connect.NewResponse(res), nil
 }
 
-func (s service) Format(ctx context.Context, r *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error) {
+func (s service) Format(
+	ctx context.Context, r *connect.Request[keeperpb.FormatRequest],
+) (*connect.Response[keeperpb.FormatResponse], error) {
 	l, err := s.k.format(ctx, r.Msg)
 	if err != nil {
 		return nil, err
@@ -174,7 +186,9 @@ func (s service) Format(ctx context.Context, r *connect.Request[keeperpb.FormatR
 	return connect.NewResponse(&keeperpb.FormatResponse{Size: l.Size, Uuid: hex.EncodeToString(l.UUID[:])}), nil
 }
 
-func (s service) FenceKey(ctx context.Context, r *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error) {
+func (s service) FenceKey(
+	ctx context.Context, r *connect.Request[keeperpb.FenceKeyRequest],
+) (*connect.Response[keeperpb.FenceKeyResponse], error) {
 	gen, err := s.k.fenceKey(ctx, r.Msg)
 	if err != nil {
 		return nil, err
@@ -202,7 +216,9 @@ func (s service) Evict(_ context.Context, r *connect.Request[keeperpb.EvictReque
 	return connect.NewResponse(&keeperpb.EvictResponse{}), nil
 }
 
-func (s service) Release(ctx context.Context, r *connect.Request[keeperpb.ReleaseRequest]) (*connect.Response[keeperpb.ReleaseResponse], error) {
+func (s service) Release(
+	ctx context.Context, r *connect.Request[keeperpb.ReleaseRequest],
+) (*connect.Response[keeperpb.ReleaseResponse], error) {
 	n, unsettled, err := s.k.release(ctx)
 	names := slices.Sorted(maps.Keys(unsettled))
 	if !r.Msg.Partly {
@@ -226,7 +242,8 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 	r := &keeperpb.StatusResponse{
 		State: string(k.state), Reason: k.reason, Listen: k.o.Listen, UptimeMs: (now - k.started).Milliseconds(), Version: k.o.Version,
 		Lease: &keeperpb.LeaseStatus{
-			Valid: k.lease.Valid(now), RemainingMs: k.lease.Remaining(now).Milliseconds(), SpanMs: k.lease.Span().Milliseconds(), Leader: strings.Join(k.leader, ","), Refusal: k.refusal,
+			Valid: k.lease.Valid(now), RemainingMs: k.lease.Remaining(now).Milliseconds(), SpanMs: k.lease.Span().Milliseconds(),
+			Leader: strings.Join(k.leader, ","), Refusal: k.refusal,
 		},
 	}
 	if k.conf != nil {
@@ -267,7 +284,9 @@ func (a *attached) status() *keeperpb.VolumeStatus {
 		v.State, v.Reason = csv.Paused.String(), string(csv.ReasonPathLost)
 	}
 	p := a.c.Pauses()
-	v.Pauses = &keeperpb.Pauses{Counts: p.Counts[:], LastMs: p.Last.Milliseconds(), LongestMs: p.Longest.Milliseconds(), TimeMs: p.Time.Milliseconds()}
+	v.Pauses = &keeperpb.Pauses{
+		Counts: p.Counts[:], LastMs: p.Last.Milliseconds(), LongestMs: p.Longest.Milliseconds(), TimeMs: p.Time.Milliseconds(),
+	}
 	v.Traffic, v.RedirectedMs = trafficOf(a.m.Traffic()), a.c.Redirected().Milliseconds()
 	a.mu.Lock()
 	c := a.coord

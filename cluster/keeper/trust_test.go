@@ -81,7 +81,10 @@ func TestUnknownNodeGetsNoVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	now := time.Hour
-	k := &Keeper{o: Options{Clock: func() time.Duration { return now }}, log: zap.NewNop(), conf: &config{Members: trust.Members{Keys: map[uint64][]byte{1: nil}, Next: 5}}}
+	k := &Keeper{
+		o: Options{Clock: func() time.Duration { return now }}, log: zap.NewNop(),
+		conf: &config{Members: trust.Members{Keys: map[uint64][]byte{1: nil}, Next: 5}},
+	}
 	if err := k.admits(cert); err != nil {
 		t.Errorf("admits before clusterd has sent the members = %v, want nil", err)
 	}

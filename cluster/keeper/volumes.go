@@ -108,7 +108,10 @@ func (k *Keeper) attachDirectoryVolume(ctx context.Context, m *keeperpb.AttachRe
 
 // newAttached returns the state of a volume that is not open yet.
 func (k *Keeper) newAttached(m *keeperpb.AttachRequest) *attached {
-	a := &attached{name: m.Volume, lun: m.Lun, initiator: m.Lun.InitiatorName, open: k.o.OpenLUN, path: m.Path, key: disk.Key(m.Key), typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume))}
+	a := &attached{
+		name: m.Volume, lun: m.Lun, initiator: m.Lun.InitiatorName, open: k.o.OpenLUN, path: m.Path, key: disk.Key(m.Key),
+		typ: disk.Type(m.Type), plain: k.log, log: k.log.With(zap.String("volume", m.Volume)),
+	}
 	if a.initiator == "" {
 		a.initiator = k.o.InitiatorName
 	}

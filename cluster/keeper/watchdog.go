@@ -89,7 +89,8 @@ func (k *Keeper) pet(ctx context.Context, w Watchdog) {
 			if want != wanted {
 				is.timeout, err = w.SetTimeout(want)
 				wanted = want
-				k.log.Info("the watchdog is running", zap.String("device", k.o.Watchdog), zap.Duration("wanted", want), zap.Duration("timeout", is.timeout), zap.Error(err))
+				k.log.Info("the watchdog is running", zap.String("device", k.o.Watchdog), zap.Duration("wanted", want),
+					zap.Duration("timeout", is.timeout), zap.Error(err))
 			} else {
 				err = w.Pet()
 			}

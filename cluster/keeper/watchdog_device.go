@@ -54,7 +54,8 @@ func unfitWatchdog(info *unix.WatchdogInfo, noWayOut bool) error {
 	case info.Options&unix.WDIOF_ALARMONLY != 0:
 		return fmt.Errorf("its driver (%s) only raises an alarm and does not reset the server: load another driver", driver)
 	case info.Options&unix.WDIOF_MAGICCLOSE == 0 && !noWayOut && driver != ipmiWatchdog:
-		return fmt.Errorf("its driver (%s) has no magic close, so the watchdog stops when noded is killed: load it with nowayout=1, or use another driver", driver)
+		return fmt.Errorf("its driver (%s) has no magic close, so the watchdog stops when noded is killed: load it with nowayout=1, "+
+			"or use another driver", driver)
 	}
 	return nil
 }

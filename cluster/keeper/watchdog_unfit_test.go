@@ -27,7 +27,8 @@ func TestWatchdogThatWouldNotResetIsRefused(t *testing.T) {
 	} {
 		info := &unix.WatchdogInfo{Options: c.options}
 		copy(info.Identity[:], c.driver)
-		if err := unfitWatchdog(info, c.noWayOut); c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
+		if err := unfitWatchdog(info, c.noWayOut); c.want == "" && err != nil ||
+			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s, nowayout %v: %v; want %q", c.driver, c.noWayOut, err, c.want)
 		}
 	}

@@ -68,7 +68,9 @@ type Follower struct {
 
 // NewFollower returns a Follower, which is idle until Run. leads reports whether this node is the leader.
 func NewFollower(m *member.Member, leads func() bool) *Follower {
-	return &Follower{m: m, leads: leads, changed: make(chan struct{}, 1), authorities: map[string]*trust.Authority{}, gossip: map[string][]byte{}}
+	return &Follower{
+		m: m, leads: leads, changed: make(chan struct{}, 1), authorities: map[string]*trust.Authority{}, gossip: map[string][]byte{},
+	}
 }
 
 // Run syncs until the membership ends. It first waits for the replica to be current: with stale state, a node
@@ -144,7 +146,8 @@ func updateInputs(db *replica.Database, b *syncInputs, leads bool) (changed bool
 			now.trust, changed = proto.CloneOf(s.GetCluster().GetTrust()), true
 		}
 	})
-	changed = changed || now.leads != b.leads || !now.members.Equal(b.members) || !slices.Equal(now.signers, b.signers) || !slices.Equal(now.signs, b.signs)
+	changed = changed || now.leads != b.leads || !now.members.Equal(b.members) || !slices.Equal(now.signers, b.signers) ||
+		!slices.Equal(now.signs, b.signs)
 	*b = now
 	return changed
 }
@@ -370,7 +373,8 @@ func (f *Follower) updateReport(fault error) {
 	noded, err := f.syncKeeper()
 	switch {
 	case connect.CodeOf(err) == connect.CodeUnimplemented:
-		err = errors.New("the version of its noded is too old: install the new version there, and run `systemctl reload noded`, during which VMs continue to run. On Linux before 6.9, run `clusterctl node drain` first")
+		err = errors.New("the version of its noded is too old: install the new version there, and run `systemctl reload noded`, " +
+			"during which VMs continue to run. On Linux before 6.9, run `clusterctl node drain` first")
 	case err != nil:
 		err = fmt.Errorf("noded: %w", err)
 	case len(noded.Certificate) > 0:
@@ -438,9 +442,10 @@ func (f *Follower) Report() (said *pb.NodeTrust) {
 // askForSecret requests a key from the other members in turn. A member that lacks the key is not reported as
 // an error.
 func (f *Follower) askForSecret(ctx context.Context, r *apipb.SecretRequest) ([]byte, error) {
-	res, errs := member.AskInTurn(ctx, f.m, f.m.DB.Others(f.m.ID.NodeID), func(ctx context.Context, other *peer.Node) (*connect.Response[apipb.SecretResponse], error) {
-		return other.Secret(ctx, connect.NewRequest(r))
-	})
+	res, errs := member.AskInTurn(ctx, f.m, f.m.DB.Others(f.m.ID.NodeID),
+		func(ctx context.Context, other *peer.Node) (*connect.Response[apipb.SecretResponse], error) {
+			return other.Secret(ctx, connect.NewRequest(r))
+		})
 	if res != nil {
 		return res.Msg.Key, nil
 	}

@@ -100,7 +100,8 @@ func (s *Server) handshake(raw net.Conn, shaken func()) {
 		return
 	}
 	state := conn.ConnectionState()
-	if len(state.PeerCertificates) > 0 && state.NegotiatedProtocol != sitelink.ALPN { // the handshake has verified the certificate; a new peer cluster may present any
+	// the handshake has verified the certificate; a new peer cluster may present any
+	if len(state.PeerCertificates) > 0 && state.NegotiatedProtocol != sitelink.ALPN {
 		s.handshakes.Trust(raw)
 	}
 	proto := state.NegotiatedProtocol
@@ -201,7 +202,9 @@ func PlainHTTP(h http.Handler) *http.Server {
 
 // TLSHTTP returns a server for connections whose TLS handshake is complete.
 func TLSHTTP(h http.Handler) *http.Server {
-	return &http.Server{Handler: h, TLSConfig: &tls.Config{NextProtos: []string{peer.ALPNHTTP2, peer.ALPNHTTP1}}, ReadHeaderTimeout: handshakeTimeout}
+	return &http.Server{
+		Handler: h, TLSConfig: &tls.Config{NextProtos: []string{peer.ALPNHTTP2, peer.ALPNHTTP1}}, ReadHeaderTimeout: handshakeTimeout,
+	}
 }
 
 // Offers reports whether a client offers a protocol.

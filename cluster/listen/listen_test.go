@@ -122,7 +122,9 @@ func TestOnePortTellsProtocolsApart(t *testing.T) {
 	if got := <-streams; got != peer.ALPNRaft {
 		t.Errorf("the stream is %q", got)
 	}
-	hc := &http.Client{Transport: &http.Transport{DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return dial(peer.ALPNEnroll) }}}
+	hc := &http.Client{
+		Transport: &http.Transport{DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return dial(peer.ALPNEnroll) }},
+	}
 	res, err := hc.Get("https://s1/")
 	if err != nil {
 		t.Fatal(err)

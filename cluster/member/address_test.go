@@ -46,7 +46,8 @@ func TestModeThatHasNoUseForTheWitness(t *testing.T) {
 		{WitnessWish{Mode: "disk-only", Share: "/mnt/w"}, "", "choose the mode node-and-share-majority"},
 		{WitnessWish{Mode: "node-mayority"}, "", "did you mean node-majority?"},
 	} {
-		if got, err := ReadMode(c.wish); string(got) != c.mode || (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if got, err := ReadMode(c.wish); string(got) != c.mode || (err == nil) != (c.want == "") ||
+			err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%+v: %q, %v, want %q, %q", c.wish, got, err, c.mode, c.want)
 		}
 	}
@@ -54,7 +55,9 @@ func TestModeThatHasNoUseForTheWitness(t *testing.T) {
 
 func TestGroupsGetNoAddressThatNoHostCanHave(t *testing.T) {
 	m := newTestMember(1, func(s *pb.State) { s.Networks = map[string]*pb.Network{"a": {Subnet: "192.168.100.0/24"}} })
-	for ip, good := range map[string]bool{"192.168.100.0": false, "192.168.100.255": false, "192.168.100.50": true, "10.0.0.0": true, "": true} {
+	for ip, good := range map[string]bool{
+		"192.168.100.0": false, "192.168.100.255": false, "192.168.100.50": true, "10.0.0.0": true, "": true,
+	} {
 		if err := m.ForAHost(ip); (err == nil) != good {
 			t.Errorf("ForAHost(%q) = %v, want success: %v", ip, err, good)
 		}

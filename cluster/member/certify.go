@@ -101,7 +101,8 @@ func (m *Member) Certify(ctx context.Context, r *apipb.CertifyRequest) (*apipb.C
 		return signed.Msg, nil
 	}
 	errs = append([]error{err}, errs...)
-	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("no node that has the CA key responds: start one of them (`clusterctl trust show` names them), or evict them and create a new CA with `clusterctl trust rotate`: %w", errors.Join(errs...)))
+	return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("no node that has the CA key responds: start one of them "+
+		"(`clusterctl trust show` names them), or evict them and create a new CA with `clusterctl trust rotate`: %w", errors.Join(errs...)))
 }
 
 // keyStaysTimeout is how long a leaving node waits for another node to get the CA key.
@@ -120,7 +121,8 @@ func (m *Member) KeyStays(ctx context.Context, node uint64) error {
 	if connect.CodeOf(err) != connect.CodeDeadlineExceeded {
 		return err
 	}
-	return rpcerr.Refusedf("only node %s has the key that signs certificates, and no other node can get it: `clusterctl trust show` has the reason. "+
+	return rpcerr.Refusedf("only node %s has the key that signs certificates, and no other node can get it: "+
+		"`clusterctl trust show` has the reason. "+
 		"To remove the node anyway, stop clusterd there first, and run `clusterctl trust rotate` afterwards", name)
 }
 

@@ -72,7 +72,8 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent retries on failure
 	}
 	if err == nil {
-		m.Log.Info("VM changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)), zap.Int("at its next start", len(out.Waits)))
+		m.Log.Info("VM changed", zap.String("machine", name), zap.String("change", fmt.Sprintf("%T", c)),
+			zap.Int("at its next start", len(out.Waits)))
 	}
 	return out, err
 }
@@ -113,7 +114,8 @@ func (m *Member) errBusy(ctx context.Context, name string) error {
 		why = cluster.WaitsFor(s, name, pb.Operation_OPERATION_RENAME, claim.ID(ctx))
 	})
 	if why == "" {
-		why = fmt.Sprintf("its node is still working on its process, which may be unresponsive. Check `clusterctl vm show %s`, and retry the command",
+		why = fmt.Sprintf("its node is still working on its process, which may be unresponsive. Check `clusterctl vm show %s`, "+
+			"and retry the command",
 			shell.Quote(name))
 	}
 	return rpcerr.Refusedf("%s cannot be changed now: %s", name, why)
@@ -135,8 +137,10 @@ func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err erro
 		return nil
 	}
 	for other, place := range m.Machines() {
-		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" && (vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
-			return rpcerr.Refusedf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)", other, both, shell.Quote(other))
+		if both := (vm.Place{Settings: next, Folder: folder}).Shares(place); other != name && both != "" &&
+			(vm.Place{Settings: was, Folder: folder}).Shares(place) == "" {
+			return rpcerr.Refusedf("%s already has %s: choose another address, or leave it out for a new one (`clusterctl vm show %s`)",
+				other, both, shell.Quote(other))
 		}
 	}
 	if other, shared := m.RunsWithIdentityOf(name, next); other != "" {

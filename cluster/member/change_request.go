@@ -54,7 +54,10 @@ func (m *Member) fitsOn(volume string, size int64) (err error) {
 }
 
 func settingsOf(s *apipb.VmSet) changes.Set {
-	c := changes.Set{MemoryMiB: s.MemoryMib, CPUs: optionalInt(s.Cpus), Sockets: optionalInt(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown, Boot: s.Boot}
+	c := changes.Set{
+		MemoryMiB: s.MemoryMib, CPUs: optionalInt(s.Cpus), Sockets: optionalInt(s.Sockets), Description: s.Description, OnShutdown: s.OnShutdown,
+		Boot: s.Boot,
+	}
 	if s.CpuModel != nil {
 		model := agent.ModelNamed(*s.CpuModel)
 		c.CPUModel = &model
@@ -83,5 +86,6 @@ func Fits(v *pb.Volume, size int64) error {
 	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
 		return nil
 	}
-	return rpcerr.Invalidf("a disk of %d bytes is too large for %s, whose files can have at most %d bytes (8 TiB): use several disks", size, v.Name, int64(volume.MaxFileSize))
+	return rpcerr.Invalidf("a disk of %d bytes is too large for %s, whose files can have at most %d bytes (8 TiB): use several disks",
+		size, v.Name, int64(volume.MaxFileSize))
 }

@@ -116,7 +116,9 @@ func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreate
 	if _, err := m.withCheckpoints(ctx, r.Name); err != nil {
 		return nil, err
 	}
-	id, err := m.requestOfOwner(ctx, r.Name, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: r.Name, Name: r.Checkpoint, Memory: r.Memory}}})
+	id, err := m.requestOfOwner(ctx, r.Name, &pb.Command{
+		Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: r.Name, Name: r.Checkpoint, Memory: r.Memory}},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +128,8 @@ func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreate
 			return c, nil
 		}
 	}
-	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s no longer exists: see `clusterctl events`", r.Name)), err)
+	return nil, errors.Join(connect.NewError(connect.CodeAborted, fmt.Errorf("the checkpoint of %s no longer exists: see `clusterctl events`",
+		r.Name)), err)
 }
 
 // requestOfOwner proposes a checkpoint request for a VM, and waits until the VM's owner has executed it.
@@ -184,7 +187,8 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
 			return false, rpcerr.Refusedf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail)
 		}
-		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE || cluster.StartHeld(s, g) != "", nil
+		return g.GetDesire() != pb.Desire_DESIRE_STARTED || g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE ||
+			cluster.StartHeld(s, g) != "", nil
 	})
 	if err != nil && entry != "" {
 		err = fmt.Errorf("%w. `clusterctl trash restore %s` brings its previous disks back", err, shell.Quote(entry))
@@ -231,7 +235,8 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {
-			return rpcerr.Refusedf("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, and retry the command",
+			return rpcerr.Refusedf("the list of checkpoints of %s is not yet written to its directory: see `clusterctl task list %s`, "+
+				"and retry the command",
 				machine, shell.Quote(machine))
 		}
 		if len(cp.GetList()) > 0 {

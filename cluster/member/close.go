@@ -87,7 +87,9 @@ func (m *Member) CheckClosed(ctx context.Context, v *pb.Volume, repair bool) (*k
 		epoch = s.Nodes[m.ID.NodeID].GetEpoch()
 		key = cluster.Key(cluster.KeyTag(s.Cluster.Id), m.ID.NodeID, epoch)
 	})
-	q := &keeperpb.CheckRequest{Volume: v.Name, Repair: repair, Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Id: v.Disk, Key: key, Epoch: v.Epoch}
+	q := &keeperpb.CheckRequest{
+		Volume: v.Name, Repair: repair, Lun: m.Lun(cluster.DiskURL(d, m.ID.NodeID)), Id: v.Disk, Key: key, Epoch: v.Epoch,
+	}
 	if !repair {
 		res, err := m.Keeper.Check(ctx, connect.NewRequest(q))
 		if err != nil {

@@ -29,7 +29,8 @@ func (m *Member) Until(ctx context.Context, limit time.Duration, what string, ok
 		}
 		select {
 		case <-ctx.Done():
-			return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("waited %v until %s, without success: see `clusterctl status` and `clusterctl events`", limit, what))
+			return connect.NewError(connect.CodeDeadlineExceeded,
+				fmt.Errorf("waited %v until %s, without success: see `clusterctl status` and `clusterctl events`", limit, what))
 		case <-m.Ctx.Done():
 			return connect.NewError(connect.CodeUnavailable, errors.New("clusterd is stopping: retry the command"))
 		case <-next:

@@ -86,7 +86,8 @@ func (m *Member) setFirstAddress(ctx context.Context, ip string, tell Teller) er
 		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_NetworkSet{NetworkSet: set}}); err != nil {
 			return err
 		}
-		tell.Warn("network", "%s is used for the SAN and also for the cluster and its clients: with a separate network for storage, neither slows the other", set.Network)
+		tell.Warn("network", "%s is used for the SAN and also for the cluster and its clients: with a separate network for storage, "+
+			"neither slows the other", set.Network)
 	}
 	return m.SetAddress(ctx, ip)
 }
@@ -159,7 +160,10 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 	if o.About.Joined {
 		return rpcerr.Refusedf("it is already in cluster %s", o.About.ClusterName)
 	}
-	node := &pb.Node{Name: o.Name, Facts: agent.FactsBefore(o.About), ApiPort: uint64(o.About.ApiPort), KeeperPort: uint64(o.About.KeeperPort), GossipPort: uint64(o.About.GossipPort)}
+	node := &pb.Node{
+		Name: o.Name, Facts: agent.FactsBefore(o.About), ApiPort: uint64(o.About.ApiPort), KeeperPort: uint64(o.About.KeeperPort),
+		GossipPort: uint64(o.About.GossipPort),
+	}
 	for _, a := range o.About.Addresses {
 		node.Addresses = append(node.Addresses, &pb.NodeAddress{Network: a.Network, Host: a.Host})
 	}
@@ -198,7 +202,8 @@ func (m *Member) AdmitOne(ctx context.Context, o *Enrollee, limit time.Duration)
 	if rerr := m.removeFailedNode(ctx, id, o.Name); rerr != nil {
 		return errors.Join(err, rerr)
 	}
-	return fmt.Errorf("%w: it was removed again. The logs of its clusterd and noded have the reason. Solve the problem, and run the same command again", err)
+	return fmt.Errorf("%w: it was removed again. The logs of its clusterd and noded have the reason. "+
+		"Solve the problem, and run the same command again", err)
 }
 
 // removeFailedNode removes a node whose join failed. The node may have started anyway, and have a vote by
@@ -250,7 +255,8 @@ func (m *Member) AllCameUp(ctx context.Context, limit time.Duration) error {
 		return missing == "", nil
 	})
 	if err != nil && missing != "" {
-		return rpcerr.Refusedf("node %s was added, but is not up: check that clusterd and noded run there, or remove it with `clusterctl node evict %s`", missing, shell.Quote(missing))
+		return rpcerr.Refusedf("node %s was added, but is not up: check that clusterd and noded run there, "+
+			"or remove it with `clusterctl node evict %s`", missing, shell.Quote(missing))
 	}
 	return err
 }

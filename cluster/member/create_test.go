@@ -26,7 +26,10 @@ func TestLeavingNodeIsNotAMember(t *testing.T) {
 // TestNodeThatNeverJoinedIsNamed checks that the error names a node that never joined, with the remedy.
 func TestNodeThatNeverJoinedIsNamed(t *testing.T) {
 	m := newTestMember(1, func(s *pb.State) {
-		s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1", State: pb.NodeState_NODE_STATE_UP}, 2: {Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN, Fence: &pb.Fence{Reason: cluster.ReasonJoining}}}
+		s.Nodes = map[uint64]*pb.Node{
+			1: {Id: 1, Name: "s1", State: pb.NodeState_NODE_STATE_UP},
+			2: {Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN, Fence: &pb.Fence{Reason: cluster.ReasonJoining}},
+		}
 	})
 	m.Ctx = t.Context()
 	if err := m.AllCameUp(t.Context(), time.Millisecond); err == nil || !strings.Contains(err.Error(), "clusterctl node evict s2") {

@@ -31,7 +31,8 @@ func (m *Member) AdoptDirectory(ctx context.Context, dir string) (id string, end
 		return "", nil, err
 	}
 	if !filepath.IsAbs(dir) || filepath.Clean(dir) != dir {
-		return "", nil, rpcerr.Invalidf("use the path at which all nodes have the directory mounted: %q is not an absolute path, or is too long", dir)
+		return "", nil, rpcerr.Invalidf("use the path at which all nodes have the directory mounted: %q is not an absolute path, or is too long",
+			dir)
 	}
 	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
 	defer cancel()
@@ -81,7 +82,8 @@ func (m *Member) testDirectory(ctx context.Context, d *directory.Directory, dir 
 	}
 	var faults []error
 	for _, n := range others {
-		if err := m.askDirectory(ctx, t, n, &apipb.AnswerDirectoryRequest{Path: dir, Test: name, Nonce: nonce, Answer: uuid.NewString()}, kind); err != nil {
+		if err := m.askDirectory(ctx, t, n, &apipb.AnswerDirectoryRequest{Path: dir, Test: name, Nonce: nonce, Answer: uuid.NewString()},
+			kind); err != nil {
 			faults = append(faults, fmt.Errorf("node %s: %w", n.Name, err))
 		}
 	}
@@ -115,7 +117,9 @@ func (m *Member) AddDirectory(ctx context.Context, q *apipb.CsvAddRequest) (stri
 	if err != nil {
 		return "", err
 	}
-	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Name: q.Name, Directory: q.Path, DirectoryId: id}}})
+	res, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Name: q.Name, Directory: q.Path, DirectoryId: id}},
+	})
 	end(!replica.IsRefused(err))
 	if err != nil {
 		return "", err

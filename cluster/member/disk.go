@@ -82,7 +82,9 @@ func (m *Member) makeImage(ctx context.Context, s *pb.State, set *pb.ResourceSet
 
 // withExclusiveLUN attaches an unassigned LUN exclusively to this node, and calls do with its file. No other
 // node can write to it meanwhile, or is registered on it afterwards.
-func (m *Member) withExclusiveLUN(ctx context.Context, group string, res *pb.Resource, how func(*keeperpb.AttachDiskRequest), do func(path string) error) error {
+func (m *Member) withExclusiveLUN(
+	ctx context.Context, group string, res *pb.Resource, how func(*keeperpb.AttachDiskRequest), do func(path string) error,
+) error {
 	o := agent.OwnLUN{A: m.Agent, Group: group, Res: res}
 	m.DB.View(func(s *pb.State) { o.NodeEpoch = s.Nodes[m.ID.NodeID].GetEpoch() })
 	q, err := o.Request()
@@ -118,9 +120,11 @@ func (m *Member) prepareLUN(ctx context.Context, set *pb.ResourceSet, force bool
 	case code == connect.CodeNotFound:
 		err = fmt.Errorf("%s is empty: choose a file system for it, as in format=ext4", name)
 	case code == connect.CodeAlreadyExists && format != "":
-		err = fmt.Errorf("%s is not empty: %w. Without format=, an existing ext4 or XFS file system is used as it is. --force formats the LUN anyway, and its data is lost", name, why)
+		err = fmt.Errorf("%s is not empty: %w. Without format=, an existing ext4 or XFS file system is used as it is. "+
+			"--force formats the LUN anyway, and its data is lost", name, why)
 	case code == connect.CodeAlreadyExists:
-		err = fmt.Errorf("%s cannot be a group's disk: %w, and a group's disk needs ext4 or XFS. With format=ext4 and --force it is formatted, and its data is lost", name, why)
+		err = fmt.Errorf("%s cannot be a group's disk: %w, and a group's disk needs ext4 or XFS. With format=ext4 and --force it is formatted, "+
+			"and its data is lost", name, why)
 	default:
 		err = fmt.Errorf("%s cannot be a group's disk: %w", name, why)
 	}
@@ -145,7 +149,8 @@ func (m *Member) ClearLUNs(ctx context.Context, group string, gone []*pb.Resourc
 			end(false)
 		}
 		if err != nil {
-			errs = append(errs, fmt.Errorf("%s was removed, but reservation keys may remain on %s: clear them on the SAN before you use it for anything but a group's disk: %w", res.Name, lun.Name, agent.Plain(err)))
+			errs = append(errs, fmt.Errorf("%s was removed, but reservation keys may remain on %s: "+
+				"clear them on the SAN before you use it for anything but a group's disk: %w", res.Name, lun.Name, agent.Plain(err)))
 		}
 	}
 	if len(errs) == 0 {

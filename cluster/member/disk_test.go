@@ -22,7 +22,11 @@ import (
 
 // newTestMember returns a member that has only a node ID and a database filled by change.
 func newTestMember(node uint64, change func(*pb.State)) *Member {
-	m := &Member{Agent: &agent.Agent{Config: agent.Config{ID: &trust.Identity{NodeID: node, NodeName: fmt.Sprintf("s%d", node)}, DB: replica.New(), Log: zap.NewNop()}}}
+	m := &Member{
+		Agent: &agent.Agent{
+			Config: agent.Config{ID: &trust.Identity{NodeID: node, NodeName: fmt.Sprintf("s%d", node)}, DB: replica.New(), Log: zap.NewNop()},
+		},
+	}
 	m.DB.View(change) // no other goroutine uses the state yet
 	return m
 }
@@ -41,10 +45,14 @@ func withLUN(t *testing.T) (*keepertest.LUN, *Member, *pb.Resource) {
 	m := newTestMember(2, func(s *pb.State) {
 		s.Cluster = &pb.Cluster{Id: "c", Sensitivity: "normal"}
 		s.Nodes = map[uint64]*pb.Node{2: {Id: 2, Epoch: 7}}
-		s.Disks = map[string]*pb.Disk{"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}}}
+		s.Disks = map[string]*pb.Disk{
+			"naa.1": {Id: "naa.1", Name: "Cluster Disk 1", Url: "/dev/there", NodeUrls: map[uint64]string{2: "/dev/here"}},
+		}
 	})
 	m.Server, m.Keeper = &agent.Server{SAN: s}, k
-	return k, m, &pb.Resource{Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")}}
+	return k, m, &pb.Resource{
+		Name: "data", Type: resources.TypeDisk, Settings: map[string]string{"lun": "Cluster Disk 1", "mount": filepath.Join(t.TempDir(), "db")},
+	}
 }
 
 // TestLUNIsRefusedWithRemedy checks that the refusal of a LUN says what to do instead.
@@ -56,10 +64,22 @@ func TestLUNIsRefusedWithRemedy(t *testing.T) {
 		refuse error
 		says   string
 	}{
-		{"", connect.NewError(connect.CodeNotFound, errors.New("nothing is on it")), "Cluster Disk 1 is empty: choose a file system for it, as in format=ext4"},
-		{"", holds, "Cluster Disk 1 cannot be a group's disk: it bears a GPT partition table, and a group's disk needs ext4 or XFS. With format=ext4 and --force"},
-		{"ext4", holds, "Cluster Disk 1 is not empty: it bears a GPT partition table. Without format=, an existing ext4 or XFS file system is used as it is. --force formats the LUN"},
-		{"ext4", connect.NewError(connect.CodeFailedPrecondition, errors.New("another cluster uses that LUN")), "Cluster Disk 1 cannot be a group's disk: another cluster uses that LUN"},
+		{
+			"", connect.NewError(connect.CodeNotFound, errors.New("nothing is on it")),
+			"Cluster Disk 1 is empty: choose a file system for it, as in format=ext4",
+		},
+		{
+			"", holds, "Cluster Disk 1 cannot be a group's disk: it bears a GPT partition table, and a group's disk needs ext4 or XFS. " +
+				"With format=ext4 and --force",
+		},
+		{
+			"ext4", holds, "Cluster Disk 1 is not empty: it bears a GPT partition table. Without format=, an existing ext4 or XFS file system is " +
+				"used as it is. --force formats the LUN",
+		},
+		{
+			"ext4", connect.NewError(connect.CodeFailedPrecondition, errors.New("another cluster uses that LUN")),
+			"Cluster Disk 1 cannot be a group's disk: another cluster uses that LUN",
+		},
 	} {
 		res.Settings["format"], k.Refuse = c.format, c.refuse
 		err := m.prepareLUN(t.Context(), &pb.ResourceSet{Group: "shop", Resource: res}, false)
@@ -76,7 +96,9 @@ func TestLUNIsRefusedWithRemedy(t *testing.T) {
 // instead of a wait.
 func TestAddDisksNeedsAllNodesUp(t *testing.T) {
 	m := newTestMember(1, func(s *pb.State) {
-		s.Nodes = map[uint64]*pb.Node{1: {Id: 1, Name: "s1", State: pb.NodeState_NODE_STATE_UP}, 2: {Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN}}
+		s.Nodes = map[uint64]*pb.Node{
+			1: {Id: 1, Name: "s1", State: pb.NodeState_NODE_STATE_UP}, 2: {Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN},
+		}
 	})
 	_, _, err := m.AddDisks(t.Context(), "")
 	if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "s2 is not up") {

@@ -15,7 +15,8 @@ import (
 // TestPowerFrom asks a node to query the fence agents of other nodes. If that node does not respond, the test
 // fails for each of them.
 func (m *Member) TestPowerFrom(ctx context.Context, s *pb.State, from uint64, req *apipb.TestPowerRequest) []*apipb.PowerState {
-	req = &apipb.TestPowerRequest{Nodes: slices.DeleteFunc(slices.Clone(req.Nodes), func(id uint64) bool { return id == from })} // a node never fences itself
+	// a node never fences itself
+	req = &apipb.TestPowerRequest{Nodes: slices.DeleteFunc(slices.Clone(req.Nodes), func(id uint64) bool { return id == from })}
 	if len(req.Nodes) == 0 {
 		return nil
 	}
@@ -31,7 +32,10 @@ func (m *Member) TestPowerFrom(ctx context.Context, s *pb.State, from uint64, re
 	}
 	var out []*apipb.PowerState
 	for _, id := range req.Nodes {
-		out = append(out, &apipb.PowerState{Node: cluster.NodeName(s, id), From: cluster.NodeName(s, from), Error: fmt.Sprintf("%s did not respond: %v", cluster.NodeName(s, from), err)})
+		out = append(out, &apipb.PowerState{
+			Node: cluster.NodeName(s, id), From: cluster.NodeName(s, from),
+			Error: fmt.Sprintf("%s did not respond: %v", cluster.NodeName(s, from), err),
+		})
 	}
 	return out
 }

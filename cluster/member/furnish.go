@@ -81,7 +81,8 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		}
 	})
 	if down != "" {
-		return nil, nil, rpcerr.Refusedf("%s is not up, and every node must see a disk: start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down))
+		return nil, nil, rpcerr.Refusedf("%s is not up, and every node must see a disk: "+
+			"start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down))
 	}
 	device := ""
 	if strings.HasPrefix(which, "/dev/") {
@@ -120,14 +121,17 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		added = append(added, d)
 	}
 	if which != "" && len(added) == 0 {
-		return nil, skipped, rpcerr.NotFoundf("there is no LUN %q that every node sees: log in to its portal on every node with `clusterctl san login`", which)
+		return nil, skipped, rpcerr.NotFoundf("there is no LUN %q that every node sees: "+
+			"log in to its portal on every node with `clusterctl san login`", which)
 	}
 	return added, skipped, nil
 }
 
 // discoverLUNs asks the nodes for their LUNs, or for one device, and returns the LUNs and their contents by
 // ID.
-func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uint64]string, device string) (found map[string]*pb.Disk, holds map[string]string, skipped []string, err error) {
+func (m *Member) discoverLUNs(
+	ctx context.Context, nodes []uint64, names map[uint64]string, device string,
+) (found map[string]*pb.Disk, holds map[string]string, skipped []string, err error) {
 	found, holds = map[string]*pb.Disk{}, map[string]string{}
 	hosts := distinctHosts{}
 	for _, id := range nodes {
@@ -145,7 +149,10 @@ func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uin
 				return nil, nil, nil, err
 			}
 			if found[key] == nil {
-				found[key] = &pb.Disk{Id: key, Serial: l.Serial, Size: l.Size, Url: l.Url, Product: strings.TrimSpace(l.Vendor + " " + l.Product), NodeUrls: map[uint64]string{}}
+				found[key] = &pb.Disk{
+					Id: key, Serial: l.Serial, Size: l.Size, Url: l.Url, Product: strings.TrimSpace(l.Vendor + " " + l.Product),
+					NodeUrls: map[uint64]string{},
+				}
 			}
 			found[key].NodeUrls[id] = l.Url
 			if l.Holds != "" {
@@ -336,7 +343,8 @@ func (m *Member) waitVotes(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			h := m.Witness.Status(voter)
-			return fmt.Errorf("the mode is set, but the votes have not changed yet (the witness is %s here: %s): see `clusterctl quorum show`: %w", h.State, h.Reason, ctx.Err())
+			return fmt.Errorf("the mode is set, but the votes have not changed yet (the witness is %s here: %s): see `clusterctl quorum show`: %w",
+				h.State, h.Reason, ctx.Err())
 		case <-changed:
 		case <-time.After(200 * time.Millisecond):
 		}

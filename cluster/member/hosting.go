@@ -50,7 +50,8 @@ func (m *Member) formatWitness(ctx context.Context, d *pb.Disk, force bool) erro
 		return fmt.Errorf("query the capabilities of %s: %w", url, err)
 	}
 	if !caps.Reservations {
-		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), and cannot be a witness: choose a LUN of a SAN that supports them", url)
+		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), and cannot be a witness: "+
+			"choose a LUN of a SAN that supports them", url)
 	}
 	if foreign != nil {
 		if err := m.clearWitness(ctx, lun); err != nil {

@@ -27,7 +27,8 @@ func (m *Member) Joinable(ctx context.Context, o *Enrollee) error {
 	}
 	unreached := func(from, to string, port uint64, err error) error {
 		return rpcerr.Refusedf(
-			"%s cannot reach clusterd of %s on port %d, so %s was not added: check the firewalls, and that clusterd listens on the addresses of the cluster's networks: %w", from, to, port, o.Name, err)
+			"%s cannot reach clusterd of %s on port %d, so %s was not added: check the firewalls, and that clusterd listens on the addresses of "+
+				"the cluster's networks: %w", from, to, port, o.Name, err)
 	}
 	var results []*apipb.Reached
 	for _, a := range endpoints(theirs, uint64(o.About.ApiPort)) {

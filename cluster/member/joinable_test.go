@@ -59,7 +59,8 @@ func TestUnreachableServerIsRefused(t *testing.T) {
 	} {
 		about := &apipb.NodeDescription{Name: "s2", Addresses: []*apipb.Address{{Host: "127.0.0.1"}}, ApiPort: port(t, c.there)}
 		err := m.Joinable(t.Context(), &Enrollee{&peer.Node{NodeServiceClient: looking{reaches: c.back}, Name: "s2"}, about})
-		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "s2 was not added")) {
+		if c.want == "" && err != nil ||
+			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "s2 was not added")) {
 			t.Errorf("there: %v, back: %v: %v", c.there, c.back, err)
 		}
 	}

@@ -104,7 +104,8 @@ func (h distinctHosts) add(l *apipb.Lun, node string) error {
 	key := [2]string{l.Id, l.HostId}
 	if other := h[key]; other != "" {
 		return rpcerr.Refusedf(
-			"%s and %s reach %s with the same NVMe host ID %s, so neither could be fenced: write a new one to /etc/nvme/hostid on one of them, and connect again", other, node, l.Url, l.HostId)
+			"%s and %s reach %s with the same NVMe host ID %s, so neither could be fenced: write a new one to /etc/nvme/hostid on one of them, "+
+				"and connect again", other, node, l.Url, l.HostId)
 	}
 	h[key] = node
 	return nil

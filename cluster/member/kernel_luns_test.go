@@ -22,7 +22,8 @@ func TestLUNOfTheKernelWithDataMustBeNamed(t *testing.T) {
 		t.Errorf("with data: %q", why)
 	}
 	known := found("known", "/dev/x")
-	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "") + m.checkUnnamedLUN(found("new", "iscsi://a/b/1"), "swap space") + m.checkUnnamedLUN(known, "a shared volume"); why != "" {
+	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "") + m.checkUnnamedLUN(found("new", "iscsi://a/b/1"), "swap space") +
+		m.checkUnnamedLUN(known, "a shared volume"); why != "" {
 		t.Errorf("an empty, an iSCSI or a known LUN was skipped: %s", why)
 	}
 	if known.Url != "/dev/old" || !maps.Equal(known.NodeUrls, map[uint64]string{1: "/dev/old", 2: "/dev/x"}) {
@@ -35,7 +36,14 @@ func TestNodesNeedHostIDsOfTheirOwn(t *testing.T) {
 	for _, c := range []struct {
 		node, lun, host string
 		refused         bool
-	}{{"s1", "a", "1", false}, {"s1", "b", "1", false}, {"s2", "a", "2", false}, {"s1", "c", "", false}, {"s2", "c", "", false}, {"s3", "a", "1", true}} {
+	}{
+		{"s1", "a", "1", false},
+		{"s1", "b", "1", false},
+		{"s2", "a", "2", false},
+		{"s1", "c", "", false},
+		{"s2", "c", "", false},
+		{"s3", "a", "1", true},
+	} {
 		if err := h.add(&apipb.Lun{Id: c.lun, HostId: c.host}, c.node); (err != nil) != c.refused {
 			t.Errorf("add(%+v) = %v, want refused: %v", c, err, c.refused)
 		}

@@ -136,10 +136,14 @@ func (m *Member) migrationInProgress(id uint64, name string) (is bool) {
 
 // unknownOutcome returns the final status, from the database, of a migration whose source does not respond.
 func (m *Member) unknownOutcome(id uint64, name string, err error) *apipb.MigrationUpdate {
-	up := &apipb.MigrationUpdate{Id: id, Vm: name, Done: true, Result: "unknown", Reason: fmt.Sprintf("the source node does not respond (%v): see `clusterctl events`", err)}
+	up := &apipb.MigrationUpdate{
+		Id: id, Vm: name, Done: true, Result: "unknown",
+		Reason: fmt.Sprintf("the source node does not respond (%v): see `clusterctl events`", err),
+	}
 	m.DB.View(func(s *pb.State) {
 		if g := s.Groups[name]; g != nil && g.Migration == nil {
-			up.Reason = fmt.Sprintf("the source node does not respond; the VM now belongs to %s: see `clusterctl events`", cluster.NodeName(s, g.Owner))
+			up.Reason = fmt.Sprintf("the source node does not respond; the VM now belongs to %s: see `clusterctl events`",
+				cluster.NodeName(s, g.Owner))
 		}
 	})
 	return up

@@ -52,10 +52,12 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 		volume, port = g.GetVolume(), dst.GetApiPort()
 		ways, opts = agent.MigrationRoutes(s, s.Nodes[m.ID.NodeID], dst), agent.OptionsOf(s, nil)
 		if st := g.GetStatus().GetState(); st != pb.GroupState_GROUP_STATE_ONLINE {
-			res.Findings = append(res.Findings, Finding(migration.Fault, "machine", fmt.Sprintf("%s is not running (it is %s): only a running VM can be migrated live", mc.Name(), cluster.GroupStateOf(st))))
+			res.Findings = append(res.Findings, Finding(migration.Fault,
+				"machine", fmt.Sprintf("%s is not running (it is %s): only a running VM can be migrated live", mc.Name(), cluster.GroupStateOf(st))))
 		}
 		if why := cluster.Barred(s, g, to); why != "" {
-			res.Findings = append(res.Findings, Finding(migration.Fault, "policy", fmt.Sprintf("%s must not run on %s: %s", mc.Name(), dst.GetName(), why)))
+			res.Findings = append(res.Findings,
+				Finding(migration.Fault, "policy", fmt.Sprintf("%s must not run on %s: %s", mc.Name(), dst.GetName(), why)))
 		}
 		if dst.GetState() != pb.NodeState_NODE_STATE_UP {
 			res.Findings = append(res.Findings, Finding(migration.Fault, "node", fmt.Sprintf("%s is down", dst.GetName())))
@@ -93,7 +95,9 @@ func (m *Member) Check(ctx context.Context, mc agent.Machine, to uint64, res *ap
 
 // forecast estimates the duration of a migration from the VM's current dirty rate. The rate is measured only
 // with KVM, because without KVM the measurement can crash QEMU.
-func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.Measured, opts *pb.MigrationOptions, res *apipb.MigrationCheckResponse) error {
+func (m *Member) forecast(
+	ctx context.Context, mc agent.Machine, seen migration.Measured, opts *pb.MigrationOptions, res *apipb.MigrationCheckResponse,
+) error {
 	bytes, err := agent.Resident(mc.PID())
 	if err != nil {
 		return err
@@ -128,7 +132,8 @@ func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.
 	expected := migration.Expected(bytes, rate, res.DirtyRate, pause)
 	if still { // the VM is paused for the whole copy
 		pause = expected
-		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", fmt.Sprintf("%s is paused while it is copied, because QEMU %v without KVM misses memory changes of a running VM; use KVM, or QEMU 9.0 or later", mc.Name(), mon.Version())))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "qemu", fmt.Sprintf("%s is paused while it is copied, "+
+			"because QEMU %v without KVM misses memory changes of a running VM; use KVM, or QEMU 9.0 or later", mc.Name(), mon.Version())))
 	}
 	if seen.Link <= 0 {
 		res.Findings = append(res.Findings, Finding(migration.Warning, "path",
@@ -136,7 +141,8 @@ func (m *Member) forecast(ctx context.Context, mc agent.Machine, seen migration.
 		return nil
 	}
 	if expected < 0 {
-		res.Findings = append(res.Findings, Finding(migration.Warning, "machine", fmt.Sprintf("%s changes %d MiB/s of its memory, and the network path carries %d: the copy cannot finish while the VM runs at full speed", mc.Name(), res.DirtyRate>>20, rate>>20)))
+		res.Findings = append(res.Findings, Finding(migration.Warning, "machine", fmt.Sprintf("%s changes %d MiB/s of its memory, "+
+			"and the network path carries %d: the copy cannot finish while the VM runs at full speed", mc.Name(), res.DirtyRate>>20, rate>>20)))
 		return nil
 	}
 	res.ExpectedMs, res.ExpectedPauseMs = expected.Milliseconds(), pause.Milliseconds()

@@ -30,7 +30,8 @@ func (m *Member) MachineNamed(ctx context.Context, name string) string {
 	found := make(chan string, len(volumes))
 	for _, v := range volumes {
 		go func() {
-			same, _ := agent.Awaited(ctx, func() (string, error) { return folderNamed(filepath.Join(m.Server.Opt.StorageDir, v), name) }) // the handler reports problems with the volume
+			// the handler reports problems with the volume
+			same, _ := agent.Awaited(ctx, func() (string, error) { return folderNamed(filepath.Join(m.Server.Opt.StorageDir, v), name) })
 			found <- same
 		}()
 	}

@@ -19,5 +19,8 @@ func TargetsOf(list []san.Target) []*apipb.SanTarget {
 }
 
 func lunOf(l san.LUN) *apipb.Lun {
-	return &apipb.Lun{Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize), Holds: l.Holds, HostId: l.HostID}
+	return &apipb.Lun{
+		Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize),
+		Holds: l.Holds, HostId: l.HostID,
+	}
 }

@@ -19,7 +19,9 @@ func (m *Member) SetSensitivity(ctx context.Context, name string) error {
 		return err
 	}
 	return m.Until(ctx, settleTimeout, "every node that is up uses the sensitivity "+name, func(s *pb.State) (bool, error) {
-		waiting := slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.State == pb.NodeState_NODE_STATE_UP && len(n.Profiles) > 0 })
+		waiting := slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool {
+			return n.State == pb.NodeState_NODE_STATE_UP && len(n.Profiles) > 0
+		})
 		return !waiting, nil
 	})
 }

@@ -110,5 +110,6 @@ func (m *Member) QuorumWithout(s *pb.State, lost []uint64) string {
 	for _, id := range lost {
 		names = append(names, cluster.NodeName(s, id))
 	}
-	return fmt.Sprintf("lost if %s were lost at the same time: no VM would start until nodes are back, or until `clusterctl quorum force`", strings.Join(names, " and "))
+	return fmt.Sprintf("lost if %s were lost at the same time: no VM would start until nodes are back, or until `clusterctl quorum force`",
+		strings.Join(names, " and "))
 }

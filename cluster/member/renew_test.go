@@ -25,15 +25,27 @@ func TestAuthorityIsReplacedBeforeItExpires(t *testing.T) {
 		years       int
 		due, needed bool
 	}{
-		"an older cluster":               {&pb.Trust{}, 14, false, false},
-		"13 of 20 years":                 {&pb.Trust{Authorities: []*pb.Authority{first}}, 13, false, false},
-		"14 years, and no users":         {&pb.Trust{Authorities: []*pb.Authority{first}}, 14, true, false},
-		"a user":                         {&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 0)}}, 14, true, true},
-		"a user of the first of two":     {&pb.Trust{Authorities: []*pb.Authority{first, second}, Administrators: []*pb.Administrator{user(1, 15, 0)}}, 14, true, true},
-		"a user of the second":           {&pb.Trust{Authorities: []*pb.Authority{first, second}, Administrators: []*pb.Administrator{user(2, 15, 0)}}, 14, true, false},
-		"a user who was revoked":         {&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 1)}}, 14, true, false},
-		"a certificate that has expired": {&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 13, 0)}}, 14, true, false},
-		"users who are not listed":       {&pb.Trust{Authorities: []*pb.Authority{{Certificate: a.Certificate(), Unlisted: true}, second}}, 14, true, true},
+		"an older cluster":       {&pb.Trust{}, 14, false, false},
+		"13 of 20 years":         {&pb.Trust{Authorities: []*pb.Authority{first}}, 13, false, false},
+		"14 years, and no users": {&pb.Trust{Authorities: []*pb.Authority{first}}, 14, true, false},
+		"a user": {
+			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 0)}}, 14, true, true,
+		},
+		"a user of the first of two": {
+			&pb.Trust{Authorities: []*pb.Authority{first, second}, Administrators: []*pb.Administrator{user(1, 15, 0)}}, 14, true, true,
+		},
+		"a user of the second": {
+			&pb.Trust{Authorities: []*pb.Authority{first, second}, Administrators: []*pb.Administrator{user(2, 15, 0)}}, 14, true, false,
+		},
+		"a user who was revoked": {
+			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 15, 1)}}, 14, true, false,
+		},
+		"a certificate that has expired": {
+			&pb.Trust{Authorities: []*pb.Authority{first}, Administrators: []*pb.Administrator{user(1, 13, 0)}}, 14, true, false,
+		},
+		"users who are not listed": {
+			&pb.Trust{Authorities: []*pb.Authority{{Certificate: a.Certificate(), Unlisted: true}, second}}, 14, true, true,
+		},
 	} {
 		due, needed, err := authorityEnds(c.trust, now.AddDate(c.years, 0, 0))
 		if err != nil || due != c.due || needed != c.needed {

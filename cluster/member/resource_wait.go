@@ -35,7 +35,8 @@ func (m *Member) AwaitResource(ctx context.Context, group, name string) error {
 	})
 	if fault != "" && connect.CodeOf(err) == connect.CodeDeadlineExceeded {
 		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf(
-			"%s of %s is not running after %v. Its last start failed: %s. See `clusterctl resource show %s %s`", name, group, limit, fault, shell.Quote(group), shell.Quote(name)))
+			"%s of %s is not running after %v. Its last start failed: %s. See `clusterctl resource show %s %s`",
+			name, group, limit, fault, shell.Quote(group), shell.Quote(name)))
 	}
 	return err
 }

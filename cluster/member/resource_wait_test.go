@@ -16,7 +16,9 @@ import (
 func shop(added *pb.Resource, st *pb.ResourceStatus) *pb.State {
 	g := &pb.Group{
 		Name: "shop", Type: cluster.TypeRole, Owner: 1, Epoch: 3, Desire: pb.Desire_DESIRE_STARTED,
-		Status:    &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_ONLINE, Epoch: 3, Node: 1, Resources: []*pb.ResourceStatus{{Name: "ip", State: "online"}}},
+		Status: &pb.GroupStatus{
+			State: pb.GroupState_GROUP_STATE_ONLINE, Epoch: 3, Node: 1, Resources: []*pb.ResourceStatus{{Name: "ip", State: "online"}},
+		},
 		Resources: []*pb.Resource{{Name: "ip", Type: "address"}},
 	}
 	if added != nil {
@@ -64,7 +66,9 @@ func TestAboutToStart(t *testing.T) {
 func TestFailedResourceReportsReason(t *testing.T) {
 	needs := &pb.Resource{Name: "web", Type: "service", Needs: []*pb.AnyOf{{Resources: []string{"ip"}}}}
 	broken := shop(needs, nil)
-	broken.Groups["shop"].Status.Resources[0] = &pb.ResourceStatus{Name: "ip", State: "failed", FailedMs: []int64{at.UnixMilli(), at.UnixMilli()}}
+	broken.Groups["shop"].Status.Resources[0] = &pb.ResourceStatus{
+		Name: "ip", State: "failed", FailedMs: []int64{at.UnixMilli(), at.UnixMilli()},
+	}
 	stopped, moved := shop(web, nil), shop(web, &pb.ResourceStatus{Name: "web", State: "online"})
 	stopped.Groups["shop"].Desire = pb.Desire_DESIRE_STOPPED
 	moved.Groups["shop"].Epoch++

@@ -67,7 +67,8 @@ func (m *Member) checkRevert(ctx context.Context, g *pb.Group, to *pb.Checkpoint
 		remedy += ". Solve that, or stop the VM first"
 	}
 	if len(problems) > 0 {
-		return rpcerr.Refusedf("%s could not run after a revert to the checkpoint %s: %s. %s", g.Name, to.Name, strings.Join(problems, "; "), remedy)
+		return rpcerr.Refusedf("%s could not run after a revert to the checkpoint %s: %s. %s",
+			g.Name, to.Name, strings.Join(problems, "; "), remedy)
 	}
 	return err
 }
@@ -86,7 +87,8 @@ func (m *Member) checkRevertFiles(g *pb.Group, to *pb.Checkpoint, folder string)
 	}
 	need := int64(len(disks.All)+1) * revertSpace
 	if free, err := m.Bin(g.Volume).AvailableFor(need); err == nil && free < need {
-		return rpcerr.Refusedf("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, and %d KiB are free. "+
+		return rpcerr.Refusedf("%s is full: a revert of %s needs %d MiB for new overlays before it can discard the old ones, "+
+			"and %d KiB are free. "+
 			"Nothing was changed: free that much, or make the LUN larger and run `clusterctl csv grow %s`",
 			g.Volume, g.Name, need>>20, free>>10, shell.Quote(g.Volume))
 	}
@@ -109,7 +111,8 @@ func (m *Member) resumeProblems(ctx context.Context, g *pb.Group, to *pb.Checkpo
 	place := vm.Place{Settings: then, Folder: folder}
 	problems, err := m.StartProblems(ctx, place, to.Memory.By, g.Owner)
 	if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can resume from the checkpoint: %w", g.Name, err)
+		return nil, fmt.Errorf("nothing was changed, because it is unknown whether the node of %s can resume from the checkpoint: %w",
+			g.Name, err)
 	}
 	if other, shared := m.SharedWithOthers(place, g.Name); other != "" {
 		problems = append(problems, fmt.Sprintf("the checkpoint's memory has %s, which %s has now", shared, other))

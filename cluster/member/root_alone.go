@@ -30,7 +30,8 @@ func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Re
 	sets := func(use resources.Use) bool { return resources.ValueOf(next.Type, set, use) != "" }
 	mount := resources.ValueOf(next.Type, next.Settings, resources.UseMount)
 	if sets(resources.UseMount) && !slices.ContainsFunc(mountPlaces, func(place string) bool { return agent.IsBelow(place, mount) }) {
-		return RootAlone("%s may be a directory of the server, and a request over the network can mount disks only below %s", mount, strings.Join(mountPlaces, ", "))
+		return RootAlone("%s may be a directory of the server, and a request over the network can mount disks only below %s",
+			mount, strings.Join(mountPlaces, ", "))
 	}
 	path := resources.ValueOf(next.Type, next.Settings, resources.UsePath)
 	if sets(resources.UsePath) && !slices.ContainsFunc(others, func(o *pb.Resource) bool {

@@ -54,7 +54,9 @@ func (m *Member) Rotate(ctx context.Context, prepare bool, tell Teller) error {
 		var step *pb.AuthorityAdvance
 		m.DB.View(func(s *pb.State) { step = cluster.TrustStep(s) })
 		if step == nil {
-			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "only certificates of the new CA are valid: administrators need `clusterctl config export` again"})
+			return tell(&apipb.Progress{
+				Step: "done", Done: true, Detail: "only certificates of the new CA are valid: administrators need `clusterctl config export` again",
+			})
 		}
 		if step.Retire {
 			tell.Say("certificates", "every node starts to use its new certificate")
@@ -65,7 +67,10 @@ func (m *Member) Rotate(ctx context.Context, prepare bool, tell Teller) error {
 			return err
 		}
 		if prepare && !step.Retire {
-			return tell(&apipb.Progress{Step: "done", Done: true, Detail: "old and new certificates are valid. Now run `clusterctl config export` for each administrator, and then `clusterctl trust rotate`, which invalidates the old ones"})
+			return tell(&apipb.Progress{
+				Step: "done", Done: true, Detail: "old and new certificates are valid. Now run `clusterctl config export` for each administrator, " +
+					"and then `clusterctl trust rotate`, which invalidates the old ones",
+			})
 		}
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_AuthorityAdvance{AuthorityAdvance: step}})
 		if err != nil && !m.rotationMovedOn(err, step) {
@@ -105,7 +110,8 @@ func (m *Member) beginRotation(ctx context.Context, tell Teller) error {
 		tell.Say("authority", "a new CA exists from an earlier run, which continues now")
 		return nil
 	case len(down) > 0:
-		return rpcerr.Refusedf("every node gets a new certificate, and must be up for that. These are not up: %s. Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
+		return rpcerr.Refusedf("every node gets a new certificate, and must be up for that. These are not up: %s. "+
+			"Start them, or remove them with `clusterctl node evict`", strings.Join(down, ", "))
 	}
 	a, err := trust.NewAuthority(m.ID.ClusterID)
 	if err != nil {
@@ -131,7 +137,8 @@ func (m *Member) awaitRotationStep(ctx context.Context, tell Teller) error {
 		tell.Warn("certificates", "%s", w)
 	}
 	if err != nil && len(waits) > 0 {
-		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("%s. Old and new certificates are both valid until then: solve the problem, and run `clusterctl trust rotate` again", waits[0]))
+		return connect.NewError(connect.CodeDeadlineExceeded, fmt.Errorf("%s. Old and new certificates are both valid until then: "+
+			"solve the problem, and run `clusterctl trust rotate` again", waits[0]))
 	}
 	return err
 }

@@ -77,7 +77,8 @@ func (m *Member) missingForStart(ctx context.Context, s vm.Settings, volume stri
 	if err != nil {
 		return nil, err
 	}
-	by.Node, by.Kvm, by.CpuVendor, by.CpuFamily, by.CpuModelNumber, by.QemuVersion = f.Name, f.Kvm, f.CpuVendor, f.CpuFamily, f.CpuModelNumber, f.QemuVersion
+	by.Node, by.Kvm, by.CpuVendor, by.CpuFamily, by.CpuModelNumber, by.QemuVersion = f.Name, f.Kvm, f.CpuVendor, f.CpuFamily,
+		f.CpuModelNumber, f.QemuVersion
 	return m.Unsuited(ctx, s.Name, volume, by, to)
 }
 
@@ -118,7 +119,9 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 		p := resources.Place(cluster.NeedOf(g), candidates)
 		if id = p.Node; id == 0 {
 			return rpcerr.Refusedf(
-				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost", name, strings.Join(why, "; "), shell.Quote(name))
+				"%s is saved, and no node can restore its state now: %s. The state is kept: solve the problem, and start the VM again. "+
+					"If that is impossible, discard the state with `clusterctl vm discard-state %s`: the contents of the VM's memory are then lost",
+				name, strings.Join(why, "; "), shell.Quote(name))
 		}
 	}
 }

@@ -16,7 +16,9 @@ import (
 func (m *Member) Status() *apipb.StatusResponse {
 	s := m.DB.Clone()
 	if s.Cluster == nil {
-		return &apipb.StatusResponse{Cluster: &apipb.ClusterInfo{Id: m.ID.ClusterID}, Quorum: &apipb.QuorumInfo{State: "lost"}, AnsweredBy: m.ID.NodeName}
+		return &apipb.StatusResponse{
+			Cluster: &apipb.ClusterInfo{Id: m.ID.ClusterID}, Quorum: &apipb.QuorumInfo{State: "lost"}, AnsweredBy: m.ID.NodeName,
+		}
 	}
 	p, err := cluster.ProfileOf(s)
 	if err != nil {
@@ -41,7 +43,8 @@ func (m *Member) Status() *apipb.StatusResponse {
 		res.Networks = append(res.Networks, answer.Network(s, n))
 	}
 	res.VirtualNetworks, res.Disarmed = answer.VirtualNetworks(s), answer.Disarm(s)
-	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED || u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
+	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED ||
+		u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
 		res.Update = answer.Update(s)
 	}
 	res.SanPaths = answer.SanPaths(s)
@@ -91,7 +94,9 @@ func (m *Member) QuorumInfo(s *pb.State) *apipb.QuorumInfo {
 // witnessInfo returns the location and the host of the witness.
 func (m *Member) witnessInfo(s *pb.State) *apipb.Witness {
 	host := m.WitnessHost(s.Quorum.WitnessVoter)
-	w := &apipb.Witness{Disk: s.Disks[s.Quorum.WitnessDisk].GetName(), Share: s.Quorum.WitnessShare, State: "offline", Host: cluster.NodeName(s, host)}
+	w := &apipb.Witness{
+		Disk: s.Disks[s.Quorum.WitnessDisk].GetName(), Share: s.Quorum.WitnessShare, State: "offline", Host: cluster.NodeName(s, host),
+	}
 	if host != 0 {
 		w.State = "online"
 	}

@@ -97,7 +97,8 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 	for _, t := range found {
 		choices = append(choices, fmt.Sprintf("%s (%s, on %s)", t.ID, t.Entry, t.Volume))
 	}
-	return Trashed{}, rpcerr.Invalidf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s", named, strings.Join(choices, ", "))
+	return Trashed{}, rpcerr.Invalidf("the trash has several entries for %q: name one by its ID. They are, the oldest first: %s",
+		named, strings.Join(choices, ", "))
 }
 
 // NoTrashEntry is the error for an entry that ListTrash did not find.
@@ -184,7 +185,9 @@ type diskDiscarder struct {
 
 // Discard implements changes.Discarder.
 func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept bool, err error) {
-	e := trash.Entry{Kind: trash.Disk, Machine: s.Name, UUID: s.UUID, Disk: trash.DiskInfo{Path: disk.Path, Format: disk.Format, Bus: disk.Bus}}
+	e := trash.Entry{
+		Kind: trash.Disk, Machine: s.Name, UUID: s.UUID, Disk: trash.DiskInfo{Path: disk.Path, Format: disk.Format, Bus: disk.Bus},
+	}
 	d.id, err = d.m.Discard(d.volume, e, trash.Move(path))
 	return d.id != "", err
 }

@@ -10,7 +10,9 @@ import (
 )
 
 // AskInTurn tries members in order until one responds. If none does, it returns all their errors.
-func AskInTurn[T any](ctx context.Context, m *Member, ids []uint64, ask func(context.Context, *peer.Node) (*T, error)) (res *T, errs []error) {
+func AskInTurn[T any](
+	ctx context.Context, m *Member, ids []uint64, ask func(context.Context, *peer.Node) (*T, error),
+) (res *T, errs []error) {
 	for _, id := range ids {
 		other, done, err := m.RemoteTo(id)
 		if err != nil {

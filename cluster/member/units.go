@@ -39,7 +39,8 @@ func (m *Member) CheckUnit(ctx context.Context, set *pb.ResourceSet) (notes []st
 	all.Wait()
 	for i, n := range owners {
 		if unasked[i] != nil {
-			notes = append(notes, fmt.Sprintf("cannot check on %s whether it has %s (%v): the unit must exist there, and is stopped there if it runs", n.Name, unit, unasked[i]))
+			notes = append(notes, fmt.Sprintf("cannot check on %s whether it has %s (%v): the unit must exist there, "+
+				"and is stopped there if it runs", n.Name, unit, unasked[i]))
 		}
 		if refused[i] != nil {
 			refused[i] = fmt.Errorf("on %s: %w", n.Name, refused[i])

@@ -71,7 +71,8 @@ func (m *Member) Find(name, volume string) (string, error) {
 			return "", fmt.Errorf("look for %s on %s: %w", name, v, err)
 		}
 	}
-	return "", rpcerr.NotFoundf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`", name, strings.Join(volumes, ", "))
+	return "", rpcerr.NotFoundf("there is no VM %q on the volumes: %s. Create it with `clusterctl vm create`",
+		name, strings.Join(volumes, ", "))
 }
 
 // OwnerOfNew returns the owner for a new VM: this node, unless it is drained, quarantined or lacks KVM.

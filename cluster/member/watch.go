@@ -10,7 +10,8 @@ import (
 
 // watchSet fills in a VM's health monitoring settings. Values that the request omits are kept.
 func (m *Member) watchSet(r *apipb.GroupSetRequest, set *pb.GroupPolicySet) error {
-	if r.Watch == nil && r.WatchService == nil && r.WatchAfterMs == nil && r.WatchAction == nil && r.WatchLimit == nil && r.WatchPeriodMs == nil {
+	if r.Watch == nil && r.WatchService == nil && r.WatchAfterMs == nil && r.WatchAction == nil && r.WatchLimit == nil &&
+		r.WatchPeriodMs == nil {
 		return nil
 	}
 	var w pb.Watch

@@ -119,7 +119,9 @@ func Start(o Options) (*Gossip, error) {
 		}
 		c.Logger = std
 	}
-	transport, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{c.BindAddr}, BindPort: o.Port, Logger: c.Logger})
+	transport, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{
+		BindAddrs: []string{c.BindAddr}, BindPort: o.Port, Logger: c.Logger,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("gossip: %w", err)
 	}

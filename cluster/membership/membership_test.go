@@ -24,7 +24,9 @@ func port(t *testing.T) int {
 func start(t *testing.T, name string, key byte) (*Gossip, string) {
 	t.Helper()
 	p := port(t)
-	g, err := Start(Options{Name: name, Advertise: "127.0.0.1", Port: p, Key: bytes.Repeat([]byte{key}, 32), Addresses: func(string) []string { return nil }})
+	g, err := Start(Options{
+		Name: name, Advertise: "127.0.0.1", Port: p, Key: bytes.Repeat([]byte{key}, 32), Addresses: func(string) []string { return nil },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -43,7 +43,8 @@ var (
 	groupsRun  = desc("groups_online", "VMs or other groups that should be running and are online.", "type")
 	groupUp    = desc("group_online", "1 if a VM or another group of this node is online.", "group", "type")
 	failovers  = desc("failovers_total", "Nodes that were declared dead since the cluster was created.")
-	lastTook   = desc("last_failover_seconds", "Duration of the latest failover, from the failed node's last heartbeat until all its groups were online again.")
+	lastTook   = desc("last_failover_seconds", "Duration of the latest failover, from the failed node's last heartbeat until all its groups "+
+		"were online again.")
 	volumeSize = desc("volume_size_bytes", "Size of a volume.", "volume")
 	volumeFree = desc("volume_free_bytes", "Free space on a volume.", "volume")
 
@@ -155,7 +156,8 @@ func (s *sample) database(m *member.Member, db *pb.State) {
 func (s *sample) groups(self uint64, db *pb.State) {
 	wanted, online := map[string]int{"vm": 0}, map[string]int{"vm": 0}
 	for _, g := range db.Groups {
-		runs := g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetEpoch() == g.Epoch && db.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+		runs := g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.GetEpoch() == g.Epoch &&
+			db.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 		if g.Desire == pb.Desire_DESIRE_STARTED {
 			wanted[g.Type]++
 			online[g.Type] += int(boolValue(runs))

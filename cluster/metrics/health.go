@@ -73,7 +73,8 @@ func groupHealth(m *member.Member, text string) (status int, why string) {
 			status, why = http.StatusOK, "ok"
 			return
 		}
-		status, why = http.StatusServiceUnavailable, fmt.Sprintf("%s does not run here: it is %s on %s", name, cluster.GroupStateOf(g.Status.GetState()), cluster.NodeName(s, g.Owner))
+		status, why = http.StatusServiceUnavailable, fmt.Sprintf("%s does not run here: it is %s on %s",
+			name, cluster.GroupStateOf(g.Status.GetState()), cluster.NodeName(s, g.Owner))
 	})
 	return status, why
 }

@@ -42,10 +42,15 @@ func New(n Node) *Metrics {
 	}
 	m := &Metrics{
 		node: n, registry: prometheus.NewRegistry(),
-		commits: histogram("commit_seconds", "Time until a command of this node was committed and applied here.", .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 6),
-		moves:   prometheus.NewCounterVec(prometheus.CounterOpts{Name: prefix + "moves_total", Help: "Live migrations from this node that have ended, by result."}, []string{"result"}),
-		took:    histogram("move_seconds", "Duration of the live migrations from this node that were completed.", 1, 2.5, 5, 10, 30, 60, 120, 300, 600, 1800),
-		paused:  histogram("move_pause_seconds", "Time for which VMs were paused during live migrations from this node.", .01, .025, .05, .1, .25, .5, 1, 2.5, 10),
+		commits: histogram("commit_seconds", "Time until a command of this node was committed and applied here.", .001, .0025, .005, .01, .025,
+			.05, .1, .25, .5, 1, 2.5, 6),
+		moves: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: prefix + "moves_total", Help: "Live migrations from this node that have ended, by result.",
+		}, []string{"result"}),
+		took: histogram("move_seconds", "Duration of the live migrations from this node that were completed.", 1, 2.5, 5, 10, 30, 60, 120,
+			300, 600, 1800),
+		paused: histogram("move_pause_seconds", "Time for which VMs were paused during live migrations from this node.", .01, .025, .05, .1,
+			.25, .5, 1, 2.5, 10),
 	}
 	for _, result := range []string{completed, failed} { // so that the first migration shows as an increase
 		m.moves.WithLabelValues(result)

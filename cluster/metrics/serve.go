@@ -47,13 +47,17 @@ func (m *Metrics) Serve(o options.Metrics, log *zap.Logger) (stop func()) {
 func (m *Metrics) serve(ctx context.Context, l net.Listener, o options.Metrics, log *zap.Logger) error {
 	l = netutil.LimitListener(l, maxConnections)
 	if o.Certificate != "" {
-		l = tls.NewListener(l, &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return loadTLSConfig(o) }})
+		l = tls.NewListener(l, &tls.Config{
+			MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return loadTLSConfig(o) },
+		})
 	}
 	complaints, err := zap.NewStdLogAt(log, zap.DebugLevel) // any client can cause these errors
 	if err != nil {
 		return err
 	}
-	s := &http.Server{Handler: m.Handler(o, log), ReadHeaderTimeout: headerTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout, ErrorLog: complaints}
+	s := &http.Server{
+		Handler: m.Handler(o, log), ReadHeaderTimeout: headerTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout, ErrorLog: complaints,
+	}
 	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
 	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err

@@ -110,7 +110,8 @@ func TestWhoMayReadMetrics(t *testing.T) {
 	addr := l.Addr().String()
 	// The address is in use at first, which must not block Serve.
 	stop := New(apart{}).Serve(options.Metrics{
-		Listen: addr, Certificate: ours.file("server.crt"), Key: ours.file("server.key"), ClientCA: ours.file("ca.crt"), TokenFile: ours.file("token"),
+		Listen: addr, Certificate: ours.file("server.crt"), Key: ours.file("server.key"), ClientCA: ours.file("ca.crt"),
+		TokenFile: ours.file("token"),
 	}, zap.NewNop())
 	defer stop()
 	l.Close()
@@ -169,7 +170,10 @@ func TestMovesAreCounted(t *testing.T) {
 			text.WriteString(f.String())
 		}
 	}
-	for _, want := range []string{`value:"completed"} counter:{value:1`, `value:"failed"} counter:{value:1`, "sample_count:1 sample_sum:3 ", "sample_count:1 sample_sum:0.03 "} {
+	for _, want := range []string{
+		`value:"completed"} counter:{value:1`, `value:"failed"} counter:{value:1`, "sample_count:1 sample_sum:3 ",
+		"sample_count:1 sample_sum:0.03 ",
+	} {
 		if !strings.Contains(strings.ReplaceAll(text.String(), "  ", " "), want) {
 			t.Errorf("%s is not in %s", want, text.String())
 		}
@@ -177,7 +181,9 @@ func TestMovesAreCounted(t *testing.T) {
 }
 
 func TestFailoverLastsUntilAllIsOnline(t *testing.T) {
-	r := &pb.FailoverRecord{SilentMs: 1500, Found: &pb.Stamp{AtMs: 10_000}, Groups: []*pb.FailoverGroup{{Epoch: 2, Online: &pb.Stamp{AtMs: 12_000}}, {Epoch: 2}, {}}}
+	r := &pb.FailoverRecord{
+		SilentMs: 1500, Found: &pb.Stamp{AtMs: 10_000}, Groups: []*pb.FailoverGroup{{Epoch: 2, Online: &pb.Stamp{AtMs: 12_000}}, {Epoch: 2}, {}},
+	}
 	if got := failoverDuration(r); got != 0 {
 		t.Errorf("one is not online, and it lasted %v", got)
 	}

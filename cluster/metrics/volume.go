@@ -11,9 +11,11 @@ var (
 	volumeState = desc("volume_state", "1 for this node's current access mode for a volume, 0 for the other modes.", "volume", "state")
 	coordinates = desc("volume_coordinator", "1 if this node coordinates a volume.", "volume")
 	volumeIO    = desc("volume_io_seconds", "Duration of reads, writes and syncs of files of a volume on this node.", "volume", "operation")
-	volumeBytes = desc("volume_io_bytes_total", "Data that this node has read from files of a volume, and written to them.", "volume", "operation")
+	volumeBytes = desc("volume_io_bytes_total", "Data that this node has read from files of a volume, and written to them.",
+		"volume", "operation")
 	volumePause = desc("volume_pause_seconds", "Time for which operations of this node on a volume waited for a coordinator.", "volume")
-	redirected  = desc("volume_redirected_seconds_total", "Time for which I/O of this node went through the coordinator of a volume.", "volume")
+	redirected  = desc("volume_redirected_seconds_total", "Time for which I/O of this node went through the coordinator of a volume.",
+		"volume")
 )
 
 // states are all that a volume can be in on a node that has it.

@@ -98,7 +98,9 @@ func TestRequestGetsTheNamesOfTheCluster(t *testing.T) {
 }
 
 // fieldsOfNames lists the request field names that usually refer to a cluster object.
-var fieldsOfNames = map[string]bool{"node": true, "nodes": true, "to": true, "vm": true, "group": true, "groups": true, "volume": true, "rule": true, "cluster_name": true}
+var fieldsOfNames = map[string]bool{
+	"node": true, "nodes": true, "to": true, "vm": true, "group": true, "groups": true, "volume": true, "rule": true, "cluster_name": true,
+}
 
 var otherwise = map[protoreflect.FullName]string{
 	"quorate.api.v1.ValidateRequest.nodes": "lines of enrolment, names or addresses of servers",

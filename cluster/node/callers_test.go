@@ -78,7 +78,9 @@ func withFile(t *testing.T, n *Node, file *apipb.ConfigExportResponse) *http.Cli
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, NextProtos: []string{peer.ALPNHTTP2}, Certificates: []tls.Certificate{pair}}
+	config := &tls.Config{
+		MinVersion: tls.VersionTLS13, InsecureSkipVerify: true, NextProtos: []string{peer.ALPNHTTP2}, Certificates: []tls.Certificate{pair},
+	}
 	return overTLS(t, n, config)
 }
 
@@ -144,7 +146,11 @@ func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
 		{"a stranger at an unjoined node", enrolling(unjoined), "https", "", func(*accesspb.Callers) bool { return false }},
 		{"a creator", enrolling(unjoined), "https", token, (*accesspb.Callers).GetCreator},
 		{"a node", overTLS(t, member, member.current().id.ClientTLS(0, peer.ALPNHTTP2)), "https", "", (*accesspb.Callers).GetNode},
-		{"an administrator", asAdministrator(t, member), "https", "", func(c *accesspb.Callers) bool { return c.Administrator || c.Operator || c.Reader }},
+		{
+			"an administrator", asAdministrator(t, member), "https", "", func(c *accesspb.Callers) bool {
+				return c.Administrator || c.Operator || c.Reader
+			},
+		},
 		{"root at a member", asRoot(t, member), "http", "", (*accesspb.Callers).GetRoot},
 		{"root at an unjoined node", asRoot(t, unjoined), "http", "", (*accesspb.Callers).GetRoot},
 		{"an operator", asUser(t, member, "otto", "operator"), "https", "", func(c *accesspb.Callers) bool { return c.Operator || c.Reader }},
@@ -160,7 +166,8 @@ func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
 			method := service.Methods().Get(i)
 			allowed := proto.GetExtension(method.Options(), accesspb.E_Allow).(*accesspb.Callers)
 			for _, c := range callers {
-				answer := ask(t, c.client, c.scheme+"://s1/"+string(service.FullName())+"/"+string(method.Name()), c.token, method.IsStreamingClient() || method.IsStreamingServer())
+				answer := ask(t, c.client, c.scheme+"://s1/"+string(service.FullName())+"/"+string(method.Name()), c.token,
+					method.IsStreamingClient() || method.IsStreamingServer())
 				may := allowed.GetAnyone() || c.is(allowed)
 				if strings.Contains(answer, "permission_denied") == may || strings.Contains(answer, "404") {
 					t.Errorf("%s calls %s, allowed: %v, and is answered %s", c.name, method.Name(), may, answer)
@@ -168,7 +175,8 @@ func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
 			}
 		}
 	}
-	if answer := ask(t, callers[2].client, "https://s1/quorate.api.v1.NodeService/Describe", "another token", false); !strings.Contains(answer, "unauthenticated") {
+	if answer := ask(t, callers[2].client, "https://s1/quorate.api.v1.NodeService/Describe", "another token",
+		false); !strings.Contains(answer, "unauthenticated") {
 		t.Errorf("a token that nobody was given: %s", answer)
 	}
 	if answer := ask(t, callers[5].client, "http://s1/quorate.api.v1.NodeService/Later", "", false); !strings.Contains(answer, "404") {

@@ -39,7 +39,10 @@ func TestInterruptedJoinLeavesNoNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	s2 := &member.Enrollee{Node: &peer.Node{NodeServiceClient: interrupted{interrupt: cancel}, Name: "s2"}, About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format}}
+	s2 := &member.Enrollee{
+		Node:  &peer.Node{NodeServiceClient: interrupted{interrupt: cancel}, Name: "s2"},
+		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
+	}
 	if err := m.admin.AdmitOne(ctx, s2, time.Minute); err == nil {
 		t.Fatal("it joined")
 	}
@@ -68,7 +71,10 @@ func TestNodeThatNeverComesUpIsRemoved(t *testing.T) {
 	if err := m.admin.WaitLeader(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	s2 := &member.Enrollee{Node: &peer.Node{NodeServiceClient: joining{}, Name: "s2"}, About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format}}
+	s2 := &member.Enrollee{
+		Node:  &peer.Node{NodeServiceClient: joining{}, Name: "s2"},
+		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
+	}
 	if err := m.admin.AdmitOne(t.Context(), s2, time.Millisecond); err == nil || !strings.Contains(err.Error(), "removed again") {
 		t.Errorf("AdmitOne = %v, want an error that contains \"removed again\"", err)
 	}

@@ -77,7 +77,8 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 	if _, err := answer(&apipb.AnswerDirectoryRequest{Path: dir, Test: "../x"}); connect.CodeOf(err) != connect.CodeInvalidArgument {
 		t.Errorf("a test that lies elsewhere: %v", err)
 	}
-	if res, err := answer(&apipb.AnswerDirectoryRequest{Path: dir, Test: "x", Nonce: "n"}); err != nil || !strings.Contains(res.Error, "a different directory") {
+	if res, err := answer(&apipb.AnswerDirectoryRequest{Path: dir, Test: "x", Nonce: "n"}); err != nil ||
+		!strings.Contains(res.Error, "a different directory") {
 		t.Errorf("a test of a different directory: %v, %v", res, err)
 	}
 }

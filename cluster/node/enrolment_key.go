@@ -22,7 +22,8 @@ func (n *Node) enrollKey() []byte {
 	}
 	key, err := trust.LoadEnrollKey(n.opt.EnrollKeyPath())
 	if err != nil {
-		n.log.Warn("cannot use the shared enrolment key: this server can only be enrolled with the line of `clusterctl node enroll`", zap.Error(err))
+		n.log.Warn("cannot use the shared enrolment key: this server can only be enrolled with the line of `clusterctl node enroll`",
+			zap.Error(err))
 	}
 	return key
 }
@@ -35,7 +36,8 @@ func (m *part) spendEnrollKey() {
 		m.db.View(func(s *pb.State) { up = s.Nodes[m.id.NodeID].GetState() == pb.NodeState_NODE_STATE_UP })
 		if up {
 			if err := durable.Write(m.n.opt.EnrollKeySpentPath(), nil, 0o600); err != nil {
-				m.log.Warn("the shared enrolment key may allow this server to be enrolled again after it leaves the cluster: remove the key from this server", zap.String("key", m.n.opt.EnrollKeyPath()), zap.Error(err))
+				m.log.Warn("the shared enrolment key may allow this server to be enrolled again after it leaves the cluster: "+
+					"remove the key from this server", zap.String("key", m.n.opt.EnrollKeyPath()), zap.Error(err))
 			}
 			return
 		}

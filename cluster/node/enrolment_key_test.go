@@ -40,7 +40,8 @@ func enrol(t *testing.T, n *Node, secret []byte) (token string, err error) {
 		return "", err
 	}
 	res, err := n.enroll.Open(t.Context(), connect.NewRequest(&apipb.OpenRequest{
-		NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce, Proof: trust.Proof(secret, trust.Creator, n.self.Fingerprint(), nonce, ch.Msg.NodeNonce),
+		NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce,
+		Proof: trust.Proof(secret, trust.Creator, n.self.Fingerprint(), nonce, ch.Msg.NodeNonce),
 	}))
 	if err != nil {
 		return "", err

@@ -36,8 +36,14 @@ func (n *Node) Found(ctx context.Context, name string, format uint32) error {
 	}
 	port, _ := n.opt.APIPort()
 	db := cluster.Found(
-		&pb.Cluster{Id: id, Name: name, Sensitivity: n.opt.Profile, CreatedMs: time.Now().UnixMilli(), Format: format, CpuModel: cluster.FirstCPUModel(format), Trust: cluster.FirstTrust(format, authority.Certificate())},
-		&pb.Node{Id: 1, Name: n.opt.Name, Addresses: addrs, ApiPort: uint64(port), KeeperPort: uint64(n.opt.KeeperPort), GossipPort: uint64(n.opt.GossipPort), Facts: n.server.Facts(ctx)},
+		&pb.Cluster{
+			Id: id, Name: name, Sensitivity: n.opt.Profile, CreatedMs: time.Now().UnixMilli(), Format: format,
+			CpuModel: cluster.FirstCPUModel(format), Trust: cluster.FirstTrust(format, authority.Certificate()),
+		},
+		&pb.Node{
+			Id: 1, Name: n.opt.Name, Addresses: addrs, ApiPort: uint64(port), KeeperPort: uint64(n.opt.KeeperPort),
+			GossipPort: uint64(n.opt.GossipPort), Facts: n.server.Facts(ctx),
+		},
 	)
 	snap, err := foundingSnapshot(db, 1)
 	if err != nil {

@@ -31,7 +31,8 @@ func (m *part) reportFacts() {
 		var events []*pb.Command
 		m.db.View(func(s *pb.State) {
 			if n := s.Nodes[m.id.NodeID]; n != nil && err == nil {
-				stale = !proto.Equal(n.Facts, facts) || !slices.EqualFunc(n.Addresses, addrs, func(a, b *pb.NodeAddress) bool { return proto.Equal(a, b) })
+				stale = !proto.Equal(n.Facts, facts) ||
+					!slices.EqualFunc(n.Addresses, addrs, func(a, b *pb.NodeAddress) bool { return proto.Equal(a, b) })
 				events = sanpath.Events(s, n.Id, facts.SanPaths)
 				if e := cluster.AcceleratorEvent(n, facts); e != nil {
 					events = append(events, e)
@@ -39,7 +40,9 @@ func (m *part) reportFacts() {
 			}
 		})
 		if stale {
-			cmd := &pb.Command{Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: m.id.NodeID, Facts: proto.CloneOf(facts), Addresses: addrs}}}
+			cmd := &pb.Command{
+				Kind: &pb.Command_NodeReport{NodeReport: &pb.NodeReport{Node: m.id.NodeID, Facts: proto.CloneOf(facts), Addresses: addrs}},
+			}
 			for _, c := range append([]*pb.Command{cmd}, events...) {
 				if _, err := m.Propose(m.ctx, c); err != nil {
 					m.log.Debug("facts not reported", zap.Error(err))

@@ -270,7 +270,9 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 func (h *hosting) recordHosting(generation uint64) {
 	ctx, cancel := context.WithTimeout(h.m.ctx, 10*replica.ProposeTimeout)
 	defer cancel()
-	cmd := &pb.Command{Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: h.m.id.NodeID, Generation: generation, Voter: h.voter}}}
+	cmd := &pb.Command{
+		Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: h.m.id.NodeID, Generation: generation, Voter: h.voter}},
+	}
 	for ctx.Err() == nil {
 		_, err := h.m.Propose(ctx, cmd)
 		var refused *replica.RefusedError

@@ -21,7 +21,9 @@ type statusKeeper struct {
 	listen string
 }
 
-func (k statusKeeper) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) (*connect.Response[keeperpb.StatusResponse], error) {
+func (k statusKeeper) Status(
+	context.Context, *connect.Request[keeperpb.StatusRequest],
+) (*connect.Response[keeperpb.StatusResponse], error) {
 	return connect.NewResponse(&keeperpb.StatusResponse{Listen: k.listen}), nil
 }
 
@@ -46,7 +48,8 @@ func answerAsNoded(t *testing.T, n *Node, port int) (end func()) {
 func TestClusterIsFoundedWhereNodedCanServe(t *testing.T) {
 	n := startUnjoinedNode(t, t.TempDir())
 	create := func() error {
-		return n.api.CreateCluster(t.Context(), &apipb.CreateRequest{Name: "c", Quorum: "node-majority"}, func(*apipb.Progress) error { return nil })
+		return n.api.CreateCluster(t.Context(), &apipb.CreateRequest{Name: "c", Quorum: "node-majority"},
+			func(*apipb.Progress) error { return nil })
 	}
 	if err := create(); err == nil || !strings.Contains(err.Error(), "noded does not respond") {
 		t.Errorf("without noded: %v", err)

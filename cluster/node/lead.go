@@ -125,7 +125,9 @@ func (m *part) transferLeadership(ctx context.Context, to uint64) {
 }
 
 // runController runs the controller once, and returns Decisions.Again.
-func (m *part) runController(c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup) time.Duration {
+func (m *part) runController(
+	c *cluster.Controller, st consensus.Status, quiet time.Duration, busy *agent.Lanes, wg *sync.WaitGroup,
+) time.Duration {
 	var d cluster.Decisions
 	gossip, load := m.gossipStates(), m.load.snapshot()
 	m.db.Read(func(db *cluster.Database) {
@@ -134,7 +136,8 @@ func (m *part) runController(c *cluster.Controller, st consensus.Status, quiet t
 			return
 		}
 		d = c.Step(cluster.Input{
-			Now: time.Now(), WallMS: time.Now().UnixMilli(), Self: m.id.NodeID, State: s, Holdings: db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince, Leader: st.ID,
+			Now: time.Now(), WallMS: time.Now().UnixMilli(), Self: m.id.NodeID, State: s, Holdings: db.Holdings(), Term: st.Term,
+			LeaderSince: st.LeaderSince, Leader: st.ID,
 			Quiet: quiet, Heard: m.leases.heard(st.Term, slices.Collect(maps.Keys(s.Nodes))),
 			Gossip: gossipByNode(s, gossip), Conf: quorum.Configuration{Voters: st.Voters, Learners: st.Learners, Outgoing: st.Outgoing},
 			CaughtUp: caughtUp(st), Changing: st.Changing, Load: load, Zones: backupjob.Zone,

@@ -104,7 +104,9 @@ func (l *leases) heard(term uint64, nodes []uint64) map[uint64]cluster.Heard {
 type nodeLeases struct{ n *Node }
 
 // Renew implements keeperpbconnect.LeaseServiceHandler.
-func (l nodeLeases) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewRequest]) (*connect.Response[keeperpb.RenewResponse], error) {
+func (l nodeLeases) Renew(
+	ctx context.Context, r *connect.Request[keeperpb.RenewRequest],
+) (*connect.Response[keeperpb.RenewResponse], error) {
 	m := l.n.current()
 	if m == nil {
 		return nil, api.ErrUnjoined

@@ -22,7 +22,9 @@ func TestLeasesAndControllerDoNotDeadlock(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &part{db: replica.New(), defaultProfile: profile, transport: consensus.NewTransport(consensus.TransportOptions{Self: 1, Log: zap.NewNop()})}
+	m := &part{
+		db: replica.New(), defaultProfile: profile, transport: consensus.NewTransport(consensus.TransportOptions{Self: 1, Log: zap.NewNop()}),
+	}
 	defer m.transport.Close()
 	m.leases = newLeases(m)
 	founded, err := cluster.Found(&pb.Cluster{Id: "c", Name: "c"}, &pb.Node{Id: 1, Name: "s1"}).Snapshot()

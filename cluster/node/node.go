@@ -99,7 +99,10 @@ func (n *Node) Start() (err error) {
 	if err != nil {
 		return err
 	}
-	if n.san, err = san.Open(san.Options{StateDir: n.opt.StateDir, EtcDir: n.opt.EtcDir, InitiatorName: initiator, Holds: volume.Foreign, Kernel: n.opt.KernelLUNs, Used: n.usesDisk, Log: n.log.Named("san")}); err != nil {
+	if n.san, err = san.Open(san.Options{
+		StateDir: n.opt.StateDir, EtcDir: n.opt.EtcDir, InitiatorName: initiator, Holds: volume.Foreign, Kernel: n.opt.KernelLUNs,
+		Used: n.usesDisk, Log: n.log.Named("san"),
+	}); err != nil {
 		return err
 	}
 	n.cleanup = append(n.cleanup, func() { n.san.Close() })
@@ -120,7 +123,9 @@ func (n *Node) Start() (err error) {
 	})
 	n.server.Replace = n.replace
 	n.api = api.New(api.Config{Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}})
-	if n.console, err = console.New(console.Config{Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console")}); err != nil {
+	if n.console, err = console.New(console.Config{
+		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"),
+	}); err != nil {
 		return err
 	}
 	n.api.Console = n.console

@@ -134,7 +134,8 @@ func (n *Node) startMembership(id *trust.Identity, fresh *bool) error {
 func (m *part) start(fresh bool) error {
 	opt := m.n.opt
 	if _, err := os.Stat(opt.LogPath()); err != nil {
-		return fmt.Errorf("the log %s is missing, and with it this node's votes and committed entries: evict the node from another node (`clusterctl node evict`), delete %s, start clusterd and add the node again: %w", opt.LogPath(), opt.IdentityDir(), err)
+		return fmt.Errorf("the log %s is missing, and with it this node's votes and committed entries: evict the node from another node "+
+			"(`clusterctl node evict`), delete %s, start clusterd and add the node again: %w", opt.LogPath(), opt.IdentityDir(), err)
 	}
 	var err error
 	if m.logFile, err = file.Open(opt.LogPath(), 0); err != nil {
@@ -159,7 +160,9 @@ func (m *part) start(fresh bool) error {
 		return err
 	}
 	m.leases = newLeases(m)
-	if m.agent, err = agent.New(m.ctx, agent.Config{Cluster: m, Server: m.n.server, ID: m.id, DB: m.db, Profile: m.defaultProfile, Log: m.log, Moved: m.n.metrics.Moved}); err != nil {
+	if m.agent, err = agent.New(m.ctx, agent.Config{
+		Cluster: m, Server: m.n.server, ID: m.id, DB: m.db, Profile: m.defaultProfile, Log: m.log, Moved: m.n.metrics.Moved,
+	}); err != nil {
 		return err
 	}
 	m.admin = &member.Member{Cluster: m, Agent: m.agent, Incarnation: m.incarnation, Raft: m.raft, Witness: m.hosting, Local: m.n.api}
@@ -244,7 +247,8 @@ func (m *part) watchReplica() {
 			m.log.Error("this node can no longer take part in its cluster; its VMs continue to run", zap.Error(err))
 			go m.n.detach(m, fmt.Errorf("this node cannot take part in its cluster until it is upgraded: %w", err))
 		case err != nil:
-			m.log.Error("cannot write the log: this node does not take part in the cluster until it can", zap.String("log", m.n.opt.LogPath()), zap.Error(err))
+			m.log.Error("cannot write the log: this node does not take part in the cluster until it can", zap.String("log", m.n.opt.LogPath()),
+				zap.Error(err))
 			go m.n.restartMembership(m, m.n.logFault(err))
 		}
 	}

@@ -29,7 +29,8 @@ func TestFailedPathsAreReportedOnlyForLiveNodes(t *testing.T) {
 	now := time.Now()
 	p, _ := cluster.ProfileNamed("normal")
 	look := func(a, b time.Duration) []*pb.Unreached {
-		return failedPaths(db.State(), s1, map[uint64]map[string]time.Time{2: {"192.168.100.12:7400": now.Add(-a), "192.168.101.12:7400": now.Add(-b)}}, now, p)
+		return failedPaths(db.State(), s1,
+			map[uint64]map[string]time.Time{2: {"192.168.100.12:7400": now.Add(-a), "192.168.101.12:7400": now.Add(-b)}}, now, p)
 	}
 	if got := look(0, 0); len(got) != 0 {
 		t.Fatalf("lost paths on a healthy node = %v, want none", got)

@@ -21,14 +21,27 @@ func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 	m := n.current()
 	for _, cmd := range []*pb.Command{
 		{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "shop", Type: cluster.TypeRole, Owner: 1}}}},
-		{Kind: &pb.Command_ResourceSet{ResourceSet: &pb.ResourceSet{Group: "shop", Add: true, Resource: &pb.Resource{Name: "web", Type: resources.TypeService, Settings: map[string]string{"start": "true"}}}}},
-		{Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: 1, Switch: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "192.0.2.1"}}}}},
+		{
+			Kind: &pb.Command_ResourceSet{
+				ResourceSet: &pb.ResourceSet{
+					Group: "shop", Add: true, Resource: &pb.Resource{
+						Name: "web", Type: resources.TypeService, Settings: map[string]string{"start": "true"},
+					},
+				},
+			},
+		},
+		{
+			Kind: &pb.Command_PowerSet{
+				PowerSet: &pb.PowerSet{Node: 1, Switch: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "192.0.2.1"}}},
+			},
+		},
 	} {
 		if _, err := m.Propose(t.Context(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
-	admin, root := apipbconnect.NewClusterServiceClient(asAdministrator(t, n), "https://s1"), apipbconnect.NewClusterServiceClient(asRoot(t, n), "http://s1")
+	admin, root := apipbconnect.NewClusterServiceClient(asAdministrator(t, n), "https://s1"),
+		apipbconnect.NewClusterServiceClient(asRoot(t, n), "http://s1")
 	resource := func(c apipbconnect.ClusterServiceClient, r *apipb.ResourceSetRequest) error {
 		r.Group = "shop"
 		_, err := c.ResourceSet(t.Context(), connect.NewRequest(r))
@@ -45,17 +58,41 @@ func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 		err  error
 		says string
 	}{
-		"a command":                       {resource(admin, add("service", map[string]string{"start": "true"})), "`clusterctl resource add` there"},
-		"a unit":                          {resource(admin, add("service", map[string]string{"unit": "quorate-test.service"})), "`clusterctl resource add` there"},
-		"a command, typed so":             {resource(admin, add("SERVICE", map[string]string{"start": "true"})), "`clusterctl resource add` there"},
-		"an agent":                        {resource(admin, add("ocf", map[string]string{"agent": "heartbeat:anything", "cmdline_options": "x"})), "`clusterctl resource add` there"},
-		"files at any place":              {resource(admin, add("disk", map[string]string{"lun": "Cluster Disk 1", "mount": "/root/quorate-test"})), "as root on a node"},
-		"any directory for others":        {resource(admin, add("share", map[string]string{"path": "/srv/quorate-test", "clients": "*", "options": "rw,no_root_squash"})), "as root on a node"},
-		"a type that does not exist yet":  {resource(admin, add("later", nil)), "`clusterctl resource add` there"},
-		"a check of a service":            {resource(admin, &apipb.ResourceSetRequest{Name: "web", Settings: map[string]string{"check": "true"}}), "`clusterctl resource set` there"},
-		"the same by its type":            {resource(admin, &apipb.ResourceSetRequest{Name: "web", Type: "service", Settings: map[string]string{"check": "true"}}), "`clusterctl resource set` there"},
-		"another fence agent":             {fence(admin, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_virsh"}), "`clusterctl fence set` there"},
-		"another option of a fence agent": {fence(admin, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_ipmilan", Options: map[string]string{"ipmitool_path": "/srv/quorate-test"}}), "`clusterctl fence set` there"},
+		"a command": {
+			resource(admin, add("service", map[string]string{"start": "true"})), "`clusterctl resource add` there",
+		},
+		"a unit": {
+			resource(admin, add("service", map[string]string{"unit": "quorate-test.service"})), "`clusterctl resource add` there",
+		},
+		"a command, typed so": {
+			resource(admin, add("SERVICE", map[string]string{"start": "true"})), "`clusterctl resource add` there",
+		},
+		"an agent": {
+			resource(admin, add("ocf", map[string]string{"agent": "heartbeat:anything", "cmdline_options": "x"})), "`clusterctl resource add` there",
+		},
+		"files at any place": {
+			resource(admin, add("disk", map[string]string{"lun": "Cluster Disk 1", "mount": "/root/quorate-test"})), "as root on a node",
+		},
+		"any directory for others": {
+			resource(admin, add("share", map[string]string{"path": "/srv/quorate-test", "clients": "*", "options": "rw,no_root_squash"})),
+			"as root on a node",
+		},
+		"a type that does not exist yet": {resource(admin, add("later", nil)), "`clusterctl resource add` there"},
+		"a check of a service": {
+			resource(admin, &apipb.ResourceSetRequest{Name: "web", Settings: map[string]string{"check": "true"}}), "`clusterctl resource set` there",
+		},
+		"the same by its type": {
+			resource(admin, &apipb.ResourceSetRequest{Name: "web", Type: "service", Settings: map[string]string{"check": "true"}}),
+			"`clusterctl resource set` there",
+		},
+		"another fence agent": {
+			fence(admin, &apipb.FenceSetRequest{Node: "s1", Agent: "fence_virsh"}), "`clusterctl fence set` there",
+		},
+		"another option of a fence agent": {
+			fence(admin, &apipb.FenceSetRequest{
+				Node: "s1", Agent: "fence_ipmilan", Options: map[string]string{"ipmitool_path": "/srv/quorate-test"},
+			}), "`clusterctl fence set` there",
+		},
 	} {
 		if connect.CodeOf(c.err) != connect.CodePermissionDenied || !strings.Contains(c.err.Error(), c.says) {
 			t.Errorf("%s: %v; want a refusal that says %q", name, c.err, c.says)

@@ -78,7 +78,8 @@ func (m *part) explainWaitError(err error) error {
 type noLeaderError struct{}
 
 func (noLeaderError) Error() string {
-	return fmt.Sprintf("no response from the cluster within %v: there is no leader at the moment, or it is overloaded; retry", replica.ProposeTimeout)
+	return fmt.Sprintf("no response from the cluster within %v: there is no leader at the moment, or it is overloaded; retry",
+		replica.ProposeTimeout)
 }
 
 func (noLeaderError) Unwrap() error { return context.DeadlineExceeded }

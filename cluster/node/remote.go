@@ -54,5 +54,7 @@ func (m *part) RemoteTo(id uint64) (*peer.Node, func(), error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	return &peer.Node{NodeServiceClient: apipbconnect.NewNodeServiceClient(hc, url), Name: strings.TrimPrefix(url, "https://")}, hc.CloseIdleConnections, nil
+	return &peer.Node{
+		NodeServiceClient: apipbconnect.NewNodeServiceClient(hc, url), Name: strings.TrimPrefix(url, "https://"),
+	}, hc.CloseIdleConnections, nil
 }

@@ -117,7 +117,8 @@ func (n *Node) leaveCluster(m *part) {
 		n.log.Error("the node was removed from its cluster, but its state cannot be archived", zap.Error(err))
 		return
 	}
-	n.log.Warn("this node was removed from its cluster, and is now unjoined", zap.String("cluster", m.id.ClusterID), zap.Uint64("node", m.id.NodeID))
+	n.log.Warn("this node was removed from its cluster, and is now unjoined", zap.String("cluster", m.id.ClusterID),
+		zap.Uint64("node", m.id.NodeID))
 }
 
 // restartMembership restarts a membership from the state on disk, and retries until it succeeds.

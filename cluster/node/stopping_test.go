@@ -20,13 +20,21 @@ func TestStopAsksBeforePowerOff(t *testing.T) {
 	}
 	m := n.current()
 	state := func(to pb.GroupState, ending pb.Ending) *pb.Command {
-		return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: "web", Status: &pb.GroupStatus{State: to, Node: 1, Epoch: 1, Ending: ending}}}}
+		return &pb.Command{
+			Kind: &pb.Command_GroupReport{
+				GroupReport: &pb.GroupReport{Name: "web", Status: &pb.GroupStatus{State: to, Node: 1, Epoch: 1, Ending: ending}},
+			},
+		}
 	}
 	for _, cmd := range []*pb.Command{
 		{Kind: &pb.Command_DiskAdd{DiskAdd: &pb.DiskAdd{Disk: &pb.Disk{Id: "v", Size: 1 << 30}}}},
 		{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}},
 		{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v", Coordinator: 1}}},
-		{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "web", Type: "vm", Volume: "Volume1", Folder: "web", Owner: 1}}}},
+		{
+			Kind: &pb.Command_GroupAdd{
+				GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "web", Type: "vm", Volume: "Volume1", Folder: "web", Owner: 1}},
+			},
+		},
 		state(pb.GroupState_GROUP_STATE_ONLINE, 0),
 	} {
 		if _, err := m.Propose(t.Context(), cmd); err != nil {

@@ -56,7 +56,8 @@ func signingNode(t testing.TB) (*part, *trust.Authority) {
 	m := &part{id: id, log: zap.NewNop(), db: replica.New()}
 	m.admin = &member.Member{Cluster: m, Agent: &agent.Agent{Config: agent.Config{ID: id, DB: m.db, Log: m.log}}}
 	m.admin.Keys = keys.NewFollower(m.admin, func() bool { return false })
-	db := cluster.Found(&pb.Cluster{Id: "c1", Format: cluster.Format, Trust: cluster.FirstTrust(cluster.Format, a.Certificate())}, &pb.Node{Id: 1, Name: "s1"})
+	db := cluster.Found(&pb.Cluster{Id: "c1", Format: cluster.Format, Trust: cluster.FirstTrust(cluster.Format, a.Certificate())},
+		&pb.Node{Id: 1, Name: "s1"})
 	snap, err := db.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -200,7 +201,9 @@ func TestWhatWaitsForCertificatesAndKeys(t *testing.T) {
 		t.Errorf("where nothing is to be waited for: %v", err)
 	}
 	nodes[1].Facts.Trust.Signs, nodes[3].Facts.Trust.Has = 2, 1
-	for what, err := range map[string]error{"node s3 has no certificate": m.admin.CertificatesCount(over), "only node s1 has the key": m.admin.KeyStays(over, 1)} {
+	for what, err := range map[string]error{
+		"node s3 has no certificate": m.admin.CertificatesCount(over), "only node s1 has the key": m.admin.KeyStays(over, 1),
+	} {
 		if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), what) {
 			t.Errorf("want %q: %v", what, err)
 		}

@@ -53,7 +53,9 @@ func writeDatedAccessFile(t *testing.T, n *Node, name string, from, until time.T
 	check(err)
 	hash := sha256.Sum256(der)
 	_, err = m.Propose(t.Context(), &pb.Command{Kind: &pb.Command_AdministratorAdd{AdministratorAdd: &pb.AdministratorAdd{
-		Administrator: &pb.Administrator{User: name, Certificate: hash[:], Authority: 1, UntilMs: until.UnixMilli(), Role: pb.UserRole_USER_ROLE_OPERATOR},
+		Administrator: &pb.Administrator{
+			User: name, Certificate: hash[:], Authority: 1, UntilMs: until.UnixMilli(), Role: pb.UserRole_USER_ROLE_OPERATOR,
+		},
 	}}})
 	check(err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
@@ -112,14 +114,16 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 			t.Errorf("adding the note %q = %v, want success", text, err)
 		}
 	}
-	if _, err := renewed.Cluster.NetworkSet(t.Context(), connect.NewRequest(&apipb.NetworkSetRequest{})); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "only for users with the role admin") {
+	if _, err := renewed.Cluster.NetworkSet(t.Context(), connect.NewRequest(&apipb.NetworkSetRequest{})); connect.CodeOf(
+		err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "only for users with the role admin") {
 		t.Errorf("an operator changes networks: %v", err)
 	}
 	csr, _, err := trust.NewRequest()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := renewed.Cluster.UserRenew(t.Context(), connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
+	if _, err := renewed.Cluster.UserRenew(t.Context(),
+		connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("a new certificate is renewed: %v", err)
 	}
 	stream, err := renewed.Cluster.Events(t.Context(), connect.NewRequest(&apipb.EventsRequest{Follow: true}))
@@ -137,7 +141,8 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 		for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // the connection is just being closed
 			err = note(t, c, text)
 		}
-		if connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "was revoked: get another with `clusterctl user add`") {
+		if connect.CodeOf(err) != connect.CodePermissionDenied ||
+			!strings.Contains(err.Error(), "was revoked: get another with `clusterctl user add`") {
 			t.Errorf("revoked, %s: %v", text, err)
 		}
 	}
@@ -155,7 +160,8 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 		file, _ := writeDatedAccessFile(t, n, "otto", now.Add(-300*24*time.Hour), until)
 		c := using(t, file)
 		for range 2 {
-			if err := note(t, c, "x"); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "expired on "+until.UTC().Format(time.DateOnly)+": get another with `clusterctl user add`") {
+			if err := note(t, c, "x"); connect.CodeOf(err) != connect.CodePermissionDenied ||
+				!strings.Contains(err.Error(), "expired on "+until.UTC().Format(time.DateOnly)+": get another with `clusterctl user add`") {
 				t.Errorf("%s: request = %v, want PermissionDenied with the expiry date and the remedy", name, err)
 			}
 		}
@@ -163,7 +169,8 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := c.Cluster.UserRenew(t.Context(), connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodePermissionDenied {
+		if _, err := c.Cluster.UserRenew(t.Context(),
+			connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodePermissionDenied {
 			t.Errorf("%s: it is renewed: %v", name, err)
 		}
 	}

@@ -227,7 +227,8 @@ func (m *part) Locate(ctx context.Context, id uint64, name, address string) erro
 	defer cancel()
 	c, err := m.Dial(ctx, id, full, peer.ALPNRaft)
 	if err != nil {
-		return connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s does not answer at %s: check that it is on, and that clusterd runs there: %w", name, full, err))
+		return connect.NewError(connect.CodeUnavailable,
+			fmt.Errorf("%s does not answer at %s: check that it is on, and that clusterd runs there: %w", name, full, err))
 	}
 	m.whereabouts.set(id, toldBy, full)
 	return c.Close()

@@ -21,7 +21,9 @@ import (
 // the SAN network.
 func TestEveryAddressOfANameIsTried(t *testing.T) {
 	san := &pb.Network{Subnet: "10.0.0.0/24", Role: pb.NetworkRole_NETWORK_ROLE_NONE}
-	s := &pb.State{Networks: map[string]*pb.Network{san.Subnet: san, "10.0.1.0/24": {Subnet: "10.0.1.0/24", Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER}}}
+	s := &pb.State{
+		Networks: map[string]*pb.Network{san.Subnet: san, "10.0.1.0/24": {Subnet: "10.0.1.0/24", Role: pb.NetworkRole_NETWORK_ROLE_CLUSTER}},
+	}
 	var w whereabouts
 	w.set(2, resolved, "10.0.0.12", "10.0.1.12", "fd00::12")
 	w.set(2, cameFrom, "10.0.1.12")

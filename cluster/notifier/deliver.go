@@ -56,9 +56,11 @@ func email(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 		options = append(options, mail.WithSSL())
 	}
 	if to.User != "" {
-		options = append(options, mail.WithTLSPolicy(mail.TLSMandatory), mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover), mail.WithUsername(to.User), mail.WithPassword(t.Secret))
+		options = append(options, mail.WithTLSPolicy(mail.TLSMandatory), mail.WithSMTPAuth(mail.SMTPAuthAutoDiscover),
+			mail.WithUsername(to.User), mail.WithPassword(t.Secret))
 	} else {
-		options = append(options, mail.WithTLSPolicy(mail.TLSOpportunistic), mail.WithTLSConfig(&tls.Config{ServerName: to.Host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}))
+		options = append(options, mail.WithTLSPolicy(mail.TLSOpportunistic),
+			mail.WithTLSConfig(&tls.Config{ServerName: to.Host, MinVersion: tls.VersionTLS12, InsecureSkipVerify: true}))
 	}
 	c, err := mail.NewClient(to.Host, options...)
 	if err != nil {

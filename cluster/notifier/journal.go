@@ -70,5 +70,6 @@ func write(log *zap.Logger, e *pb.Event) {
 	case cluster.Error:
 		as = log.Error
 	}
-	as(notify.Line(e.Text), zap.Uint64("event", e.Id), zap.String("kind", e.Kind), zap.String("subject", e.Subject), zap.Time("at", time.UnixMilli(e.AtMs)))
+	as(notify.Line(e.Text), zap.Uint64("event", e.Id), zap.String("kind", e.Kind), zap.String("subject", e.Subject),
+		zap.Time("at", time.UnixMilli(e.AtMs)))
 }

@@ -142,7 +142,8 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 		pause = n.Retry
 	}
 	pause = min(pause<<min(failures-1, 10), maxRetry)
-	n.Log.Warn("a notification was not delivered", zap.String("target", t.Name), zap.Int("attempt", failures), zap.Duration("next", pause), zap.Error(err))
+	n.Log.Warn("a notification was not delivered", zap.String("target", t.Name), zap.Int("attempt", failures), zap.Duration("next", pause),
+		zap.Error(err))
 	if failures >= reportAfterFailures {
 		if p := notify.Failing(t, err.Error()); p != nil {
 			n.record(ctx, t, p)
@@ -155,7 +156,9 @@ func (n *Notifier) failed(ctx context.Context, t *pb.NotifyTarget, failures int,
 // another leader has recorded progress.
 func (n *Notifier) record(ctx context.Context, t *pb.NotifyTarget, p *pb.NotifyProgress) {
 	for ctx.Err() == nil {
-		_, err := n.Propose(ctx, &pb.Command{Kind: &pb.Command_NotifyAdvance{NotifyAdvance: &pb.NotifyAdvance{Name: t.Name, Id: t.Id, Progress: p}}})
+		_, err := n.Propose(ctx, &pb.Command{
+			Kind: &pb.Command_NotifyAdvance{NotifyAdvance: &pb.NotifyAdvance{Name: t.Name, Id: t.Id, Progress: p}},
+		})
 		var refused *replica.RefusedError
 		if err == nil || errors.As(err, &refused) {
 			return

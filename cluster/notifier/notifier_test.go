@@ -171,7 +171,8 @@ func TestMail(t *testing.T) {
 			if err != nil || !strings.HasPrefix(subject, "[prod] warning: сервер s1") || !strings.Contains(subject, "пропал") {
 				t.Errorf("subject %q, %v", subject, err)
 			}
-			if m.Header.Get("Bcc") != "" || m.Header.Get("To") != "<ops@example.com>, <b@example.com>" || m.Header.Get("From") != "<quorate@example.com>" || !strings.HasSuffix(m.Header.Get("Message-Id"), "@quorate.invalid>") {
+			if m.Header.Get("Bcc") != "" || m.Header.Get("To") != "<ops@example.com>, <b@example.com>" ||
+				m.Header.Get("From") != "<quorate@example.com>" || !strings.HasSuffix(m.Header.Get("Message-Id"), "@quorate.invalid>") {
 				t.Errorf("mail headers = %v, want the configured From and To, a Message-Id and no Bcc", m.Header)
 			}
 		})

@@ -181,7 +181,8 @@ func kinds(patterns []string) (out []string, err error) {
 // credential.
 func Info(s *pb.State, t *pb.NotifyTarget) *apipb.NotifyInfo {
 	out := &apipb.NotifyInfo{
-		Name: t.Name, Secret: t.Secret != "", Severity: t.Severity, Kinds: t.Kinds, Failing: t.Progress.GetFailing(), Waiting: uint32(notify.Waiting(s, t)),
+		Name: t.Name, Secret: t.Secret != "", Severity: t.Severity, Kinds: t.Kinds, Failing: t.Progress.GetFailing(),
+		Waiting: uint32(notify.Waiting(s, t)),
 	}
 	if m := t.Mail; m != nil {
 		scheme := "smtp://"

@@ -13,9 +13,11 @@ func messageOf(s *pb.State, t *pb.NotifyTarget) *notify.Message { return notify.
 
 func TestMailServersAsPeopleWriteThem(t *testing.T) {
 	for text, want := range map[string]string{
-		"mail.example.com": "smtp://mail.example.com:25", " SMTPS://mail.example.com/ ": "smtps://mail.example.com:465", "mail:465": "smtps://mail:465",
-		"smtp://mail:2525": "smtp://mail:2525", "10.0.0.1": "smtp://10.0.0.1:25", "[fd00::1]:587": "smtp://[fd00::1]:587", "fd00::1": "smtp://[fd00::1]:25",
-		"": "", "http://mail": "", "u@mail": "", "mail:port": "", "mail:70000": "", "a b": "", "mail:0": "",
+		"mail.example.com": "smtp://mail.example.com:25", " SMTPS://mail.example.com/ ": "smtps://mail.example.com:465",
+		"mail:465":         "smtps://mail:465",
+		"smtp://mail:2525": "smtp://mail:2525", "10.0.0.1": "smtp://10.0.0.1:25", "[fd00::1]:587": "smtp://[fd00::1]:587",
+		"fd00::1": "smtp://[fd00::1]:25",
+		"":        "", "http://mail": "", "u@mail": "", "mail:port": "", "mail:70000": "", "a b": "", "mail:0": "",
 	} {
 		target, err := NewTarget(&apipb.NotifyAddRequest{Name: "x", Mail: []string{"a@example.com"}, Server: text})
 		if err != nil {

@@ -30,7 +30,9 @@ type Message struct {
 const maxSubject = 150
 
 func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, missed uint64) *Message {
-	m := &Message{ID: idOf(s, t, e, repeats), Event: e, Repeats: repeats, Cluster: &pb.Cluster{Id: s.GetCluster().GetId(), Name: s.GetCluster().GetName()}}
+	m := &Message{
+		ID: idOf(s, t, e, repeats), Event: e, Repeats: repeats, Cluster: &pb.Cluster{Id: s.GetCluster().GetId(), Name: s.GetCluster().GetName()},
+	}
 	text := Line(e.Text)
 	if repeats > 0 {
 		text = fmt.Sprintf("%d more times: %s", repeats, text)
@@ -51,7 +53,8 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 		fmt.Fprintf(&b, "\nThis happened %d more times since the last message about it. The text and the time are of the latest.\n", repeats)
 	}
 	if missed > 0 {
-		fmt.Fprintf(&b, "\nUp to %d earlier events were not sent: the database no longer has them. They are in the journal of each node.\n", missed)
+		fmt.Fprintf(&b, "\nUp to %d earlier events were not sent: the database no longer has them. They are in the journal of each node.\n",
+			missed)
 	}
 	if e.Id != 0 {
 		fmt.Fprintf(&b, "\nSee `clusterctl events --after %d` on any node.\n", e.Id-1)
@@ -63,14 +66,16 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 // idOf returns a message ID. It includes the event's time, because event IDs can be reused after quorum was
 // forced.
 func idOf(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32) string {
-	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s\x00%d\x00%d\x00%s\x00%d", s.GetCluster().GetId(), t.Id, t.Name, e.Id, e.AtMs, e.Subject, repeats))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s\x00%d\x00%s\x00%d\x00%d\x00%s\x00%d",
+		s.GetCluster().GetId(), t.Id, t.Name, e.Id, e.AtMs, e.Subject, repeats))
 	return fmt.Sprintf("event-%d.%s@quorate.invalid", e.Id, hex.EncodeToString(sum[:16]))
 }
 
 // Test is a message by which a target is tested from a node.
 func Test(s *pb.State, t *pb.NotifyTarget, node string, now int64) *Message {
 	return newMessage(s, t, &pb.Event{
-		AtMs: now, Level: Levels[0], Kind: "notify-test", Subject: node, Text: fmt.Sprintf("this is a test from node %s: notifications reach %s", node, t.Name),
+		AtMs: now, Level: Levels[0], Kind: "notify-test", Subject: node, Text: fmt.Sprintf("this is a test from node %s: notifications reach %s",
+			node, t.Name),
 	}, 0, 0)
 }
 

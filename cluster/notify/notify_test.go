@@ -22,7 +22,10 @@ func state(t *pb.NotifyTarget, events ...*pb.Event) *pb.State {
 	for i, e := range events {
 		e.Id = uint64(i + 1)
 	}
-	return &pb.State{Cluster: &pb.Cluster{Id: "c1", Name: "prod"}, Events: events, NextEvent: uint64(len(events)), Notify: map[string]*pb.NotifyTarget{t.Name: t}}
+	return &pb.State{
+		Cluster: &pb.Cluster{Id: "c1", Name: "prod"}, Events: events, NextEvent: uint64(len(events)),
+		Notify: map[string]*pb.NotifyTarget{t.Name: t},
+	}
 }
 
 func TestWhichEventsATargetGets(t *testing.T) {
@@ -58,7 +61,9 @@ func TestRepeatedEventsAreCounted(t *testing.T) {
 	to := target(cluster.Warning)
 	var events []*pb.Event
 	for i := range 5 {
-		events = append(events, &pb.Event{AtMs: int64(1000 * i), Level: cluster.Warning, Kind: "group-state", Subject: "web", Text: fmt.Sprintf("web failed, number %d", i)})
+		events = append(events, &pb.Event{
+			AtMs: int64(1000 * i), Level: cluster.Warning, Kind: "group-state", Subject: "web", Text: fmt.Sprintf("web failed, number %d", i),
+		})
 	}
 	s := state(to, events...)
 	step := Next(s, to, 5000)
@@ -97,7 +102,8 @@ func TestLostEventsAreReported(t *testing.T) {
 // TestSubjectIsOneLine checks that user input cannot inject headers or terminal control sequences.
 func TestSubjectIsOneLine(t *testing.T) {
 	to := target(cluster.Info)
-	m := Next(state(to, &pb.Event{Level: cluster.Info, Kind: "note", Text: "a\r\nBcc: x@example.com\r\n\x1b[2J" + strings.Repeat("ы", 500)}), to, 0).Message
+	m := Next(state(to, &pb.Event{Level: cluster.Info, Kind: "note", Text: "a\r\nBcc: x@example.com\r\n\x1b[2J" + strings.Repeat("ы", 500)}),
+		to, 0).Message
 	if strings.ContainsAny(m.Subject+m.ID, "\r\n\x1b") || strings.Contains(m.Body, "\x1b") || len([]rune(m.Subject)) > maxSubject {
 		t.Errorf("subject = %q, want at most %d characters and no control characters in the message", m.Subject, maxSubject)
 	}
@@ -142,7 +148,10 @@ func TestEveryEventArrivesWhateverCrashes(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 40).Draw(r, "events") {
 			now += int64(rapid.IntRange(0, int(Window.Milliseconds())).Draw(r, "pause"))
-			e := &pb.Event{Id: s.NextEvent + 1, AtMs: now, Level: rapid.SampledFrom(Levels).Draw(r, "level"), Kind: rapid.SampledFrom([]string{"node-down", "group-state"}).Draw(r, "kind"), Subject: "x"}
+			e := &pb.Event{
+				Id: s.NextEvent + 1, AtMs: now, Level: rapid.SampledFrom(Levels).Draw(r, "level"),
+				Kind: rapid.SampledFrom([]string{"node-down", "group-state"}).Draw(r, "kind"), Subject: "x",
+			}
 			s.NextEvent++
 			s.Events = append(s.Events, e)
 			if Wants(to, e) {

@@ -128,7 +128,9 @@ func (o Node) Validate() error {
 	if err := cluster.CheckName("node", o.Name); err != nil {
 		errs = append(errs, err)
 	}
-	for name, dir := range map[string]string{"state": o.StateDir, "run": o.RunDir, "etc": o.EtcDir, "storage": o.StorageDir, "backups": o.BackupDir} {
+	for name, dir := range map[string]string{
+		"state": o.StateDir, "run": o.RunDir, "etc": o.EtcDir, "storage": o.StorageDir, "backups": o.BackupDir,
+	} {
 		if !filepath.IsAbs(dir) {
 			errs = append(errs, fmt.Errorf("%s: %q is not an absolute path", name, dir))
 		}

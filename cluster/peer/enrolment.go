@@ -75,7 +75,9 @@ func (e *Enrolment) Line(name, address string) (string, error) {
 }
 
 // Challenge implements the service.
-func (e *Enrolment) Challenge(_ context.Context, r *connect.Request[apipb.ChallengeRequest]) (*connect.Response[apipb.ChallengeResponse], error) {
+func (e *Enrolment) Challenge(
+	_ context.Context, r *connect.Request[apipb.ChallengeRequest],
+) (*connect.Response[apipb.ChallengeResponse], error) {
 	if len(r.Msg.CreatorNonce) != trust.SecretSize {
 		return nil, rpcerr.Invalidf("the creator's nonce has %d bytes, want %d", len(r.Msg.CreatorNonce), trust.SecretSize)
 	}
@@ -114,14 +116,17 @@ func (e *Enrolment) Open(_ context.Context, r *connect.Request[apipb.OpenRequest
 		return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New(e.joined))
 	}
 	if _, ok := e.nonces[string(r.Msg.NodeNonce)]; !ok {
-		return nil, connect.NewError(connect.CodePermissionDenied, errors.New("the challenge is not from this node, or was already used: run the command again"))
+		return nil, connect.NewError(connect.CodePermissionDenied,
+			errors.New("the challenge is not from this node, or was already used: run the command again"))
 	}
 	delete(e.nonces, string(r.Msg.NodeNonce))
 	want := func(secret []byte) bool {
-		return secret != nil && trust.ProofValid(r.Msg.Proof, trust.Proof(secret, trust.Creator, e.self.Fingerprint(), r.Msg.CreatorNonce, r.Msg.NodeNonce))
+		return secret != nil &&
+			trust.ProofValid(r.Msg.Proof, trust.Proof(secret, trust.Creator, e.self.Fingerprint(), r.Msg.CreatorNonce, r.Msg.NodeNonce))
 	}
 	if !want(e.secret) && !want(e.key) {
-		return nil, connect.NewError(connect.CodePermissionDenied, errors.New("the secret is wrong or was already used: get a new line with `clusterctl node enroll` on that node"))
+		return nil, connect.NewError(connect.CodePermissionDenied,
+			errors.New("the secret is wrong or was already used: get a new line with `clusterctl node enroll` on that node"))
 	}
 	b := make([]byte, 32)
 	if _, err := rand.Read(b); err != nil {

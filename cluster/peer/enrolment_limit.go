@@ -42,7 +42,9 @@ func LimitEnrolment(e *Enrolment) *LimitedEnrolment {
 }
 
 // Challenge implements the service.
-func (l *LimitedEnrolment) Challenge(ctx context.Context, r *connect.Request[apipb.ChallengeRequest]) (*connect.Response[apipb.ChallengeResponse], error) {
+func (l *LimitedEnrolment) Challenge(
+	ctx context.Context, r *connect.Request[apipb.ChallengeRequest],
+) (*connect.Response[apipb.ChallengeResponse], error) {
 	from, now := r.Peer().Addr, time.Now()
 	if err := tooMany("challenges", from, l.challenges.Wait(from, now)); err != nil {
 		return nil, err

@@ -85,7 +85,9 @@ func TestChallengeIsUsedOnce(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	req := &apipb.OpenRequest{NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce, Proof: trust.Proof(key, trust.Creator, self.Fingerprint(), nonce, ch.Msg.NodeNonce)}
+	req := &apipb.OpenRequest{
+		NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce, Proof: trust.Proof(key, trust.Creator, self.Fingerprint(), nonce, ch.Msg.NodeNonce),
+	}
 	if _, err := e.Open(t.Context(), connect.NewRequest(req)); err != nil {
 		t.Fatal(err)
 	}

@@ -85,7 +85,8 @@ func Open(ctx context.Context, line trust.Line) (*Node, error) {
 	}
 	want := trust.Proof(line.Secret, trust.NewNode, seen, nonce, ch.Msg.NodeNonce)
 	if !trust.ProofValid(ch.Msg.SecretProof, want) && !trust.ProofValid(ch.Msg.KeyProof, want) {
-		return nil, errors.New("the server does not know the secret of the line, or the shared enrolment key: get a new line with `clusterctl node enroll` there, or copy the same key to both servers. The key is not accepted by a server that was in a cluster before")
+		return nil, errors.New("the server does not know the secret of the line, or the shared enrolment key: get a new line with " +
+			"`clusterctl node enroll` there, or copy the same key to both servers. The key is not accepted by a server that was in a cluster before")
 	}
 	op, err := e.Open(ctx, connect.NewRequest(&apipb.OpenRequest{
 		NodeNonce: ch.Msg.NodeNonce, CreatorNonce: nonce, Proof: trust.Proof(line.Secret, trust.Creator, seen, nonce, ch.Msg.NodeNonce),
@@ -93,7 +94,10 @@ func Open(ctx context.Context, line trust.Line) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Node{Name: line.Name, Addr: line.Address, NodeServiceClient: apipbconnect.NewNodeServiceClient(hc, url, connect.WithInterceptors(bearer(op.Msg.Token)))}, nil
+	return &Node{
+		Name: line.Name, Addr: line.Address,
+		NodeServiceClient: apipbconnect.NewNodeServiceClient(hc, url, connect.WithInterceptors(bearer(op.Msg.Token))),
+	}, nil
 }
 
 // bearer adds a token to each request (RFC 6750).

@@ -71,7 +71,9 @@ func archivedUnder(ctx context.Context, t *pb.BackupTarget, machine string) (ids
 }
 
 // BackupFetch implements the service.
-func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.BackupFetchRequest]) (*connect.Response[apipb.BackupFetchResponse], error) {
+func (h *Handlers) BackupFetch(
+	ctx context.Context, r *connect.Request[apipb.BackupFetchRequest],
+) (*connect.Response[apipb.BackupFetchResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -97,7 +99,8 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 		id = res.Archived[len(res.Archived)-1]
 	}
 	if !slices.Contains(res.Archived, id) {
-		return nil, rpcerr.NotFoundf("%s has no such restore point of %q (the spelling must match exactly): see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
+		return nil, rpcerr.NotFoundf("%s has no such restore point of %q (the spelling must match exactly): "+
+			"see `clusterctl backup fetch --list`", t.Archive.Url, c.Machine)
 	}
 	st, err := open(ctx, m, t)
 	if err != nil {
@@ -107,7 +110,8 @@ func (h *Handlers) BackupFetch(ctx context.Context, r *connect.Request[apipb.Bac
 	if have, err := st.Inventory(ctx, directories[id]); err != nil {
 		return nil, withRPCCode(err)
 	} else if len(have) > 0 {
-		return nil, rpcerr.Refusedf("%s has restore points of %s: add an empty directory as another target with the same --archive, and fetch there", t.Name, c.Machine)
+		return nil, rpcerr.Refusedf("%s has restore points of %s: add an empty directory as another target with the same --archive, "+
+			"and fetch there", t.Name, c.Machine)
 	}
 	if err := st.Fetch(ctx, directories[id], id, backupjob.ArchiveOf(t)); err != nil {
 		return nil, withRPCCode(err)

@@ -101,7 +101,8 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 		return isCopy, nil
 	}
 	if typed := req.Point.GetMachine(); req.NewName == "" && typed != name && point.m.Known(typed) {
-		return false, rpcerr.Refusedf("the restore point %s belongs to the VM that is now named %s, not to the current %s: use that name, or restore with --as NAME",
+		return false, rpcerr.Refusedf("the restore point %s belongs to the VM that is now named %s, not to the current %s: "+
+			"use that name, or restore with --as NAME",
 			point.ID, name, typed)
 	}
 	restored, _, _, err := p.Settings()
@@ -112,7 +113,8 @@ func needsNewIdentity(ctx context.Context, point reading, p vm.FromPoint, name s
 	case present == restored.UUID:
 		return false, nil
 	case present != "" && name == point.Machine:
-		return false, rpcerr.Refusedf("the restore point %s belongs to another VM that was named %s (UUID %s, not %s): restore it with --as NAME, or delete %s first",
+		return false, rpcerr.Refusedf("the restore point %s belongs to another VM that was named %s (UUID %s, not %s): "+
+			"restore it with --as NAME, or delete %s first",
 			point.ID, name, restored.UUID, present, name)
 	}
 	return isCopy, nil

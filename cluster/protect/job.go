@@ -21,7 +21,9 @@ import (
 const progressTimeout = time.Second
 
 // BackupStatus implements the service.
-func (h *Handlers) BackupStatus(ctx context.Context, _ *connect.Request[apipb.BackupStatusRequest]) (*connect.Response[apipb.BackupStatusResponse], error) {
+func (h *Handlers) BackupStatus(
+	ctx context.Context, _ *connect.Request[apipb.BackupStatusRequest],
+) (*connect.Response[apipb.BackupStatusResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -32,7 +34,9 @@ func (h *Handlers) BackupStatus(ctx context.Context, _ *connect.Request[apipb.Ba
 }
 
 // BackupRun implements the service.
-func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.BackupRunRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+func (h *Handlers) BackupRun(
+	ctx context.Context, r *connect.Request[apipb.BackupRunRequest],
+) (*connect.Response[apipb.BackupJobsResponse], error) {
 	if r.Msg.All == (len(r.Msg.Machines) > 0) {
 		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all")
 	}
@@ -62,7 +66,9 @@ func (h *Handlers) BackupRun(ctx context.Context, r *connect.Request[apipb.Backu
 
 // BackupJobs implements the service. Without quorum it responds from the local replica, so that a client can
 // follow a job through an election.
-func (h *Handlers) BackupJobs(ctx context.Context, r *connect.Request[apipb.BackupJobsRequest]) (*connect.Response[apipb.BackupJobsResponse], error) {
+func (h *Handlers) BackupJobs(
+	ctx context.Context, r *connect.Request[apipb.BackupJobsRequest],
+) (*connect.Response[apipb.BackupJobsResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -123,7 +129,9 @@ func progressOf(ctx context.Context, m *member.Member, node uint64) (out []*apip
 }
 
 // BackupProgress implements the service.
-func (h *Handlers) BackupProgress(ctx context.Context, _ *connect.Request[apipb.BackupProgressRequest]) (*connect.Response[apipb.BackupProgressResponse], error) {
+func (h *Handlers) BackupProgress(
+	ctx context.Context, _ *connect.Request[apipb.BackupProgressRequest],
+) (*connect.Response[apipb.BackupProgressResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -132,7 +140,9 @@ func (h *Handlers) BackupProgress(ctx context.Context, _ *connect.Request[apipb.
 }
 
 // BackupCancel implements the service.
-func (h *Handlers) BackupCancel(ctx context.Context, r *connect.Request[apipb.BackupCancelRequest]) (*connect.Response[apipb.BackupCancelResponse], error) {
+func (h *Handlers) BackupCancel(
+	ctx context.Context, r *connect.Request[apipb.BackupCancelRequest],
+) (*connect.Response[apipb.BackupCancelResponse], error) {
 	if r.Msg.All == (r.Msg.Machine != "" || r.Msg.Job != 0) {
 		return nil, rpcerr.Invalidf("name a VM, or use --job or --all")
 	}
@@ -140,7 +150,9 @@ func (h *Handlers) BackupCancel(ctx context.Context, r *connect.Request[apipb.Ba
 	if err != nil {
 		return nil, err
 	}
-	res, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: r.Msg.Machine, Job: r.Msg.Job}}})
+	res, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: r.Msg.Machine, Job: r.Msg.Job}},
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -52,8 +52,9 @@ func millis(t time.Time) int64 {
 
 func (p stored) info() *apipb.BackupPointInfo {
 	out := &apipb.BackupPointInfo{
-		Machine: p.Machine, Id: p.ID, Target: p.target.Name, AtMs: millis(p.Time), Full: !p.Incremental(), Stored: p.Stored(), Consistency: string(p.Consistency),
-		Warning: p.Warning, Schedule: p.Labels[backupjob.LabelSchedule], Encrypted: p.Key != "", HeldUntilMs: millis(p.HoldUntil),
+		Machine: p.Machine, Id: p.ID, Target: p.target.Name, AtMs: millis(p.Time), Full: !p.Incremental(), Stored: p.Stored(),
+		Consistency: string(p.Consistency),
+		Warning:     p.Warning, Schedule: p.Labels[backupjob.LabelSchedule], Encrypted: p.Key != "", HeldUntilMs: millis(p.HoldUntil),
 		VerifiedMs: millis(p.Verified), Damage: p.Damage, Uuid: p.UUID, Directory: p.directory, Namesake: p.namesake,
 	}
 	if p.foreign {
@@ -155,7 +156,9 @@ func pointsForName(m *member.Member, all []stored, machine string) []stored {
 }
 
 // BackupList implements the service.
-func (h *Handlers) BackupList(ctx context.Context, r *connect.Request[apipb.BackupListRequest]) (*connect.Response[apipb.BackupListResponse], error) {
+func (h *Handlers) BackupList(
+	ctx context.Context, r *connect.Request[apipb.BackupListRequest],
+) (*connect.Response[apipb.BackupListResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -207,7 +210,8 @@ func findRestorePoint(ctx context.Context, m *member.Member, c *apipb.BackupChoi
 	points := pointsForName(m, all, c.Machine)
 	switch {
 	case len(faults) > 0 && len(points) > 0:
-		return stored{}, rpcerr.Refusedf("not all restore points of %s can be read (%w): name one in full, from `clusterctl backup list`", c.Machine, errors.Join(faults...))
+		return stored{}, rpcerr.Refusedf("not all restore points of %s can be read (%w): name one in full, from `clusterctl backup list`",
+			c.Machine, errors.Join(faults...))
 	case len(faults) > 0:
 		return stored{}, withRPCCode(errors.Join(faults...))
 	case len(points) == 0:
@@ -221,7 +225,8 @@ func findRestorePoint(ctx context.Context, m *member.Member, c *apipb.BackupChoi
 	case 1:
 		return points[0], nil
 	}
-	return stored{}, rpcerr.Invalidf("%d restore points of %s begin with %q: name one in full, from `clusterctl backup list`", len(points), c.Machine, id)
+	return stored{}, rpcerr.Invalidf("%d restore points of %s begin with %q: name one in full, from `clusterctl backup list`",
+		len(points), c.Machine, id)
 }
 
 // latest returns the last restore point for a name, or an error if the choice is ambiguous.
@@ -230,15 +235,19 @@ func latest(points []stored) (stored, error) {
 	list := "`clusterctl backup list " + shell.Quote(p.Machine) + "`"
 	switch {
 	case p.namesake:
-		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another VM that had its name: name a restore point in full, from %s", p.Machine, list)
+		return stored{}, rpcerr.NotFoundf("there is no backup of %s, only of another VM that had its name: "+
+			"name a restore point in full, from %s", p.Machine, list)
 	case p.foreign && slices.ContainsFunc(points, func(other stored) bool { return !other.foreign && !other.namesake && other.Labels != nil }):
-		return stored{}, rpcerr.Refusedf("another cluster, %s, created the latest restore point of %s: name a restore point in full, from %s", p.Labels[backupjob.LabelCluster], p.Machine, list)
+		return stored{}, rpcerr.Refusedf("another cluster, %s, created the latest restore point of %s: name a restore point in full, from %s",
+			p.Labels[backupjob.LabelCluster], p.Machine, list)
 	}
 	return p, nil
 }
 
 // BackupShow implements the service.
-func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+func (h *Handlers) BackupShow(
+	ctx context.Context, r *connect.Request[apipb.BackupShowRequest],
+) (*connect.Response[apipb.BackupPointInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -251,7 +260,9 @@ func (h *Handlers) BackupShow(ctx context.Context, r *connect.Request[apipb.Back
 }
 
 // BackupRemove implements the service.
-func (h *Handlers) BackupRemove(ctx context.Context, r *connect.Request[apipb.BackupRemoveRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
+func (h *Handlers) BackupRemove(
+	ctx context.Context, r *connect.Request[apipb.BackupRemoveRequest],
+) (*connect.Response[apipb.BackupPointInfo], error) {
 	if strings.TrimSpace(r.Msg.Point.GetPoint()) == "" {
 		return nil, rpcerr.Invalidf("name the restore point to remove, as in MACHINE@POINT: see `clusterctl backup list`")
 	}

@@ -120,5 +120,7 @@ func record(ctx context.Context, m *member.Member, cmd *pb.Command) {
 }
 
 func note(kind, subject, format string, a ...any) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, a...)}}}
+	return &pb.Command{
+		Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Info, Kind: kind, Subject: subject, Text: fmt.Sprintf(format, a...)}},
+	}
 }

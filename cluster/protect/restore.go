@@ -36,7 +36,9 @@ type reading struct {
 	out   *connect.ServerStream[apipb.BackupUpdate]
 }
 
-func (h *Handlers) read(ctx context.Context, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate]) (reading, error) {
+func (h *Handlers) read(
+	ctx context.Context, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate],
+) (reading, error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return reading{}, err
@@ -92,7 +94,9 @@ func (r reading) recordIfDamaged(ctx context.Context, err error) error {
 
 // recordCheck records the result of checking the restore point.
 func (r reading) recordCheck(ctx context.Context, damage string) {
-	record(ctx, r.m, &pb.Command{Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Damage: damage}}})
+	record(ctx, r.m, &pb.Command{
+		Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: r.Machine, Target: r.target.Name, Point: r.ID, Damage: damage}},
+	})
 }
 
 // machine describes the VM that restoring the restore point to a directory would create.
@@ -146,13 +150,18 @@ func CheckReplacement(ctx context.Context, s *pb.State, name, volume string) err
 	case conflict != nil:
 		return rpcerr.Refusedf("%w", conflict)
 	case g.Desire != pb.Desire_DESIRE_STOPPED || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE:
-		return rpcerr.Refusedf("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refusedf("%s is not off: stop it first with `clusterctl vm stop %s`, or restore under another name with --as",
+			g.Name, shell.Quote(g.Name))
 	case g.Saved != nil:
-		return rpcerr.Refusedf("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`", g.Name, shell.Quote(g.Name))
-	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 || cluster.CheckpointsUnsettled(g):
-		return rpcerr.Refusedf("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), or restore under another name with --as", g.Name, shell.Quote(g.Name))
+		return rpcerr.Refusedf("%s is saved, and its memory does not fit other disks: discard it with `clusterctl vm discard-state %s`",
+			g.Name, shell.Quote(g.Name))
+	case len(g.Checkpoints.GetList()) > 0 || g.Checkpoints.GetRequest() != nil || g.Checkpoints.GetWork() != 0 ||
+		cluster.CheckpointsUnsettled(g):
+		return rpcerr.Refusedf("%s has checkpoints, which do not fit other disks: delete them first (see `clusterctl checkpoint list %s`), "+
+			"or restore under another name with --as", g.Name, shell.Quote(g.Name))
 	case g.Volume != volume:
-		return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`", g.Name, g.Volume)
+		return rpcerr.Refusedf("%s is on %s, and is replaced there: leave --to out, and move it afterwards with `clusterctl vm move-storage`",
+			g.Name, g.Volume)
 	}
 	return nil
 }
@@ -175,7 +184,8 @@ func planRestore(ctx context.Context, r reading, req *apipb.BackupRestoreRequest
 	g := s.Groups[to.Name]
 	switch to.Replaces = g != nil || missing == nil; {
 	case (to.Replaces || existingVolume != "") && !req.Replace:
-		return nil, rpcerr.Refusedf("there is already a VM %s: restore beside it with --as NAME, or delete its current disks with --replace", to.Name)
+		return nil, rpcerr.Refusedf("there is already a VM %s: restore beside it with --as NAME, or delete its current disks with --replace",
+			to.Name)
 	case g != nil:
 		if assumesStop(req) { // s is a copy
 			g.Desire, g.Status = pb.Desire_DESIRE_STOPPED, &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Epoch: g.Epoch}
@@ -190,7 +200,9 @@ func planRestore(ctx context.Context, r reading, req *apipb.BackupRestoreRequest
 func assumesStop(req *apipb.BackupRestoreRequest) bool { return req.Check && req.AfterStop }
 
 // BackupRestore implements the service.
-func (h *Handlers) BackupRestore(ctx context.Context, req *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
+func (h *Handlers) BackupRestore(
+	ctx context.Context, req *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate],
+) error {
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
 	if err != nil {
 		return err
@@ -252,7 +264,8 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		return withRPCCode(err)
 	}
 	to.Trash = r.m.KeptInTrash(to.Volume, to.Trash)
-	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s", to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
+	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s",
+		to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
 	if !r.m.Known(to.Name) {
 		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(&apipb.VmAddRequest{Name: to.Name, Volume: to.Volume}))
 		if said := new(connect.Error); errors.As(err, &said) {

@@ -34,7 +34,8 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	}
 	remedy := "free some space, or restore to another volume with --to"
 	if to.Replaces {
-		remedy = fmt.Sprintf("the current disks stay until the restore is complete. Free some space, restore to another volume with --as and --to, or delete the VM first with `clusterctl vm delete %s`", shell.Quote(to.Name))
+		remedy = fmt.Sprintf("the current disks stay until the restore is complete. Free some space, restore to another volume with --as and "+
+			"--to, or delete the VM first with `clusterctl vm delete %s`", shell.Quote(to.Name))
 	}
 	return rpcerr.Refusedf("the restore point %s of %s has %d MiB of data, and %s has %d MiB free, so nothing was changed: %s",
 		r.ID, r.Machine, (need+1<<20-1)>>20, to.Volume, free>>20, remedy)
@@ -42,7 +43,8 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 
 func (r reading) checkReplacement(restored vm.Place, to *apipb.BackupUpdate) error {
 	if other, shared := r.m.SharedWithOthers(restored, to.Name); other != "" {
-		return rpcerr.Refusedf("the restore point has %s, which %s has now: restore with --as NAME and without --keep-identity, or change %[2]s first", shared, other)
+		return rpcerr.Refusedf("the restore point has %s, which %s has now: restore with --as NAME and without --keep-identity, "+
+			"or change %[2]s first", shared, other)
 	}
 	if path, user := r.m.UsedByOthers(to.Name, restored.Folder); path != "" {
 		return rpcerr.Refusedf("%s uses %s, which would be replaced with %s: give it a file of its own first", user, path, to.Name)
@@ -54,7 +56,8 @@ func (r reading) checkReplacement(restored vm.Place, to *apipb.BackupUpdate) err
 	present, _ := vm.Load(restored.Folder) // its directory may be lost
 	for _, d := range present.Disks {
 		// A restore gives a disk of the point another name if it was a qcow2 image, or outside the directory.
-		if _, has := r.Disk(d.Path); !has && !slices.ContainsFunc(restored.Disks, func(o vm.Disk) bool { return o.Path == filepath.Clean(d.Path) }) {
+		if _, has := r.Disk(d.Path); !has &&
+			!slices.ContainsFunc(restored.Disks, func(o vm.Disk) bool { return o.Path == filepath.Clean(d.Path) }) {
 			to.DroppedDisks = append(to.DroppedDisks, d.Path)
 		}
 	}

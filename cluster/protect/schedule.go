@@ -24,7 +24,9 @@ import (
 const defaultSchedule = "default"
 
 // BackupScheduleList implements the service.
-func (h *Handlers) BackupScheduleList(ctx context.Context, _ *connect.Request[apipb.BackupScheduleListRequest]) (*connect.Response[apipb.BackupScheduleListResponse], error) {
+func (h *Handlers) BackupScheduleList(
+	ctx context.Context, _ *connect.Request[apipb.BackupScheduleListRequest],
+) (*connect.Response[apipb.BackupScheduleListResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -39,7 +41,9 @@ func (h *Handlers) BackupScheduleList(ctx context.Context, _ *connect.Request[ap
 }
 
 // BackupScheduleSet implements the service.
-func (h *Handlers) BackupScheduleSet(ctx context.Context, r *connect.Request[apipb.BackupScheduleSetRequest]) (*connect.Response[apipb.BackupScheduleInfo], error) {
+func (h *Handlers) BackupScheduleSet(
+	ctx context.Context, r *connect.Request[apipb.BackupScheduleSetRequest],
+) (*connect.Response[apipb.BackupScheduleInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -54,7 +58,9 @@ func (h *Handlers) BackupScheduleSet(ctx context.Context, r *connect.Request[api
 		return nil, err
 	}
 	b.Target = t.Name
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: b}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: b}},
+	}); err != nil {
 		return nil, err
 	}
 	var res *apipb.BackupScheduleInfo
@@ -89,7 +95,8 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 		if b.Zone = strings.TrimSpace(*r.TimeZone); strings.EqualFold(b.Zone, "UTC") {
 			b.Zone = ""
 		} else if backupjob.Zone(b.Zone) == nil {
-			return nil, rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", *r.TimeZone)
+			return nil, rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)",
+				*r.TimeZone)
 		}
 	}
 	if err := readTimes(b, r); err != nil {
@@ -119,18 +126,25 @@ func readTimes(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) error {
 		if err != nil {
 			return err
 		}
-		b.Keep = &pb.BackupKeep{Last: uint32(k.Last), Hours: uint32(k.Hours), Days: uint32(k.Days), Weeks: uint32(k.Weeks), Months: uint32(k.Months), Years: uint32(k.Years)}
+		b.Keep = &pb.BackupKeep{
+			Last: uint32(k.Last), Hours: uint32(k.Hours), Days: uint32(k.Days), Weeks: uint32(k.Weeks), Months: uint32(k.Months),
+			Years: uint32(k.Years),
+		}
 	}
 	return nil
 }
 
 // BackupScheduleRemove implements the service.
-func (h *Handlers) BackupScheduleRemove(ctx context.Context, r *connect.Request[apipb.BackupScheduleRemoveRequest]) (*connect.Response[apipb.BackupScheduleRemoveResponse], error) {
+func (h *Handlers) BackupScheduleRemove(
+	ctx context.Context, r *connect.Request[apipb.BackupScheduleRemoveRequest],
+) (*connect.Response[apipb.BackupScheduleRemoveResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupScheduleRemove{BackupScheduleRemove: &pb.BackupScheduleRemove{Name: r.Msg.Name}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_BackupScheduleRemove{BackupScheduleRemove: &pb.BackupScheduleRemove{Name: r.Msg.Name}},
+	}); err != nil {
 		return nil, err
 	}
 	return connect.NewResponse(&apipb.BackupScheduleRemoveResponse{}), nil

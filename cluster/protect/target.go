@@ -56,7 +56,9 @@ func describeTarget(ctx context.Context, m *member.Member, t *pb.BackupTarget) *
 }
 
 // BackupTargetList implements the service.
-func (h *Handlers) BackupTargetList(ctx context.Context, _ *connect.Request[apipb.BackupTargetListRequest]) (*connect.Response[apipb.BackupTargetListResponse], error) {
+func (h *Handlers) BackupTargetList(
+	ctx context.Context, _ *connect.Request[apipb.BackupTargetListRequest],
+) (*connect.Response[apipb.BackupTargetListResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -122,7 +124,8 @@ func locate(ctx context.Context, m *member.Member, typed string) (string, error)
 	case scheme == "s3":
 		return "", rpcerr.Invalidf("a bucket only archives the restore points of a target: add a directory or a share, with --archive %s", typed)
 	case scheme != "nfs":
-		return "", rpcerr.Invalidf("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, and name that path")
+		return "", rpcerr.Invalidf("a target is a directory or nfs://SERVER/PATH: mount other shares at the same path on every node, " +
+			"and name that path")
 	}
 	s, err := share.Parse(typed)
 	if err != nil {
@@ -153,7 +156,9 @@ func checkDirectory(ctx context.Context, m *member.Member, dir string) error {
 }
 
 // BackupTargetAdd implements the service.
-func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb.BackupTargetAddRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+func (h *Handlers) BackupTargetAdd(
+	ctx context.Context, r *connect.Request[apipb.BackupTargetAddRequest],
+) (*connect.Response[apipb.BackupTargetInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -189,7 +194,8 @@ func (h *Handlers) BackupTargetAdd(ctx context.Context, r *connect.Request[apipb
 	})
 	unused := true
 	if err = reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Id: id}); err != nil {
-		err = rpcerr.Refusedf("not every node has the same %s as %s: make it available there, and repeat the command (%w)", t.Directory, m.ID.NodeName, err)
+		err = rpcerr.Refusedf("not every node has the same %s as %s: make it available there, and repeat the command (%w)",
+			t.Directory, m.ID.NodeName, err)
 	} else {
 		_, err = m.Propose(ctx, cmd)
 		unused = replica.IsRefused(err)
@@ -235,7 +241,9 @@ func reachFromOthers(ctx context.Context, m *member.Member, r *apipb.BackupReach
 }
 
 // BackupReach implements the service.
-func (h *Handlers) BackupReach(ctx context.Context, r *connect.Request[apipb.BackupReachRequest]) (*connect.Response[apipb.BackupReachResponse], error) {
+func (h *Handlers) BackupReach(
+	ctx context.Context, r *connect.Request[apipb.BackupReachRequest],
+) (*connect.Response[apipb.BackupReachResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -252,14 +260,18 @@ func (h *Handlers) BackupReach(ctx context.Context, r *connect.Request[apipb.Bac
 }
 
 // BackupTargetSet implements the service.
-func (h *Handlers) BackupTargetSet(ctx context.Context, r *connect.Request[apipb.BackupTargetSetRequest]) (*connect.Response[apipb.BackupTargetInfo], error) {
+func (h *Handlers) BackupTargetSet(
+	ctx context.Context, r *connect.Request[apipb.BackupTargetSetRequest],
+) (*connect.Response[apipb.BackupTargetInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root && (len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
+	if set := r.Msg.Settings; set != nil && access.CallerOf(ctx).Role != access.Root &&
+		(len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
 		return nil, connect.NewError(connect.CodePermissionDenied, errors.New(
-			"only root on a node can change the keys of a target, its archive and the protection of its restore points: run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
+			"only root on a node can change the keys of a target, its archive and the protection of its restore points: "+
+				"run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
 	}
 	t, err := targetNamed(m, r.Msg.Name)
 	if err != nil {
@@ -275,14 +287,18 @@ func (h *Handlers) BackupTargetSet(ctx context.Context, r *connect.Request[apipb
 }
 
 // BackupTargetRemove implements the service.
-func (h *Handlers) BackupTargetRemove(ctx context.Context, r *connect.Request[apipb.BackupTargetRemoveRequest]) (*connect.Response[apipb.BackupTargetRemoveResponse], error) {
+func (h *Handlers) BackupTargetRemove(
+	ctx context.Context, r *connect.Request[apipb.BackupTargetRemoveRequest],
+) (*connect.Response[apipb.BackupTargetRemoveResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var t *pb.BackupTarget
 	m.DB.View(func(s *pb.State) { t = &pb.BackupTarget{Directory: s.BackupTargets[r.Msg.Name].GetDirectory()} })
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: r.Msg.Name}}}); err != nil {
+	if _, err := m.Propose(ctx, &pb.Command{
+		Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: r.Msg.Name}},
+	}); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, spaceTimeout)
@@ -290,7 +306,8 @@ func (h *Handlers) BackupTargetRemove(ctx context.Context, r *connect.Request[ap
 	if filepath.IsAbs(t.Directory) { // nothing was mounted for it
 		return connect.NewResponse(&apipb.BackupTargetRemoveResponse{}), nil
 	}
-	if err := errors.Join(targetsOf(m).Release(t), reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
+	if err := errors.Join(targetsOf(m).Release(t),
+		reachFromOthers(ctx, m, &apipb.BackupReachRequest{Directory: t.Directory, Release: true})); err != nil {
 		m.Moves.TellEvent(cluster.Warning, "job-failed", r.Msg.Name,
 			fmt.Sprintf("the share of the removed backup target %s may stay mounted until the node restarts: %v", r.Msg.Name, err))
 	}

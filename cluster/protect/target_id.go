@@ -55,7 +55,8 @@ func IdentifyTargets(ctx context.Context, m *member.Member, leads func() bool) {
 			if err := identify(ctx, m, t); err != nil && ctx.Err() == nil && !reported[t.Name] {
 				reported[t.Name] = true
 				m.Moves.TellEvent(cluster.Error, "job-failed", t.Name,
-					fmt.Sprintf("not every node has the same %s, so backups to %s may go to a node's own disk: mount its share (%v)", t.Directory, t.Name, err))
+					fmt.Sprintf("not every node has the same %s, so backups to %s may go to a node's own disk: mount its share (%v)",
+						t.Directory, t.Name, err))
 			}
 		}
 	}

@@ -37,7 +37,9 @@ const (
 var bootTestSem = make(chan struct{}, 1)
 
 // BackupVerify implements the service.
-func (h *Handlers) BackupVerify(ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate]) error {
+func (h *Handlers) BackupVerify(
+	ctx context.Context, req *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate],
+) error {
 	if ms := req.Msg.BootMs; ms < 0 || ms > longestBoot.Milliseconds() {
 		return rpcerr.Invalidf("the boot timeout can be at most %v", longestBoot)
 	}
@@ -85,7 +87,8 @@ func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) er
 		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
 			return err
 		}
-		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) { // it holds the output of the previous test
+		// it holds the output of the previous test
+		if err := os.Truncate(host.ConsoleLog(trialName), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return err
 		}
 		mc, err := host.Start(ctx, r.m.Furnished(ctx, s), folder)
@@ -110,7 +113,8 @@ func hasMemory(s vm.Settings) error {
 		return err
 	}
 	if free := int64(*info.MemAvailable >> 10); free < s.MemoryMiB {
-		return rpcerr.Refusedf("the VM needs %d MiB of memory, and this node has %d MiB available: run the command on another node", s.MemoryMiB, free)
+		return rpcerr.Refusedf("the VM needs %d MiB of memory, and this node has %d MiB available: run the command on another node",
+			s.MemoryMiB, free)
 	}
 	return nil
 }
@@ -134,7 +138,8 @@ func awaitBoot(ctx context.Context, mc *vm.Machine, req *apipb.BackupVerifyReque
 			if req.ConsoleText != "" {
 				return fmt.Errorf("its serial console has not shown %q within %v", req.ConsoleText, limit)
 			}
-			return fmt.Errorf("no guest agent has answered within %v: for a guest without one, name a text of its serial console with --expect", limit)
+			return fmt.Errorf("no guest agent has answered within %v: for a guest without one, name a text of its serial console with --expect",
+				limit)
 		}
 	}
 	return nil

@@ -108,7 +108,8 @@ func answered(conn net.PacketConn, from netip.Addr, reply byte, request []byte) 
 			return false
 		}
 		ip, ok := addr.(*net.IPAddr)
-		if !ok || !ip.IP.Equal(from.AsSlice()) || n != len(request) || buf[0] != reply || string(buf[4:echoHeader]) != string(request[4:echoHeader]) {
+		if !ok || !ip.IP.Equal(from.AsSlice()) || n != len(request) || buf[0] != reply ||
+			string(buf[4:echoHeader]) != string(request[4:echoHeader]) {
 			continue // a reply to another request
 		}
 		return true

@@ -27,7 +27,9 @@ func Report(before []*pb.SanPath, noded []*keeperpb.LunPath, clusterd []disk.Pat
 	}
 	for _, p := range clusterd {
 		if !slices.ContainsFunc(noded, func(q *keeperpb.LunPath) bool { return q.Lun == p.LUN }) {
-			out = append(out, &pb.SanPath{Lun: p.LUN, Portal: p.Portal, State: string(p.State), Access: p.Access, LatencyUs: p.Latency.Microseconds(), Reason: p.Reason})
+			out = append(out, &pb.SanPath{
+				Lun: p.LUN, Portal: p.Portal, State: string(p.State), Access: p.Access, LatencyUs: p.Latency.Microseconds(), Reason: p.Reason,
+			})
 		}
 	}
 	order := func(a, b *pb.SanPath) int { return cmp.Or(cmp.Compare(a.Lun, b.Lun), cmp.Compare(a.Portal, b.Portal)) }
@@ -53,7 +55,9 @@ func similar(a, b int64) bool { return max(a, b) < 2*min(a, b) || max(a, b)-min(
 func Events(s *pb.State, node uint64, now []*pb.SanPath) (out []*pb.Command) {
 	name := cluster.NodeName(s, node)
 	note := func(level, kind, format string, a ...any) {
-		out = append(out, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: name, Text: fmt.Sprintf(format, a...)}}})
+		out = append(out, &pb.Command{
+			Kind: &pb.Command_Note{Note: &pb.Note{Level: level, Kind: kind, Subject: name, Text: fmt.Sprintf(format, a...)}},
+		})
 	}
 	was, is := lost(s, s.Nodes[node].GetFacts().GetSanPaths()), lost(s, now)
 	for _, portal := range slices.Sorted(maps.Keys(is)) {

@@ -15,7 +15,8 @@ import (
 
 func cloudConfig(r *apipb.CloudInit) cloudinit.Config {
 	return cloudinit.Config{
-		UserData: r.GetUserData(), Keys: r.GetSshKeys(), Hostname: r.GetHostname(), Address: r.GetAddress(), Gateway: r.GetGateway(), DNS: r.GetDns(),
+		UserData: r.GetUserData(), Keys: r.GetSshKeys(), Hostname: r.GetHostname(), Address: r.GetAddress(), Gateway: r.GetGateway(),
+		DNS: r.GetDns(),
 	}
 }
 
@@ -35,7 +36,8 @@ func writeSeed(c cloudinit.Config, path string, s vm.Settings) error {
 // image goes into the second CD drive.
 func checkSeed(c cloudinit.Config, cards int, second bool, format uint32) error {
 	if second && format < cluster.MachineFormat {
-		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the cloud-init image needs a second CD drive, which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
+		return connect.NewError(connect.CodeFailedPrecondition, errors.New("the cloud-init image needs a second CD drive, "+
+			"which nodes of an earlier version do not have: upgrade them, then run `clusterctl cluster upgrade`"))
 	}
 	if err := c.Check(cards); err != nil {
 		return connect.NewError(connect.CodeInvalidArgument, err)

@@ -38,7 +38,9 @@ type failover struct {
 
 // ReplicaFailover implements the service. Each step can be repeated, so after any error the same request
 // continues the failover.
-func (h *Sites) ReplicaFailover(ctx context.Context, r *connect.Request[apipb.ReplicaFailoverRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
+func (h *Sites) ReplicaFailover(
+	ctx context.Context, r *connect.Request[apipb.ReplicaFailoverRequest], out *connect.ServerStream[apipb.ReplicaUpdate],
+) error {
 	name := r.Msg.Machine
 	if r.Msg.Point != "" && !r.Msg.Force {
 		return invalid(errors.New("a failover to an earlier restore point loses what was written since: use --force with --point"))
@@ -92,11 +94,13 @@ func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 	case f.req.Force:
 		return nil
 	case silent != nil:
-		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost", errorMessage(silent), f.name, force)
+		return rpcerr.Refusedf("%s. If that site is lost, make sure that %s does not run there, and run %s: what was not replicated is lost",
+			errorMessage(silent), f.name, force)
 	case f.replica.Conflict:
 		return rpcerr.Refusedf("%s was failed over in both clusters: to keep the one here, run %s", f.name, force)
 	case theirs == nil || theirs.Role == pb.ReplicaRole_REPLICA_ROLE_ENDED:
-		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last restore point here too, run %s", f.peer.Name, f.name, force)
+		return rpcerr.Refusedf("%s no longer replicates %s, and may still run it: to run its last restore point here too, run %s",
+			f.peer.Name, f.name, force)
 	}
 	return nil
 }
@@ -168,7 +172,8 @@ func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.Fr
 	p.Discard = f.discardOldCopy
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
-			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it", f.folder, shell.Quote(f.name))
+			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it",
+				f.folder, shell.Quote(f.name))
 		}
 		for _, card := range s.Networks {
 			if _, err := f.m.NetworkFor(card.Name); err != nil {
@@ -252,7 +257,8 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *api
 		} else if f.silentSince.IsZero() {
 			f.silentSince = asked
 		}
-		if err == nil && (!theirs.GetRunning() || theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY) || err != nil && time.Since(f.silentSince) >= silenceWaited {
+		if err == nil && (!theirs.GetRunning() || theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY) ||
+			err != nil && time.Since(f.silentSince) >= silenceWaited {
 			break
 		}
 		if !said {

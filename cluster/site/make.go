@@ -75,7 +75,8 @@ func (k *vmBuilder) point(ctx context.Context, id string) (protection.Point, err
 	case len(points) == 0 && err != nil:
 		return protection.Point{}, err
 	case len(points) == 0:
-		return protection.Point{}, rpcerr.Refusedf("no restore point of %s has arrived from %s yet: see `clusterctl replica list`", name, k.peer.Name)
+		return protection.Point{}, rpcerr.Refusedf("no restore point of %s has arrived from %s yet: see `clusterctl replica list`",
+			name, k.peer.Name)
 	case id != "":
 		return protection.Point{}, rpcerr.NotFoundf("%s has no restore point %q: see `clusterctl replica points %s`", name, id, shell.Quote(name))
 	}
@@ -162,7 +163,8 @@ func (k *vmBuilder) run(ctx context.Context, done *apipb.ReplicaUpdate, volume s
 	name := done.Machine
 	if !k.m.Known(name) {
 		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
-			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`", name, volume, errorMessage(err), shell.Quote(name))
+			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
+				name, volume, errorMessage(err), shell.Quote(name))
 		}
 	}
 	if start {

@@ -46,5 +46,6 @@ func CheckName(ctx context.Context, m *member.Member, name, uuid string) error {
 			return nil
 		}
 	}
-	return rpcerr.Refusedf("the name %s is taken by the replica of a VM of the cluster %s: use another name, or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
+	return rpcerr.Refusedf("the name %s is taken by the replica of a VM of the cluster %s: "+
+		"use another name, or end that replication with `clusterctl replica disable %s`", taken, p.Name, shell.Quote(taken))
 }

@@ -62,12 +62,15 @@ func clientAddresses(s *pb.State) (out []string) {
 }
 
 // PeerEnroll implements the service.
-func (h *Sites) PeerEnroll(ctx context.Context, r *connect.Request[apipb.PeerEnrollRequest]) (*connect.Response[apipb.PeerEnrollResponse], error) {
+func (h *Sites) PeerEnroll(
+	ctx context.Context, r *connect.Request[apipb.PeerEnrollRequest],
+) (*connect.Response[apipb.PeerEnrollResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
 	}
-	line, p := sitelink.Line{ID: "q" + strings.ToLower(rand.Text()), Secret: make([]byte, sitelink.SecretSize)}, &pb.Peer{OwnKey: sitelink.NewKey()}
+	line, p := sitelink.Line{ID: "q" + strings.ToLower(rand.Text()), Secret: make([]byte, sitelink.SecretSize)},
+		&pb.Peer{OwnKey: sitelink.NewKey()}
 	if line.Addresses, p.Volume, err = ownSide(m, r.Msg.Addresses, r.Msg.Volume); err != nil {
 		return nil, err
 	}
@@ -128,7 +131,8 @@ func (h *Sites) PeerSet(ctx context.Context, r *connect.Request[apipb.PeerSetReq
 	if err != nil {
 		return nil, invalid(err)
 	}
-	return h.changePeer(ctx, r.Msg.Name, &pb.Command{Kind: &pb.Command_PeerSet{PeerSet: &pb.PeerSet{Name: r.Msg.Name, Addresses: addresses, Bandwidth: r.Msg.Bandwidth}}})
+	return h.changePeer(ctx, r.Msg.Name,
+		&pb.Command{Kind: &pb.Command_PeerSet{PeerSet: &pb.PeerSet{Name: r.Msg.Name, Addresses: addresses, Bandwidth: r.Msg.Bandwidth}}})
 }
 
 // PeerRemove implements the service.

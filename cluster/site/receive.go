@@ -25,7 +25,9 @@ import (
 )
 
 // receive stores the restore point that a peer offers. The returned function prunes expired restore points.
-func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer) (point *pb.BackupPoint, after func(), err error) {
+func (h *Sites) receive(
+	ctx context.Context, m *member.Member, c *sitelink.Conn, p *pb.Peer, offer *sitepb.Offer,
+) (point *pb.BackupPoint, after func(), err error) {
 	var theirs *pb.ReplicaStanding
 	m.DB.View(func(s *pb.State) { theirs = knownFields(s, offer.Machine) })
 	report := func(k *pb.ReplicaReceive) error {
@@ -52,17 +54,21 @@ func (h *Sites) receive(ctx context.Context, m *member.Member, c *sitelink.Conn,
 		similar := &similarDisks{ctx: ctx, m: m, store: st, machine: theirs.Machine}
 		kept := newPartial(partialOf(m, p, theirs.Machine))
 		in := sitelink.Receiving{Conn: c, Similar: kept.over(similar.of)}
-		stored, err = st.Write(ctx, store.Request{Machine: theirs.Machine, UUID: uuid, ID: offer.Point, BeforePublish: func(context.Context) error {
-			if err := in.Committed(); err != nil {
-				return err
-			}
-			return report(&pb.ReplicaReceive{}) // the VM may have failed over meanwhile
-		}}, kept.keeping(in.Source))
+		stored, err = st.Write(ctx, store.Request{
+			Machine: theirs.Machine, UUID: uuid, ID: offer.Point, BeforePublish: func(context.Context) error {
+				if err := in.Committed(); err != nil {
+					return err
+				}
+				return report(&pb.ReplicaReceive{}) // the VM may have failed over meanwhile
+			},
+		}, kept.keeping(in.Source))
 		kept.close(err == nil)
 		similar.close()
 	}
 	if errors.Is(err, store.ErrOtherMachine) {
-		err = fmt.Errorf("its replica in the other cluster belongs to an earlier VM named %s: rename this one, or delete that replica there with `clusterctl replica disable %s --force`", theirs.Machine, shell.Quote(theirs.Machine))
+		err = fmt.Errorf("its replica in the other cluster belongs to an earlier VM named %s: "+
+			"rename this one, or delete that replica there with `clusterctl replica disable %s --force`",
+			theirs.Machine, shell.Quote(theirs.Machine))
 	}
 	if err != nil {
 		release()

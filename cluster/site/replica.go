@@ -27,7 +27,9 @@ const (
 )
 
 // ReplicaList implements the service. Without quorum it answers from this node's replica of the database.
-func (h *Sites) ReplicaList(_ context.Context, _ *connect.Request[apipb.ReplicaListRequest]) (*connect.Response[apipb.ReplicaListResponse], error) {
+func (h *Sites) ReplicaList(
+	_ context.Context, _ *connect.Request[apipb.ReplicaListRequest],
+) (*connect.Response[apipb.ReplicaListResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -49,7 +51,9 @@ func replicaInfo(m *member.Member, machine string) *connect.Response[apipb.Repli
 }
 
 // ReplicaEnable implements the service. The peer must be reachable, unless the VM is already replicated.
-func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.ReplicaEnableRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+func (h *Sites) ReplicaEnable(
+	ctx context.Context, r *connect.Request[apipb.ReplicaEnableRequest],
+) (*connect.Response[apipb.ReplicaInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -60,7 +64,10 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 	if err != nil {
 		return nil, err
 	}
-	enable := &pb.ReplicaEnable{Machine: name, Peer: p.Name, EveryMs: cmp.Or(r.Msg.EveryMs, had.GetEveryMs(), defaultEvery.Milliseconds()), KeepMs: defaultKeep.Milliseconds()}
+	enable := &pb.ReplicaEnable{
+		Machine: name, Peer: p.Name, EveryMs: cmp.Or(r.Msg.EveryMs, had.GetEveryMs(), defaultEvery.Milliseconds()),
+		KeepMs: defaultKeep.Milliseconds(),
+	}
 	if had != nil {
 		enable.KeepMs = had.KeepMs
 	}
@@ -74,7 +81,8 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 		}
 		theirs := standingIn(all, name)
 		if theirs != nil && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY {
-			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there and delete its VM", name, p.Name, shell.Quote(name))
+			return nil, rpcerr.Refusedf("%s belongs to the cluster %s: to replicate this one instead, run `clusterctl replica disable %s` there "+
+				"and delete its VM", name, p.Name, shell.Quote(name))
 		}
 		enable.Generation = theirs.GetGeneration()
 	}
@@ -85,7 +93,9 @@ func (h *Sites) ReplicaEnable(ctx context.Context, r *connect.Request[apipb.Repl
 }
 
 // ReplicaDisable implements the service. It deletes this cluster's restore points of the VM.
-func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaInfo], error) {
+func (h *Sites) ReplicaDisable(
+	ctx context.Context, r *connect.Request[apipb.ReplicaRequest],
+) (*connect.Response[apipb.ReplicaInfo], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err
@@ -96,14 +106,16 @@ func (h *Sites) ReplicaDisable(ctx context.Context, r *connect.Request[apipb.Rep
 		return nil, err
 	}
 	if !cluster.Sends(had) && !had.Abandoned && !r.Msg.Force {
-		return nil, rpcerr.Refusedf("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone", name, p.Name)
+		return nil, rpcerr.Refusedf("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone",
+			name, p.Name)
 	}
 	info := replicaInfo(m, name)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: name}}}); err != nil {
 		return nil, err
 	}
 	if err := h.removePoints(ctx, m, p, name); err != nil {
-		return nil, rpcerr.Refusedf("%s is no longer replicated, but its restore points were not deleted from %s: %s", name, m.Folder(p.Volume, replicasFolder), errorMessage(err))
+		return nil, rpcerr.Refusedf("%s is no longer replicated, but its restore points were not deleted from %s: %s",
+			name, m.Folder(p.Volume, replicasFolder), errorMessage(err))
 	}
 	return info, nil
 }
@@ -145,7 +157,9 @@ func (h *Sites) ReplicaSync(ctx context.Context, r *connect.Request[apipb.Replic
 }
 
 // ReplicaPoints implements the service.
-func (h *Sites) ReplicaPoints(ctx context.Context, r *connect.Request[apipb.ReplicaRequest]) (*connect.Response[apipb.ReplicaPointsResponse], error) {
+func (h *Sites) ReplicaPoints(
+	ctx context.Context, r *connect.Request[apipb.ReplicaRequest],
+) (*connect.Response[apipb.ReplicaPointsResponse], error) {
 	m, err := h.current(ctx)
 	if err != nil {
 		return nil, err

@@ -80,7 +80,9 @@ func (h *Sites) ServePeer(conn *tls.Conn) {
 }
 
 // handlePeerRequest executes a peer's request. after, if not nil, runs once the response has been sent.
-func (h *Sites) handlePeerRequest(m *member.Member, c *sitelink.Conn, state tls.ConnectionState, r *sitepb.Request) (a *sitepb.Answer, after func(), err error) {
+func (h *Sites) handlePeerRequest(
+	m *member.Member, c *sitelink.Conn, state tls.ConnectionState, r *sitepb.Request,
+) (a *sitepb.Answer, after func(), err error) {
 	ctx := m.Ctx
 	if err := m.Barrier(ctx); err != nil {
 		return nil, nil, err
@@ -122,7 +124,8 @@ func join(ctx context.Context, m *member.Member, id string, key []byte, j *sitep
 	}
 	secret, a := sha256.Sum256(j.Secret), &sitepb.Answer{}
 	m.DB.View(func(s *pb.State) {
-		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) { // checked first, so that an unauthenticated client cannot grow the log
+		// checked first, so that an unauthenticated client cannot grow the log
+		if a.Name = s.Cluster.Name; !bytes.Equal(s.Invitation.GetSecret(), secret[:]) {
 			err = errors.New("the secret in the enrolment line is wrong: copy the whole line again")
 		}
 	})

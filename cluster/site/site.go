@@ -107,7 +107,8 @@ func peerNamed(m *member.Member, name string) (p *pb.Peer, err error) {
 		switch {
 		case p != nil:
 		case len(s.Peers) == 0:
-			err = rpcerr.Refusedf("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, and `clusterctl replica peer add` here")
+			err = rpcerr.Refusedf("the cluster has no peer: run `clusterctl replica peer enroll` on the other cluster, " +
+				"and `clusterctl replica peer add` here")
 		case name == "":
 			err = invalid(errors.New("the cluster has several peers: name one with --to, from `clusterctl replica peer list`"))
 		default:

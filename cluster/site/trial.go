@@ -19,7 +19,9 @@ import (
 
 // ReplicaTest implements the service. It creates an ordinary VM with its own identity, independent of the
 // replication.
-func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.ReplicaTestRequest], out *connect.ServerStream[apipb.ReplicaUpdate]) error {
+func (h *Sites) ReplicaTest(
+	ctx context.Context, r *connect.Request[apipb.ReplicaTestRequest], out *connect.ServerStream[apipb.ReplicaUpdate],
+) error {
 	k, err := h.making(ctx, r.Msg.Machine, out)
 	if err != nil {
 		return err
@@ -31,7 +33,8 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 	taken := false
 	k.m.DB.View(func(s *pb.State) { taken = s.Groups[name] != nil || s.Replicas[name] != nil })
 	if taken {
-		return rpcerr.Refusedf("there is already a VM %s: delete it with `clusterctl vm delete %s`, or choose another name with --as", name, shell.Quote(name))
+		return rpcerr.Refusedf("there is already a VM %s: delete it with `clusterctl vm delete %s`, or choose another name with --as",
+			name, shell.Quote(name))
 	}
 	if network != "" {
 		if network, err = k.m.NetworkFor(network); err != nil {
@@ -59,7 +62,8 @@ func (h *Sites) ReplicaTest(ctx context.Context, r *connect.Request[apipb.Replic
 	if err != nil {
 		return withRPCCode(err)
 	}
-	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine, fmt.Sprintf("%s was created from the restore point %s of the replica of %s", name, point.ID, r.Msg.Machine))
+	k.m.Moves.TellEvent(cluster.Info, "replica-tested", r.Msg.Machine,
+		fmt.Sprintf("%s was created from the restore point %s of the replica of %s", name, point.ID, r.Msg.Machine))
 	return k.run(ctx, &apipb.ReplicaUpdate{Machine: name, Point: pointInfo(point)}, k.peer.Volume, true)
 }
 

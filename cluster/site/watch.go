@@ -71,7 +71,8 @@ func exchange(ctx context.Context, m *member.Member, name string) ([]*pb.Replica
 	if err != nil {
 		return nil, err
 	}
-	a, err := sitelink.Ask(ctx, p, &sitepb.Request{Subject: &sitepb.Request_Standings{Standings: &sitepb.Standings{Machines: standings(m, name)}}})
+	a, err := sitelink.Ask(ctx, p,
+		&sitepb.Request{Subject: &sitepb.Request_Standings{Standings: &sitepb.Standings{Machines: standings(m, name)}}})
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +104,10 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 // knownFields returns a status without the fields that this version or database format does not support. An unknown
 // role is treated as primary.
 func knownFields(s *pb.State, st *pb.ReplicaStanding) *pb.ReplicaStanding {
-	out := &pb.ReplicaStanding{Machine: st.GetMachine(), Role: st.GetRole(), Generation: st.GetGeneration(), EveryMs: st.GetEveryMs(), KeepMs: st.GetKeepMs(), Running: st.GetRunning()}
+	out := &pb.ReplicaStanding{
+		Machine: st.GetMachine(), Role: st.GetRole(), Generation: st.GetGeneration(), EveryMs: st.GetEveryMs(), KeepMs: st.GetKeepMs(),
+		Running: st.GetRunning(),
+	}
 	out.Scheduled = st.GetScheduled() && cluster.FormatOf(s) >= cluster.IdentityFormat
 	if pb.ReplicaRole_name[int32(out.Role)] == "" {
 		out.Role = pb.ReplicaRole_REPLICA_ROLE_PRIMARY

@@ -40,7 +40,8 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9.]
 func ParseLine(text string) (Line, error) {
 	parts := strings.Split(strings.Trim(strings.Join(strings.Fields(text), ""), "\ufeff\"'"), ",")
 	if len(parts) < 5 || parts[0] != linePrefix {
-		return Line{}, fmt.Errorf("%.20q… is not the enrolment line of a cluster: copy the whole line that `clusterctl replica peer enroll` printed on the other cluster", text)
+		return Line{}, fmt.Errorf("%.20q… is not the enrolment line of a cluster: copy the whole line that `clusterctl replica peer enroll` "+
+			"printed on the other cluster", text)
 	}
 	l := Line{ID: parts[1]}
 	l.Key, _ = base64.RawURLEncoding.DecodeString(parts[2])

@@ -116,7 +116,9 @@ func TestDiskArrivesIntact(t *testing.T) {
 			arrived <- data
 			_ = c.Write(&sitepb.Answer{})
 		})
-		s := Sending{Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return nil }, Progress: func(protection.Progress) {}}
+		s := Sending{
+			Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return nil }, Progress: func(protection.Progress) {},
+		}
 		point, err := s.Send(t.Context(), func(context.Context, protection.Base) (protection.Snapshot, error) { return d, nil })
 		if err != nil || !bytes.Equal(<-arrived, d.data) || point.Stored > int64(writes)*blockSize+1000 {
 			r.Fatalf("%d writes: %v, %v", writes, point, err)
@@ -153,7 +155,9 @@ func TestPointThatIsNotConfirmedIsDiscarded(t *testing.T) {
 	result := make(chan error, 1)
 	peer := listen(t, func(c *Conn) { _, err := receive(t.Context(), c, nil); result <- err })
 	interrupted := errors.New("it was started")
-	s := Sending{Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return interrupted }, Progress: func(protection.Progress) {}}
+	s := Sending{
+		Peer: peer, Offer: &sitepb.Offer{}, Confirm: func(context.Context) error { return interrupted }, Progress: func(protection.Progress) {},
+	}
 	_, err := s.Send(t.Context(), func(context.Context, protection.Base) (protection.Snapshot, error) {
 		return memoryDisk{data: []byte("x"), extents: []protection.Extent{{Length: 1}}}, nil
 	})
@@ -185,14 +189,18 @@ func TestOnlyTheEnrolledKeysConnect(t *testing.T) {
 
 func TestLinesAsPeopleCopyThem(t *testing.T) {
 	rapid.Check(t, func(r *rapid.T) {
-		want := Line{ID: "q7", Key: Public(NewKey()), Secret: rapid.SliceOfN(rapid.Byte(), SecretSize, SecretSize).Draw(r, "secret"), Addresses: []string{"192.0.2.1:7400", "[2001:db8::1]:17400"}}
+		want := Line{
+			ID: "q7", Key: Public(NewKey()), Secret: rapid.SliceOfN(rapid.Byte(), SecretSize, SecretSize).Draw(r, "secret"),
+			Addresses: []string{"192.0.2.1:7400", "[2001:db8::1]:17400"},
+		}
 		text := want.String()
 		at := rapid.IntRange(0, len(text)).Draw(r, "break")
 		if got, err := ParseLine("\ufeff" + text[:at] + "\r\n  " + text[at:] + "\n"); err != nil || !reflect.DeepEqual(got, want) {
 			r.Fatalf("%v, %v", got, err)
 		}
 	})
-	if got, err := Addresses([]string{" b.example.com", "2001:db8::1", "[::1]"}); err != nil || strings.Join(got, " ") != "b.example.com:7400 [2001:db8::1]:7400 [::1]:7400" {
+	if got, err := Addresses([]string{" b.example.com", "2001:db8::1", "[::1]"}); err != nil ||
+		strings.Join(got, " ") != "b.example.com:7400 [2001:db8::1]:7400 [::1]:7400" {
 		t.Errorf("Addresses = %v, %v, want three addresses with port 7400", got, err)
 	}
 	for _, bad := range []string{"", "b:0", "b:70000", "a,b", "https://b", "b\x1b[2J"} {

@@ -114,7 +114,9 @@ func (s Sending) send(ctx context.Context, c *Conn, source protection.Source) (p
 		return nil, err
 	}
 	m := snapshot.Moment()
-	return &pb.BackupPoint{Id: s.Offer.Point, AtMs: m.Time.UnixMilli(), Stored: t.progress.Written, Full: last.Point.GetFull(), Note: m.Warning}, nil
+	return &pb.BackupPoint{
+		Id: s.Offer.Point, AtMs: m.Time.UnixMilli(), Stored: t.progress.Written, Full: last.Point.GetFull(), Note: m.Warning,
+	}, nil
 }
 
 // sender is a Sending in progress.

@@ -47,7 +47,9 @@ func Programs() []*apipb.Program {
 		out = append(out, &apipb.Program{Name: h.text, Use: h.use, Package: h.from, Installed: slices.Contains(emulates, h.name)})
 	}
 	_, err := os.Stat(agents)
-	return append(out, &apipb.Program{Name: "OCF agents", Use: "for groups with agents of ocf:heartbeat", Package: "resource-agents", Installed: err == nil})
+	return append(out, &apipb.Program{
+		Name: "OCF agents", Use: "for groups with agents of ocf:heartbeat", Package: "resource-agents", Installed: err == nil,
+	})
 }
 
 // Take runs the survey for a validation request.

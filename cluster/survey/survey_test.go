@@ -81,7 +81,8 @@ func TestResolve(t *testing.T) {
 		return nil, &net.DNSError{Err: "no such host", Name: host, Server: "192.168.0.53:53"}
 	}
 	got := Resolve(t.Context(), []string{"s2", "s1"})
-	if len(got) != 2 || got[0].Host != "s2" || got[0].Error != "no such host" || !slices.Equal(got[1].Addresses, []string{"192.168.0.10", "fd00::1"}) {
+	if len(got) != 2 || got[0].Host != "s2" || got[0].Error != "no such host" ||
+		!slices.Equal(got[1].Addresses, []string{"192.168.0.10", "fd00::1"}) {
 		t.Errorf("Resolve = %v, want an error for s2 and two addresses for s1", got)
 	}
 }

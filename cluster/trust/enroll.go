@@ -42,7 +42,8 @@ func IsLine(s string) bool { return strings.Contains(s, ",") }
 func ParseLine(s string) (Line, error) {
 	parts := strings.Split(strings.TrimSpace(s), ",")
 	if len(parts) != 5 || parts[0] != linePrefix {
-		return Line{}, fmt.Errorf("%.40q is not an enrolment line: copy the whole line that `clusterctl node enroll` printed on the new node. Name several nodes one by one, as in --node s1 --node s2", s)
+		return Line{}, fmt.Errorf("%.40q is not an enrolment line: copy the whole line that `clusterctl node enroll` printed on the new node. "+
+			"Name several nodes one by one, as in --node s1 --node s2", s)
 	}
 	l := Line{Name: parts[1], Address: parts[2], Fingerprint: parts[3]}
 	var err error
@@ -72,7 +73,8 @@ func LoadEnrollKey(path string) ([]byte, error) {
 		return nil, err
 	}
 	if info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("%s is readable by others (mode %04o): run chmod 600, and create a new key if others had access", path, info.Mode().Perm())
+		return nil, fmt.Errorf("%s is readable by others (mode %04o): run chmod 600, and create a new key if others had access",
+			path, info.Mode().Perm())
 	}
 	text, err := bounded.ReadFile(path, bounded.Settings)
 	if err != nil {
@@ -83,7 +85,8 @@ func LoadEnrollKey(path string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not base64: make one with `head -c 32 /dev/urandom | base64`", path)
 	}
 	if len(key) < SecretSize {
-		return nil, fmt.Errorf("%s has %d bytes, but needs at least %d: make one with `head -c 32 /dev/urandom | base64`", path, len(key), SecretSize)
+		return nil, fmt.Errorf("%s has %d bytes, but needs at least %d: make one with `head -c 32 /dev/urandom | base64`",
+			path, len(key), SecretSize)
 	}
 	return key, nil
 }

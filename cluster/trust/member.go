@@ -85,7 +85,8 @@ func (id *Identity) read(instead string, data []byte) (*material, error) {
 		return nil, err
 	}
 	if cluster != id.ClusterID || node != id.NodeID {
-		return nil, fmt.Errorf("the identity in %s now belongs to node %d in cluster %s; before it was node %d in %s", id.dir, node, cluster, id.NodeID, id.ClusterID)
+		return nil, fmt.Errorf("the identity in %s now belongs to node %d in cluster %s; before it was node %d in %s",
+			id.dir, node, cluster, id.NodeID, id.ClusterID)
 	}
 	return m, nil
 }
@@ -99,7 +100,13 @@ func readMaterial(dir, instead string, data []byte) (*material, error) {
 		name     string
 		into     *[]byte
 		optional bool
-	}{{nodeCertFile, &b.NodeCert, false}, {keyFile, &keyText, false}, {caCertFile, &b.CACert, false}, {caKeyFile, &b.CAKey, true}, {gossipKeyFile, &b.GossipKey, false}} {
+	}{
+		{nodeCertFile, &b.NodeCert, false},
+		{keyFile, &keyText, false},
+		{caCertFile, &b.CACert, false},
+		{caKeyFile, &b.CAKey, true},
+		{gossipKeyFile, &b.GossipKey, false},
+	} {
 		if f.name == instead {
 			*f.into = data
 			continue

@@ -56,7 +56,9 @@ func (id *Identity) checkAdmin(cs tls.ConnectionState) error {
 	if at.After(leaf.NotAfter) {
 		at = leaf.NotAfter
 	}
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: id.current.Load().pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}); err != nil {
+	if _, err := leaf.Verify(x509.VerifyOptions{
+		Roots: id.current.Load().pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}); err != nil {
 		return fmt.Errorf("the administrator's certificate %q is not from cluster %s: %w", leaf.Subject.CommonName, id.ClusterID, err)
 	}
 	clusterID, _, err := PeerAdmin(leaf)
@@ -92,7 +94,9 @@ func (id *Identity) checkNode(cs tls.ConnectionState, want uint64) error {
 		return errors.New("the other side has no certificate")
 	}
 	leaf := cs.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: id.current.Load().pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}); err != nil {
+	if _, err := leaf.Verify(x509.VerifyOptions{
+		Roots: id.current.Load().pool, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	}); err != nil {
 		return fmt.Errorf("the certificate %q is not from cluster %s: %w", leaf.Subject.CommonName, id.ClusterID, err)
 	}
 	clusterID, nodeID, err := PeerNode(leaf)

@@ -142,7 +142,9 @@ func TestLine(t *testing.T) {
 	if err != nil || got.String() != l.String() {
 		t.Fatalf("ParseLine = %v, %v, want %v", got, err, l)
 	}
-	for _, bad := range []string{"", "s1", "quorate1,,,,", l.String()[:60], strings.Replace(l.String(), "quorate1", "quorate9", 1), l.String() + "AAAA"} {
+	for _, bad := range []string{
+		"", "s1", "quorate1,,,,", l.String()[:60], strings.Replace(l.String(), "quorate1", "quorate9", 1), l.String() + "AAAA",
+	} {
 		if _, err := ParseLine(bad); err == nil {
 			t.Errorf("took %q", bad)
 		}
@@ -214,7 +216,9 @@ func TestAdministratorsMayUseTheAPIAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	try := func(server *tls.Config, cert tls.Certificate, proto string) error {
-		s, c := handshake(server, &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, NextProtos: []string{proto}, InsecureSkipVerify: true})
+		s, c := handshake(server, &tls.Config{
+			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, NextProtos: []string{proto}, InsecureSkipVerify: true,
+		})
 		return errors.Join(s, c)
 	}
 	api := node.APIServerTLS([]string{"h2"}, "raft")
@@ -231,7 +235,8 @@ func TestAdministratorsMayUseTheAPIAlone(t *testing.T) {
 			t.Errorf("an administrator gets in: %s", name)
 		}
 	}
-	s, c := handshake(&tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{admin(a, "c1")}, NextProtos: []string{"h2"}}, node.ClientTLS(0, "h2"))
+	s, c := handshake(&tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{admin(a, "c1")}, NextProtos: []string{"h2"}},
+		node.ClientTLS(0, "h2"))
 	if s == nil && c == nil {
 		t.Error("an administrator is taken for a node")
 	}

@@ -69,7 +69,8 @@ func (o Occupancy) Free() bool { return (o.holds == "" || o.former) && len(o.key
 // Guarded returns an error if the LUN does not support fencing.
 func (o Occupancy) Guarded(lun disk.LUN) error {
 	if o.unguarded {
-		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), with which the cluster stops lost nodes from writing: choose a LUN of a SAN that supports them", lun.Info().URL)
+		return fmt.Errorf("%s does not support persistent reservations (SPC-4 5.13), with which the cluster stops lost nodes from writing: "+
+			"choose a LUN of a SAN that supports them", lun.Info().URL)
 	}
 	return nil
 }
@@ -139,7 +140,8 @@ func Look(ctx context.Context, lun disk.LUN, clusterID string) (Occupancy, error
 // ownKey reports whether a key is of this cluster, or left by a validation.
 func ownKey(k disk.Key, clusterID string) bool {
 	tag := uint64(k) >> 32
-	return tag == san.ProbeKeys>>32 || clusterID != "" && (tag == uint64(cluster.KeyTag(clusterID)) || tag == uint64(witness.Key(clusterID, 0, 0))>>32)
+	return tag == san.ProbeKeys>>32 ||
+		clusterID != "" && (tag == uint64(cluster.KeyTag(clusterID)) || tag == uint64(witness.Key(clusterID, 0, 0))>>32)
 }
 
 // readContents identifies the LUN's contents.

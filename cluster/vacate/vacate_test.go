@@ -97,7 +97,9 @@ func TestOwnFormerWitnessIsUsedAgain(t *testing.T) {
 func TestLeftByAValidation(t *testing.T) {
 	lun := disk.NewMemory(256<<20, 512)
 	dead, key := lun.Nexus("dead"), disk.Key(san.ProbeKeys|1)
-	for _, r := range []disk.ReserveOut{{Action: disk.RegisterIgnore, ServiceKey: key}, {Action: disk.ReserveAction, Key: key, Type: disk.WriteExclusive}} {
+	for _, r := range []disk.ReserveOut{
+		{Action: disk.RegisterIgnore, ServiceKey: key}, {Action: disk.ReserveAction, Key: key, Type: disk.WriteExclusive},
+	} {
 		if err := dead.Reserve(t.Context(), r); err != nil {
 			t.Fatal(err)
 		}
@@ -117,7 +119,8 @@ func TestLeftByAValidation(t *testing.T) {
 // TestDiskOfAGroupKeepsItsContent checks that --force removes foreign reservations but keeps the data.
 func TestDiskOfAGroupKeepsItsContent(t *testing.T) {
 	lun := usedBy(t, "old", false).Nexus("here")
-	if _, err := Empty(t.Context(), lun, "new", 1, false, LeaveContent); err == nil || !strings.Contains(err.Error(), "it is reserved by node 1 of cluster old") {
+	if _, err := Empty(t.Context(), lun, "new", 1, false, LeaveContent); err == nil ||
+		!strings.Contains(err.Error(), "it is reserved by node 1 of cluster old") {
 		t.Errorf("without --force: %v", err)
 	}
 	removed, err := Empty(t.Context(), lun, "new", 1, true, LeaveContent)
@@ -162,11 +165,13 @@ func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 		t.Errorf("an ext4 of the other cluster: removed %q, %v", removed, err)
 	}
 	plain := disk.NewMemory(256<<20, 512)
-	if _, err := volume.Format(t.Context(), plain, volume.FormatOptions{UUID: volume.UUID{1}, Name: "Volume1", Cluster: "old", Now: 1}); err != nil {
+	if _, err := volume.Format(t.Context(), plain,
+		volume.FormatOptions{UUID: volume.UUID{1}, Name: "Volume1", Cluster: "old", Now: 1}); err != nil {
 		t.Fatal(err)
 	}
 	plain.SetCapabilities(func(c *disk.Capabilities) { c.Reservations = false })
-	if _, err := Empty(t.Context(), plain, "new", 1, true, LoseContent); err == nil || !strings.Contains(err.Error(), "does not support persistent reservations") {
+	if _, err := Empty(t.Context(), plain, "new", 1, true, LoseContent); err == nil ||
+		!strings.Contains(err.Error(), "does not support persistent reservations") {
 		t.Errorf("a target without reservations: %v", err)
 	}
 	if what, err := volume.Foreign(t.Context(), plain); err != nil || what == "" {

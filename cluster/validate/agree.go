@@ -20,7 +20,8 @@ func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 	}
 	c := &apipb.Check{
 		Category: Storage, Name: "Arbitration", Subject: t.lun.name(),
-		Advice: "Ask the SAN's vendor for persistent reservations that all controllers share. Until then, let all nodes use one controller: a node that was fenced could still write through another.",
+		Advice: "Ask the SAN's vendor for persistent reservations that all controllers share. Until then, let all nodes use one controller: " +
+			"a node that was fenced could still write through another.",
 	}
 	defer r.add(c)
 	for range readings {
@@ -30,7 +31,8 @@ func (r *run) checkAgreement(ctx context.Context, t tester, use string) {
 			c.Result, c.Text, c.Advice = Skipped, "the reservations are not known: "+oneLine(err), ""
 			return
 		case steady:
-			c.Result, c.Text = grade(Failed, faults, fmt.Sprintf("the cluster uses the LUN as %s, so the nodes did not contend for it. All of them see the same holder and keys", use))
+			c.Result, c.Text = grade(Failed, faults,
+				fmt.Sprintf("the cluster uses the LUN as %s, so the nodes did not contend for it. All of them see the same holder and keys", use))
 			return
 		}
 	}

@@ -56,7 +56,8 @@ func (r *run) checkArbitration(ctx context.Context, t tester) {
 	r.begin("having all nodes reserve %s at once", t.lun.name())
 	c := &apipb.Check{
 		Category: Storage, Name: "Arbitration", Subject: t.lun.name(), Result: Passed,
-		Advice: "Do not use this LUN in a cluster: if the network between the nodes fails, two of them could own the same VMs. Ask the SAN's vendor for SCSI-3 persistent reservations that all of its controllers share.",
+		Advice: "Do not use this LUN in a cluster: if the network between the nodes fails, two of them could own the same VMs. " +
+			"Ask the SAN's vendor for SCSI-3 persistent reservations that all of its controllers share.",
 	}
 	wins := map[string]int{}
 	for range arbitrations {
@@ -181,7 +182,8 @@ func (t tester) verifyHolder(ctx context.Context, nodes []int, holder int) error
 			return err
 		}
 		if res.Holder != t.key(holder) || res.Type != witnessType {
-			return verdictf("%s has the LUN, but %s sees the holder 0x%016x and the type %d, not 0x%016x and %d", name, t.lun.seen[i].Name, res.Holder, res.Type, t.key(holder), witnessType)
+			return verdictf("%s has the LUN, but %s sees the holder 0x%016x and the type %d, not 0x%016x and %d",
+				name, t.lun.seen[i].Name, res.Holder, res.Type, t.key(holder), witnessType)
 		}
 	}
 	refused, err := t.atOnce(ctx, nodes, func(int) *apipb.ProbeLunRequest { return &apipb.ProbeLunRequest{Step: "write"} })

@@ -40,7 +40,8 @@ func bridgeOn(v *apipb.VirtualNetworkInfo, n *node) string {
 
 func (r *run) checkVirtualNetwork(v *apipb.VirtualNetworkInfo) {
 	c := &apipb.Check{
-		Category: Network, Name: "Virtual network", Subject: v.Name, Advice: fmt.Sprintf("Create the bridge on each node and set it up (`ip link set BRIDGE up`), or set its name on that node with `clusterctl vnet set %q --bridge NODE=BRIDGE`.", v.Name),
+		Category: Network, Name: "Virtual network", Subject: v.Name, Advice: fmt.Sprintf("Create the bridge on each node and set it up "+
+			"(`ip link set BRIDGE up`), or set its name on that node with `clusterctl vnet set %q --bridge NODE=BRIDGE`.", v.Name),
 	}
 	var missing, down []string
 	for _, n := range r.nodes {

@@ -38,7 +38,8 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 	c.Text = cacheText(able)
 	if able.WriteCache == nil {
 		c.Result = Warning
-		c.Advice = "Find out from the SAN's documentation whether its write cache keeps its contents without power. Quorate flushes the cache whenever data must be durable, as if it did not."
+		c.Advice = "Find out from the SAN's documentation whether its write cache keeps its contents without power. " +
+			"Quorate flushes the cache whenever data must be durable, as if it did not."
 	}
 	if t.lun.unfit != "" {
 		c.Text += "; whether it can be flushed was not tested: " + t.lun.unfit
@@ -52,7 +53,8 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 	case errors.As(flushed, &answer):
 		c.Result = Failed
 		c.Text += ". It refuses to flush its cache (SYNCHRONIZE CACHE): " + oneLine(flushed)
-		c.Advice = "Do not use this LUN: when the SAN loses power, VMs would lose data that was acknowledged as durable. Enable SYNCHRONIZE CACHE on the SAN, or use another SAN."
+		c.Advice = "Do not use this LUN: when the SAN loses power, VMs would lose data that was acknowledged as durable. " +
+			"Enable SYNCHRONIZE CACHE on the SAN, or use another SAN."
 		t.lun.unfit = "its write cache cannot be flushed"
 	case flushed != nil:
 		c.Result = Warning
@@ -60,8 +62,10 @@ func (r *run) checkCache(ctx context.Context, t tester) {
 		c.Advice = "Check that clusterd runs on every node and that all of them reach the SAN, and validate again."
 	case able.GetFua() && errors.As(forced, &answer):
 		c.Result = Warning
-		c.Text += ". SYNCHRONIZE CACHE succeeds, but writes with FUA are refused although the target reports that it supports them (DPOFUA=1): " + oneLine(forced)
-		c.Advice = "Quorate needs no FUA. But a kernel that uses this LUN itself would report errors of its file system: update the firmware of the SAN, or disable FUA there."
+		c.Text += ". SYNCHRONIZE CACHE succeeds, but writes with FUA are refused although the target reports that it supports them " +
+			"(DPOFUA=1): " + oneLine(forced)
+		c.Advice = "Quorate needs no FUA. But a kernel that uses this LUN itself would report errors of its file system: " +
+			"update the firmware of the SAN, or disable FUA there."
 	case able.GetFua():
 		c.Text += ". SYNCHRONIZE CACHE and writes with FUA succeed"
 	default:
@@ -84,7 +88,8 @@ func cacheText(able *apipb.ProbeLunResponse) string {
 	case able.WriteCache == nil:
 		return "the LUN does not report whether it has a volatile write cache (no caching mode page)"
 	case *able.WriteCache:
-		return "the LUN has a volatile write cache (WCE=1): if the SAN loses its power, writes that were not flushed are lost, as with any disk. Quorate flushes its own data and passes on the flushes of VMs"
+		return "the LUN has a volatile write cache (WCE=1): if the SAN loses its power, writes that were not flushed are lost, " +
+			"as with any disk. Quorate flushes its own data and passes on the flushes of VMs"
 	}
 	return "the LUN reports no volatile write cache (WCE=0): acknowledged writes survive a loss of power"
 }

@@ -39,11 +39,13 @@ func Shared(a, b *apipb.NodeDescription) []string {
 	// when the same initiator logs in again (RFC 7143 6.3.5). So servers with the same name end
 	// each other's sessions.
 	both(a.Initiator, b.Initiator, "iSCSI name "+a.Initiator,
-		"set a different name on one of them, as `initiator:` in /etc/quorate/noded.yaml, restart clusterd and noded there, and allow that name on the SAN")
+		"set a different name on one of them, as `initiator:` in /etc/quorate/noded.yaml, restart clusterd and noded there, "+
+			"and allow that name on the SAN")
 	// Reservations of NVMe belong to the host ID, so such servers could not fence each other.
 	for _, id := range a.NvmeHostIds {
 		if slices.Contains(b.NvmeHostIds, id) {
-			both(id, id, "NVMe host ID "+id, "on one of them, write a new UUID to /etc/nvme/hostid and a new name to /etc/nvme/hostnqn, allow that name on the SAN, and connect again")
+			both(id, id, "NVMe host ID "+id, "on one of them, write a new UUID to /etc/nvme/hostid and a new name to /etc/nvme/hostnqn, "+
+				"allow that name on the SAN, and connect again")
 		}
 	}
 	return out
@@ -72,7 +74,8 @@ func (r *run) checkDistinct() {
 	}
 	c := &apipb.Check{
 		Category: System, Name: "Identities", Subject: r.names(),
-		Advice: "Servers that were copied from one image each need their own identity, machine-id and iSCSI name: follow the instructions beside each finding.",
+		Advice: "Servers that were copied from one image each need their own identity, machine-id and iSCSI name: " +
+			"follow the instructions beside each finding.",
 	}
 	c.Result, c.Text = grade(Failed, faults, "every node has its own identity, machine-id and iSCSI name")
 	r.add(c)

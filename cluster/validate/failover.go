@@ -33,7 +33,8 @@ func (r *run) checkFailover(ctx context.Context, t tester) {
 	r.begin("taking %s over from node to node", t.lun.name())
 	c := &apipb.Check{
 		Category: Storage, Name: "Failover", Subject: t.lun.name(), Result: Passed,
-		Advice: "Do not use this LUN in a cluster: after a node failure, its VMs would not start elsewhere, or would start with stale data. Look for errors in the SAN's log, and ask its vendor for working SCSI-3 persistent reservations and LOGICAL UNIT RESET.",
+		Advice: "Do not use this LUN in a cluster: after a node failure, its VMs would not start elsewhere, or would start with stale data. " +
+			"Look for errors in the SAN's log, and ask its vendor for working SCSI-3 persistent reservations and LOGICAL UNIT RESET.",
 	}
 	defer r.add(c)
 	done, spared, err := r.takeOver(ctx, t)
@@ -125,7 +126,9 @@ func (f *failover) take(ctx context.Context, from, to int) error {
 	if err := f.must(ctx, to, &apipb.ProbeLunRequest{Step: "register", Key: f.key(to)}); err != nil {
 		return err
 	}
-	steps := []*apipb.ProbeLunRequest{{Step: f.how, Key: f.key(to), Victim: f.key(from), Type: allRegistrants}, {Step: "check", Victim: f.key(from)}}
+	steps := []*apipb.ProbeLunRequest{
+		{Step: f.how, Key: f.key(to), Victim: f.key(from), Type: allRegistrants}, {Step: "check", Victim: f.key(from)},
+	}
 	if f.spared {
 		steps[1] = &apipb.ProbeLunRequest{Step: "write"}
 	}

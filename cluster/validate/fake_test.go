@@ -63,18 +63,24 @@ func pair() (*fake, *fake) {
 	for i, name := range []string{"s1", "s2"} {
 		out = append(out, &fake{
 			desc: &apipb.NodeDescription{
-				Name: name, Version: "1", Os: "Debian 12", Kernel: "6.1", CpuVendor: "GenuineIntel", CpuFamily: "6", CpuModel: "Xeon", Accelerator: "kvm", QemuVersion: "7.2.22", ApiPort: 7400, KeeperPort: 7401, GossipPort: 7402,
+				Name: name, Version: "1", Os: "Debian 12", Kernel: "6.1", CpuVendor: "GenuineIntel", CpuFamily: "6", CpuModel: "Xeon",
+				Accelerator: "kvm", QemuVersion: "7.2.22", ApiPort: 7400, KeeperPort: 7401, GossipPort: 7402,
 				CpuModels: []*apipb.CpuModel{{Name: "x86-64-v2"}, {Name: "Haswell-noTSX"}},
 				Bridges:   &apipb.Bridges{Bridges: []*apipb.Bridge{{Name: fmt.Sprintf("br%d", i), Up: true}}},
 				Addresses: []*apipb.Address{
-					{Network: "192.168.0.0/24", Host: fmt.Sprintf("192.168.0.1%d", i), Mtu: 1500}, {Network: "192.168.101.0/24", Host: fmt.Sprintf("192.168.101.1%d", i), Mtu: 1500},
+					{Network: "192.168.0.0/24", Host: fmt.Sprintf("192.168.0.1%d", i), Mtu: 1500},
+					{Network: "192.168.101.0/24", Host: fmt.Sprintf("192.168.101.1%d", i), Mtu: 1500},
 				},
 			},
-			luns: map[string]*disk.Memory{"iscsi://san/q/1": q, "iscsi://san/v/1": v}, holds: map[string]string{}, cut: map[string]bool{}, slow: 100, most: 1500,
+			luns: map[string]*disk.Memory{"iscsi://san/q/1": q, "iscsi://san/v/1": v}, holds: map[string]string{}, cut: map[string]bool{},
+			slow: 100, most: 1500,
 			finds: &apipb.SurveyResponse{
-				Time:     &apipb.TimeSource{Synchronised: true, Text: "its chronyd follows 192.168.0.1"},
-				Hosts:    []*apipb.ResolvedHost{{Host: "s1", Addresses: []string{"192.168.0.10"}}, {Host: "s2", Addresses: []string{"192.168.0.11"}}},
-				Programs: []*apipb.Program{{Name: "qemu-img", Use: "to create disks of machines", Package: "qemu-utils", Installed: true, Required: true}, {Name: "exportfs", Use: "for NFS shares of groups", Package: "nfs-kernel-server"}},
+				Time:  &apipb.TimeSource{Synchronised: true, Text: "its chronyd follows 192.168.0.1"},
+				Hosts: []*apipb.ResolvedHost{{Host: "s1", Addresses: []string{"192.168.0.10"}}, {Host: "s2", Addresses: []string{"192.168.0.11"}}},
+				Programs: []*apipb.Program{
+					{Name: "qemu-img", Use: "to create disks of machines", Package: "qemu-utils", Installed: true, Required: true},
+					{Name: "exportfs", Use: "for NFS shares of groups", Package: "nfs-kernel-server"},
+				},
 			},
 		})
 	}
@@ -100,7 +106,9 @@ func (f *fake) SanList(context.Context) ([]*apipb.SanTarget, error) {
 	t := &apipb.SanTarget{Iqn: "iqn.san"}
 	for _, url := range slices.Sorted(maps.Keys(f.luns)) {
 		i := f.luns[url].Info()
-		t.Luns = append(t.Luns, &apipb.Lun{Url: url, Id: i.ID, Serial: i.Serial, Product: i.Product, Size: i.Size, BlockSize: int32(i.BlockSize), Holds: f.holds[url]})
+		t.Luns = append(t.Luns, &apipb.Lun{
+			Url: url, Id: i.ID, Serial: i.Serial, Product: i.Product, Size: i.Size, BlockSize: int32(i.BlockSize), Holds: f.holds[url],
+		})
 	}
 	return []*apipb.SanTarget{t}, nil
 }
@@ -183,7 +191,8 @@ func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 		f.at(q)
 	}
 	have, err := f.luns[q.Url].Nexus("look").Reservations(ctx)
-	if other := foreignKey(keysOf(have)); err == nil && other != 0 && !slices.Contains([]string{"latency", "capabilities", "read-keys", "check", "close"}, q.Step) {
+	if other := foreignKey(keysOf(have)); err == nil && other != 0 &&
+		!slices.Contains([]string{"latency", "capabilities", "read-keys", "check", "close"}, q.Step) {
 		return fmt.Errorf("the LUN is in use: key 0x%x is registered there", other)
 	}
 	return ctx.Err()

@@ -29,7 +29,16 @@ func (o onKernel) SanDevice(ctx context.Context, _ string) ([]*apipb.SanTarget, 
 	if err != nil {
 		return nil, err
 	}
-	return []*apipb.SanTarget{{Luns: []*apipb.Lun{{Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize), Holds: l.Holds}}}}, nil
+	return []*apipb.SanTarget{
+		{
+			Luns: []*apipb.Lun{
+				{
+					Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize),
+					Holds: l.Holds,
+				},
+			},
+		},
+	}, nil
 }
 
 func TestInGuest(t *testing.T) {
@@ -44,7 +53,8 @@ func TestInGuest(t *testing.T) {
 		defer s.Close()
 		members = append(members, Member{f.desc.Name, onKernel{onSAN{f, s}, scsivm.Path(t, i)}})
 	}
-	rep, err := Run(t.Context(), members, Options{Session: "t", Now: time.Now, Disks: []string{"/dev/disk/by-id/wwn-1"}}, func(*apipb.ValidateUpdate) {})
+	rep, err := Run(t.Context(), members, Options{Session: "t", Now: time.Now, Disks: []string{"/dev/disk/by-id/wwn-1"}},
+		func(*apipb.ValidateUpdate) {})
 	if err != nil {
 		t.Fatal(err)
 	}

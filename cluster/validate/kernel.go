@@ -30,7 +30,8 @@ func (r *run) skipKernelLUN(l *lun) bool {
 		l.unfit = "the cluster uses it"
 		r.add(&apipb.Check{
 			Category: Storage, Name: "Reservations", Subject: l.name(), Result: Skipped,
-			Text: fmt.Sprintf("the cluster uses the LUN as %s, over the same paths of the kernel as a test would, so no command was sent to it", use),
+			Text: fmt.Sprintf("the cluster uses the LUN as %s, over the same paths of the kernel as a test would, so no command was sent to it",
+				use),
 		})
 	case len(l.seen) < len(r.nodes) && !slices.Contains(r.opt.Disks, l.one.Url):
 		var others []string
@@ -42,8 +43,9 @@ func (r *run) skipKernelLUN(l *lun) bool {
 		l.unfit = "not every node sees it"
 		r.add(&apipb.Check{
 			Category: Storage, Name: "Same LUNs", Subject: l.name(), Result: Warning,
-			Text:   fmt.Sprintf("%s was not tested: it is missing or in use on %s", l.one.Url, strings.Join(others, ", ")),
-			Advice: "If the LUN is meant for the cluster, map it to every node on the SAN. `clusterctl san list` on a node says why a LUN is not offered there.",
+			Text: fmt.Sprintf("%s was not tested: it is missing or in use on %s", l.one.Url, strings.Join(others, ", ")),
+			Advice: "If the LUN is meant for the cluster, map it to every node on the SAN. `clusterctl san list` on a node says why a LUN is not " +
+				"offered there.",
 		})
 	default:
 		return false

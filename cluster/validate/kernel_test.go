@@ -68,10 +68,12 @@ func (withDevice) SanDiscover(context.Context, string) ([]*apipb.SanTarget, erro
 func TestNamedDeviceNeedsNoPortal(t *testing.T) {
 	a, b := kernelPair()
 	portals := []string{"192.0.2.1:3260"}
-	if luns, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", withDevice{b}}}, portals, byKernel); err != nil || len(luns) != 1 {
+	if luns, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", withDevice{b}}}, portals, byKernel); err != nil ||
+		len(luns) != 1 {
 		t.Errorf("LUNs with a named device = %+v, %v, want one LUN", luns, err)
 	}
-	if _, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", b}}, portals, byKernel); err == nil || !strings.Contains(err.Error(), "node s2") {
+	if _, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", b}}, portals, byKernel); err == nil ||
+		!strings.Contains(err.Error(), "node s2") {
 		t.Errorf("s2 lacks the device: %v", err)
 	}
 }

@@ -19,7 +19,8 @@ const slowWrites = 150 * time.Millisecond
 func (r *run) checkLoad(ctx context.Context, l *lun) {
 	c := &apipb.Check{
 		Category: Storage, Name: "Writes under load", Subject: l.name(),
-		Advice: r.withProfileAdvice("The election timeout must be ten times the longest write to the witness, and databases in VMs " + "wait for each such write. Check the load of the SAN, its write cache and the storage network."),
+		Advice: r.withProfileAdvice("The election timeout must be ten times the longest write to the witness, and databases in VMs " +
+			"wait for each such write. Check the load of the SAN, its write cache and the storage network."),
 	}
 	if r.joined() {
 		c.Result, c.Advice = Skipped, ""
@@ -56,7 +57,8 @@ func (r *run) checkLoad(ctx context.Context, l *lun) {
 	c.Result, c.Text = grade(Warning, append(slow, older...), strings.Join(fine, "; ")+cache(l.able))
 	if len(failed) > 0 {
 		c.Result, c.Text = Failed, "writes cannot be made durable: "+strings.Join(failed, "; ")
-		c.Advice = "Look for errors in the SAN's log. Do not use a LUN that refuses to flush its cache (SYNCHRONIZE CACHE): VMs would lose data if the SAN lost power."
+		c.Advice = "Look for errors in the SAN's log. Do not use a LUN that refuses to flush its cache (SYNCHRONIZE CACHE): " +
+			"VMs would lose data if the SAN lost power."
 		l.unfit = "writes to it cannot be made durable"
 	}
 	r.add(c)

@@ -84,7 +84,8 @@ func (r *run) testLUN(ctx context.Context, l *lun) {
 	c := &apipb.Check{Category: Storage, Name: "Reservations", Subject: l.name(), Result: Skipped}
 	switch use := r.usedAs(l.id); {
 	case use != "" && able != nil && able.Reservations:
-		c.Text = fmt.Sprintf("the cluster uses the LUN as %s, so it was only read: %s. Tests that write or change reservations would disturb the cluster"+leftOut, use, registered(able))
+		c.Text = fmt.Sprintf("the cluster uses the LUN as %s, so it was only read: %s. Tests that write or change reservations would disturb "+
+			"the cluster"+leftOut, use, registered(able))
 		l.unfit = "the cluster uses it"
 		r.checkAgreement(ctx, t, use)
 	case l.one.Holds != "":
@@ -211,7 +212,8 @@ func (r *run) checkAbilities(ctx context.Context, t tester) *apipb.ProbeLunRespo
 	case !able.Persist:
 		c.Result = Warning
 		c.Text = "the target loses reservations when it restarts (no APTPL)" + abort(able)
-		c.Advice = "After a restart of the SAN, nodes stop writing until they have registered again. Until then only its lease keeps a fenced node from writing. For important data, use a SAN that keeps reservations."
+		c.Advice = "After a restart of the SAN, nodes stop writing until they have registered again. " +
+			"Until then only its lease keeps a fenced node from writing. For important data, use a SAN that keeps reservations."
 	default:
 		c.Text = "reservations survive a restart of the target" + abort(able)
 	}
@@ -233,7 +235,8 @@ func (r *run) checkResets(l *lun, able *apipb.ProbeLunResponse) {
 		c.Result, c.Advice = Skipped, ""
 		c.Text = "unknown while the LUN is reserved: whether a reset answers the commands of other nodes"
 	case !*able.TaskAborted:
-		c.Result, c.Text = Warning, "a reset may drop the commands of other nodes without an answer (TAS=0): when a node is fenced, VMs on the other nodes can pause for one or two seconds"
+		c.Result, c.Text = Warning, "a reset may drop the commands of other nodes without an answer (TAS=0): "+
+			"when a node is fenced, VMs on the other nodes can pause for one or two seconds"
 	}
 	r.add(c)
 }

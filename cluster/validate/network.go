@@ -78,7 +78,10 @@ func (r *run) checkSubnets(subnets map[string][]*node) {
 			}
 		}
 	}
-	c := &apipb.Check{Category: Network, Name: "Same networks", Subject: r.names(), Advice: "Connect every node to the same networks, with the same prefix length."}
+	c := &apipb.Check{
+		Category: Network, Name: "Same networks", Subject: r.names(),
+		Advice: "Connect every node to the same networks, with the same prefix length.",
+	}
 	c.Result, c.Text = grade(Warning, faults, "every node has an address on "+strings.Join(whole, ", "))
 	r.add(c)
 	if len(r.nodes) < 2 {
@@ -86,7 +89,8 @@ func (r *run) checkSubnets(subnets map[string][]*node) {
 	}
 	c = &apipb.Check{
 		Category: Network, Name: "Redundancy", Subject: r.names(), Result: Passed, Text: fmt.Sprintf("%d networks connect all nodes", len(whole)),
-		Advice: "Connect the nodes by at least two networks with separate switches and adapters: if the only network fails, all nodes but one stop.",
+		Advice: "Connect the nodes by at least two networks with separate switches and adapters: if the only network fails, " +
+			"all nodes but one stop.",
 	}
 	switch len(whole) {
 	case 0:
@@ -183,7 +187,8 @@ func mtuOn(n *node, network string) uint32 {
 func sizeCheck(network string, paths []*path) *apipb.Check {
 	c := &apipb.Check{
 		Category: Network, Name: "Packet size", Subject: network,
-		Advice: "Use the same MTU on every switch port and server in this network: enable jumbo frames on the switches, or set the servers' interfaces to 1500.",
+		Advice: "Use the same MTU on every switch port and server in this network: enable jumbo frames on the switches, " +
+			"or set the servers' interfaces to 1500.",
 	}
 	var faults []string
 	mtus := map[uint32]bool{}

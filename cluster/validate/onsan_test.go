@@ -21,7 +21,8 @@ func (o onSAN) SanDiscover(ctx context.Context, portal string) ([]*apipb.SanTarg
 		t := &apipb.SanTarget{Iqn: f.IQN, Error: f.Error}
 		for _, l := range f.LUNs {
 			t.Luns = append(t.Luns, &apipb.Lun{
-				Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize), Holds: l.Holds,
+				Url: l.URL, Id: l.ID, Serial: l.Serial, Vendor: l.Vendor, Product: l.Product, Size: l.Size, BlockSize: int32(l.BlockSize),
+				Holds: l.Holds,
 			})
 		}
 		out = append(out, t)
@@ -32,7 +33,9 @@ func (o onSAN) SanDiscover(ctx context.Context, portal string) ([]*apipb.SanTarg
 func (o onSAN) SanList(context.Context) ([]*apipb.SanTarget, error) { return nil, nil }
 
 func (o onSAN) ProbeLun(ctx context.Context, q *apipb.ProbeLunRequest) (*apipb.ProbeLunResponse, error) {
-	r, err := o.san.Probe(ctx, san.ProbeRequest{URL: q.Url, Step: q.Step, Key: q.Key, Victim: q.Victim, Type: uint8(q.Type), Session: q.Session})
+	r, err := o.san.Probe(ctx, san.ProbeRequest{
+		URL: q.Url, Step: q.Step, Key: q.Key, Victim: q.Victim, Type: uint8(q.Type), Session: q.Session,
+	})
 	res := &apipb.ProbeLunResponse{
 		Conflict: r.Conflict, Error: r.Error, Keys: r.Keys, Holder: r.Holder, Type: uint32(r.Type), Generation: r.Generation,
 		Reservations: r.Reservations, Persist: r.Persist, PreemptAbort: r.PreemptAbort, Spared: r.Spared,

@@ -25,7 +25,8 @@ func (r *run) ports(ctx context.Context, reached map[*node][]*path) {
 			}
 			for _, port := range []uint32{p.to.desc.KeeperPort, p.to.desc.GossipPort} {
 				if port > 0 {
-					paths[from] = append(paths[from], &path{network: p.network, from: from, to: p.to, address: net.JoinHostPort(host, strconv.Itoa(int(port)))})
+					paths[from] = append(paths[from],
+						&path{network: p.network, from: from, to: p.to, address: net.JoinHostPort(host, strconv.Itoa(int(port)))})
 				}
 			}
 		}
@@ -85,7 +86,8 @@ const refused = "connection refused"
 func portsCheck(network string, paths []*path) *apipb.Check {
 	c := &apipb.Check{
 		Category: Network, Name: "Ports", Subject: network,
-		Advice: "Open the ports of clusterd, noded and gossip (by default 7400 and 7401 for TCP, 7402 for TCP and UDP) in the firewall of every node and between the nodes, and check that noded and clusterd run everywhere.",
+		Advice: "Open the ports of clusterd, noded and gossip (by default 7400 and 7401 for TCP, 7402 for TCP and UDP) in the firewall of " +
+			"every node and between the nodes, and check that noded and clusterd run everywhere.",
 	}
 	var closed, silent []string
 	udp := "; UDP was not tested"

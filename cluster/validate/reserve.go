@@ -47,7 +47,8 @@ func Reservations(ctx context.Context, members []Member, session, id string) err
 func (r *run) checkReservations(ctx context.Context, t tester) {
 	c := &apipb.Check{
 		Category: Storage, Name: "Reservations", Subject: t.lun.name(),
-		Advice: "Do not use this LUN in a cluster: a failed node could still write to it. Ask the SAN's vendor for working SCSI-3 persistent reservations.",
+		Advice: "Do not use this LUN in a cluster: a failed node could still write to it. Ask the SAN's vendor for working SCSI-3 persistent " +
+			"reservations.",
 	}
 	var faults, loose []string
 	seen := t.lun.seen
@@ -68,7 +69,8 @@ func (r *run) checkReservations(ctx context.Context, t tester) {
 			break // the next pair would find these keys
 		}
 	}
-	c.Result, c.Text = grade(Failed, faults, "nodes that are not registered or were preempted cannot write; tested between each node and the next one")
+	c.Result, c.Text = grade(Failed, faults,
+		"nodes that are not registered or were preempted cannot write; tested between each node and the next one")
 	if len(faults) > 0 {
 		t.lun.unfit = "its reservations do not keep nodes from writing"
 	}
@@ -109,7 +111,10 @@ func (d duel) play(ctx context.Context) error {
 		{d.b, write(), true, "a node that is not registered can write"},
 		{d.b, &apipb.ProbeLunRequest{Step: "register", Key: d.keyB}, false, "a second node cannot register"},
 		{d.b, write(), false, "a registered node cannot write"},
-		{d.a, &apipb.ProbeLunRequest{Step: "preempt", Key: d.keyA, Victim: d.keyB, Type: allRegistrants}, false, "a node cannot preempt another one"},
+		{
+			d.a, &apipb.ProbeLunRequest{Step: "preempt", Key: d.keyA, Victim: d.keyB, Type: allRegistrants}, false,
+			"a node cannot preempt another one",
+		},
 		{d.b, write(), true, "a node that was preempted can still write"},
 		{d.a, write(), false, "the node that preempted cannot write"},
 	} {
@@ -162,7 +167,8 @@ func (t tester) clean(ctx context.Context) error {
 		}
 		faults = append(faults, oneLine(err))
 	}
-	return fmt.Errorf("keys of this test may be left on the LUN (run the validation again, or clear them on the SAN): %s", strings.Join(faults, "; "))
+	return fmt.Errorf("keys of this test may be left on the LUN (run the validation again, or clear them on the SAN): %s",
+		strings.Join(faults, "; "))
 }
 
 // removeKeys preempts each test key and then unregisters the node's own key, which releases its reservation

@@ -15,7 +15,8 @@ func (r *run) checkSpareCapacity() {
 	}
 	c := &apipb.Check{
 		Category: System, Name: "Room for a failure", Subject: "cluster " + s.GetCluster().GetName(),
-		Advice: "Add memory or a node, or stop VMs that are not needed. `clusterctl placement set --reserve 1` warns about this from now on, and with `--refuse-starts` no start uses the reserved capacity.",
+		Advice: "Add memory or a node, or stop VMs that are not needed. `clusterctl placement set --reserve 1` warns about this from now on, " +
+			"and with `--refuse-starts` no start uses the reserved capacity.",
 	}
 	up := 0
 	for _, n := range s.Nodes {

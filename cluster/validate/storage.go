@@ -61,7 +61,8 @@ func (r *run) storage(ctx context.Context) {
 	if len(luns) == 0 {
 		r.add(&apipb.Check{
 			Category: Storage, Name: "Shared storage", Subject: r.names(), Result: Warning, Text: "no node sees a LUN",
-			Advice: "Name the SAN with --portal, or log in to it on every node with `clusterctl san login`. `clusterctl san list` says why a LUN of the kernel is not offered.",
+			Advice: "Name the SAN with --portal, or log in to it on every node with `clusterctl san login`. " +
+				"`clusterctl san list` says why a LUN of the kernel is not offered.",
 		})
 		return
 	}
@@ -217,7 +218,8 @@ func (r *run) checkRoles(luns []*lun) {
 	}
 	c := &apipb.Check{
 		Category: Storage, Name: "Witness", Subject: r.names(),
-		Advice: fmt.Sprintf("Create an empty LUN of at least %s that every node sees: with an even number of nodes, the cluster needs it to survive the loss of one.", size(quorum.MinWitnessSize)),
+		Advice: fmt.Sprintf("Create an empty LUN of at least %s that every node sees: with an even number of nodes, "+
+			"the cluster needs it to survive the loss of one.", size(quorum.MinWitnessSize)),
 	}
 	best, err := quorum.PickWitness(len(r.nodes), candidates)
 	chosen := ""
@@ -239,12 +241,14 @@ const minVolume = 1 << 30
 
 func (r *run) checkVolume(luns []*lun, witness string) {
 	c := &apipb.Check{
-		Category: Storage, Name: "Volume", Subject: r.names(), Result: Warning, Text: "besides the witness, no LUN is suitable as a shared volume for VMs",
+		Category: Storage, Name: "Volume", Subject: r.names(), Result: Warning,
+		Text:   "besides the witness, no LUN is suitable as a shared volume for VMs",
 		Advice: "Create an empty LUN for VMs that every node sees, of at least " + size(minVolume) + ".",
 	}
 	var best *lun
 	for _, l := range luns {
-		if l.unfit == "" && l.id != witness && len(l.seen) == len(r.nodes) && l.one.Size >= minVolume && (best == nil || l.one.Size > best.one.Size) {
+		if l.unfit == "" && l.id != witness && len(l.seen) == len(r.nodes) && l.one.Size >= minVolume &&
+			(best == nil || l.one.Size > best.one.Size) {
 			best = l
 		}
 	}

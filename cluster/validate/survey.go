@@ -90,7 +90,8 @@ func (r *run) checkTimeSources(found surveys) {
 	}
 	r.conclude(&apipb.Check{
 		Category: System, Name: "Time sources",
-		Advice: "Install and enable chrony or systemd-timesyncd on every node, with the same reachable time servers (`chronyc sources` or `timedatectl timesync-status` shows them). Without a source, clocks drift apart by seconds in a month.",
+		Advice: "Install and enable chrony or systemd-timesyncd on every node, with the same reachable time servers (`chronyc sources` or " +
+			"`timedatectl timesync-status` shows them). Without a source, clocks drift apart by seconds in a month.",
 	}, faults, found.silent, strings.Join(fine, "; "))
 }
 
@@ -112,7 +113,8 @@ func (r *run) checkResolution(found surveys) {
 	}
 	r.conclude(&apipb.Check{
 		Category: Network, Name: "Name resolution",
-		Advice: "Enter every node in the DNS, or in /etc/hosts of every node, with the address that it has now. The cluster itself uses addresses; administrators, scripts and services in groups use names.",
+		Advice: "Enter every node in the DNS, or in /etc/hosts of every node, with the address that it has now. " +
+			"The cluster itself uses addresses; administrators, scripts and services in groups use names.",
 	}, faults, found.silent, "every node finds the right address for the name of every node")
 }
 
@@ -165,6 +167,7 @@ func (r *run) checkPrograms(found surveys) {
 	}
 	r.conclude(&apipb.Check{
 		Category: System, Name: "Programs",
-		Advice: "Install the same packages on every node; the names are Debian's. A VM or group that needs a program can run only where it is installed.",
+		Advice: "Install the same packages on every node; the names are Debian's. A VM or group that needs a program can run only where it " +
+			"is installed.",
 	}, faults, found.silent, fmt.Sprintf("all nodes have the same of the %d programs and packages that VMs and groups use", known))
 }

@@ -97,7 +97,9 @@ func (r *run) checkNames() {
 		}
 		seen[n.Name] = true
 	}
-	c := &apipb.Check{Category: System, Name: "Names", Subject: r.names(), Advice: "Give each server its own host name, and name each only once."}
+	c := &apipb.Check{
+		Category: System, Name: "Names", Subject: r.names(), Advice: "Give each server its own host name, and name each only once.",
+	}
 	c.Result, c.Text = grade(Failed, faults, "every node has its own name")
 	r.add(c)
 }
@@ -115,8 +117,10 @@ func (r *run) checkMembership() {
 		}
 	}
 	c := &apipb.Check{
-		Category: System, Name: "Membership", Subject: r.names(), Result: Passed, Text: "all nodes are in the same cluster, or none is in a cluster",
-		Advice: "Validate the nodes of one cluster together with those that you want to add. A node of another cluster must leave that cluster first.",
+		Category: System, Name: "Membership", Subject: r.names(), Result: Passed,
+		Text: "all nodes are in the same cluster, or none is in a cluster",
+		Advice: "Validate the nodes of one cluster together with those that you want to add. " +
+			"A node of another cluster must leave that cluster first.",
 	}
 	if len(ids) > 1 {
 		c.Result, c.Text = Warning, strings.Join(in, "; ")
@@ -149,7 +153,8 @@ func (r *run) checkAuthority() {
 func (r *run) checkClocks() {
 	c := &apipb.Check{
 		Category: System, Name: "Clocks", Subject: r.names(), Result: Passed,
-		Advice: "Set up time synchronisation on every node (chrony or systemd-timesyncd, with the same source). Certificates and logs depend on the clock.",
+		Advice: "Set up time synchronisation on every node (chrony or systemd-timesyncd, with the same source). " +
+			"Certificates and logs depend on the clock.",
 	}
 	if len(r.nodes) < 2 {
 		c.Result, c.Text = Skipped, "there is only one node"
@@ -222,9 +227,11 @@ func (r *run) same(name, result, advice string, value func(*apipb.NodeDescriptio
 func (r *run) checkVersions() {
 	r.same("Versions", Warning, "Install the same version of Quorate on every node. Different versions are only supported during an upgrade.",
 		func(d *apipb.NodeDescription) string { return d.Version })
-	r.same("QEMU versions", Warning, "Install the same version of QEMU on every node: a VM may be unable to migrate from a newer version to an older one.",
+	r.same("QEMU versions", Warning,
+		"Install the same version of QEMU on every node: a VM may be unable to migrate from a newer version to an older one.",
 		func(d *apipb.NodeDescription) string { return d.QemuVersion })
-	r.same("Operating systems", Warning, "Install the same updates on every node and restart those with an older kernel. `clusterctl update run` does it for one node at a time.",
+	r.same("Operating systems", Warning, "Install the same updates on every node and restart those with an older kernel. "+
+		"`clusterctl update run` does it for one node at a time.",
 		func(d *apipb.NodeDescription) string { return strings.TrimSpace(d.Os + ", Linux " + d.Kernel) })
 }
 
@@ -253,7 +260,8 @@ func (r *run) checkProcessors() {
 	}
 	r.same("Processor vendor", result, "Live migration needs CPUs of one vendor. Between these nodes, VMs can only be moved with a restart.",
 		func(d *apipb.NodeDescription) string { return d.CpuVendor })
-	r.same("Processor family and model", Warning, "Give VMs a CPU model that all nodes support. Otherwise live migration between these nodes is refused.",
+	r.same("Processor family and model", Warning,
+		"Give VMs a CPU model that all nodes support. Otherwise live migration between these nodes is refused.",
 		func(d *apipb.NodeDescription) string {
 			return strings.TrimSpace(fmt.Sprintf("%s, %s", d.CpuFamily, d.CpuModel))
 		})
@@ -266,7 +274,9 @@ func (r *run) checkModels() {
 	var nodes []migration.Processor
 	set := ""
 	for _, n := range r.nodes {
-		p := migration.Processor{Node: n.Name, Vendor: n.desc.CpuVendor, KVM: n.desc.Accelerator == "kvm", Models: map[string][]string{}, Guards: n.desc.CpuGuards}
+		p := migration.Processor{
+			Node: n.Name, Vendor: n.desc.CpuVendor, KVM: n.desc.Accelerator == "kvm", Models: map[string][]string{}, Guards: n.desc.CpuGuards,
+		}
 		for _, m := range n.desc.CpuModels {
 			p.Models[m.Name] = m.Missing
 		}
@@ -282,7 +292,8 @@ func (r *run) checkModels() {
 		c.Text = "the cluster's VMs get the newest model that all nodes support, at present " + migration.Auto(nodes)
 	case len(lacking) > 0 && set != "" && set != migration.AutoModel:
 		c.Result, c.Text = Warning, fmt.Sprintf("the cluster's VMs get the model %s: %s", set, strings.Join(lacking, "; "))
-		c.Advice = "Running VMs with this model cannot migrate to such a node. Set a model that all nodes support with `clusterctl cluster cpu set auto`, then stop and start the VMs."
+		c.Advice = "Running VMs with this model cannot migrate to such a node. " +
+			"Set a model that all nodes support with `clusterctl cluster cpu set auto`, then stop and start the VMs."
 	case err != nil:
 		c.Result, c.Text = Warning, err.Error()
 		c.Advice = "Between these nodes, some VMs can only be moved with a restart."
@@ -317,7 +328,8 @@ func (r *run) checkAccelerators() {
 func (r *run) checkFuse() {
 	c := &apipb.Check{
 		Category: System, Name: "FUSE timeouts", Subject: r.names(),
-		Advice: "Run `sysctl -w fs.fuse.default_request_timeout=0 fs.fuse.max_request_timeout=0`, and remove both settings from /etc/sysctl.d. They apply to volumes that are mounted afterwards.",
+		Advice: "Run `sysctl -w fs.fuse.default_request_timeout=0 fs.fuse.max_request_timeout=0`, and remove both settings from /etc/sysctl.d. " +
+			"They apply to volumes that are mounted afterwards.",
 	}
 	var faults []string
 	for _, n := range r.nodes {
@@ -327,7 +339,8 @@ func (r *run) checkFuse() {
 			seconds uint32
 		}{{"default_request_timeout", l.GetDefaultRequestTimeout()}, {"max_request_timeout", l.GetMaxRequestTimeout()}} {
 			if s.seconds > 0 {
-				faults = append(faults, fmt.Sprintf("on %s fs.fuse.%s is %d s: if a response takes longer, as in a failover, the kernel disconnects the volumes from the VMs", n.Name, s.name, s.seconds))
+				faults = append(faults, fmt.Sprintf("on %s fs.fuse.%s is %d s: if a response takes longer, as in a failover, "+
+					"the kernel disconnects the volumes from the VMs", n.Name, s.name, s.seconds))
 			}
 		}
 	}

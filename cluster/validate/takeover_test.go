@@ -51,9 +51,15 @@ var unusable = []string{"Witness", "Volume"}
 
 // takeovers lists the faults that the takeover and write cache tests must find.
 var takeovers = []finding{
-	{"two winners", both(asked("reserve", witnessType, granted)), "Arbitration", Failed, "s1, s2 all reserved the LUN at the same moment", unusable},
+	{
+		"two winners", both(asked("reserve", witnessType, granted)), "Arbitration", Failed, "s1, s2 all reserved the LUN at the same moment",
+		unusable,
+	},
 	{"no winner", both(asked("reserve", witnessType, denied)), "Arbitration", Failed, "of s1, s2, nobody reserved the LUN", unusable},
-	{"a holder that nobody can challenge", both(asked("preempt", witnessType, denied)), "Arbitration", Failed, "nobody took the LUN over from s", unusable},
+	{
+		"a holder that nobody can challenge", both(asked("preempt", witnessType, denied)), "Arbitration", Failed,
+		"nobody took the LUN over from s", unusable,
+	},
 	{"controllers that share no reservations", func(_, b *fake) {
 		b.answer = answering("read-keys", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) {
 			if r.Type == witnessType {
@@ -69,7 +75,10 @@ var takeovers = []finding{
 	{"no reset", func(a, _ *fake) {
 		a.answer = answering("fence", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.Error = "LOGICAL UNIT RESET: refused" })
 	}, "Failover", Failed, "the takeover from s2 fails: s1, fence: LOGICAL UNIT RESET: refused", unusable},
-	{"a slow reset", func(a, _ *fake) { a.fence = 4 * time.Second }, "Failover", Warning, "s1 from s2 in 4s, s2 from s1 in 0s", []string{"Simultaneous failover"}},
+	{
+		"a slow reset", func(a, _ *fake) { a.fence = 4 * time.Second }, "Failover", Warning, "s1 from s2 in 4s, s2 from s1 in 0s",
+		[]string{"Simultaneous failover"},
+	},
 	{"a reset that is lost beside others", func(a, b *fake) {
 		var before, lost atomic.Int32
 		both(answering("fence", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) {
@@ -84,8 +93,14 @@ var takeovers = []finding{
 	{"FUA that is promised and refused", both(answering("fua", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) {
 		r.Error = "sense key 5, 24/00"
 	})), "Write cache", Warning, "writes with FUA are refused although the target reports that it supports them", nil},
-	{"a cache that is not reported", both(reported(func(r *apipb.ProbeLunResponse) { r.WriteCache = nil })), "Write cache", Warning, "no caching mode page", nil},
-	{"no write cache", both(reported(func(r *apipb.ProbeLunResponse) { *r.WriteCache, *r.Fua = false, false })), "Write cache", Passed, "(WCE=0): acknowledged writes survive a loss of power. SYNCHRONIZE CACHE succeeds; FUA is not supported", nil},
+	{
+		"a cache that is not reported", both(reported(func(r *apipb.ProbeLunResponse) { r.WriteCache = nil })), "Write cache", Warning,
+		"no caching mode page", nil,
+	},
+	{
+		"no write cache", both(reported(func(r *apipb.ProbeLunResponse) { *r.WriteCache, *r.Fua = false, false })), "Write cache", Passed,
+		"(WCE=0): acknowledged writes survive a loss of power. SYNCHRONIZE CACHE succeeds; FUA is not supported", nil,
+	},
 }
 
 // TestDataAtTheEndIsSpared checks that takeovers are tested without test data if the end of the LUN is in
@@ -120,11 +135,16 @@ func TestWitnessInUse(t *testing.T) {
 		more   uint64
 		result string
 		text   string
-	}{{0, Passed, "as the witness, so the nodes did not contend for it"}, {1, Failed, "s1 sees the holder 0x0000000000000007, type 1 and the keys [7], but s2 sees the holder 0x0000000000000008"}} {
+	}{
+		{0, Passed, "as the witness, so the nodes did not contend for it"},
+		{1, Failed, "s1 sees the holder 0x0000000000000007, type 1 and the keys [7], but s2 sees the holder 0x0000000000000008"},
+	} {
 		a, b := pair()
 		a.desc.Joined, b.desc.Joined, a.desc.Disks = true, true, map[string]string{"naa.1": "the witness"}
 		host := a.luns[witnessLUN].Nexus("host")
-		for _, r := range []disk.ReserveOut{{Action: disk.RegisterIgnore, ServiceKey: 7}, {Action: disk.ReserveAction, Key: 7, Type: disk.WriteExclusive}} {
+		for _, r := range []disk.ReserveOut{
+			{Action: disk.RegisterIgnore, ServiceKey: 7}, {Action: disk.ReserveAction, Key: 7, Type: disk.WriteExclusive},
+		} {
 			if err := host.Reserve(t.Context(), r); err != nil {
 				t.Fatal(err)
 			}
@@ -145,7 +165,9 @@ func TestKernelOfAClusterIsSpared(t *testing.T) {
 		if c.Name != "SAN answers" {
 			continue
 		}
-		if want := map[string]string{"s1": "disk /dev/sdz: no such device", "s2": "disk /dev/sdz: a node of a cluster does not test LUNs of its kernel"}[c.Subject]; c.Result != Failed || c.Text != want {
+		if want := map[string]string{
+			"s1": "disk /dev/sdz: no such device", "s2": "disk /dev/sdz: a node of a cluster does not test LUNs of its kernel",
+		}[c.Subject]; c.Result != Failed || c.Text != want {
 			t.Errorf("got check %v, want failed with %q", c, want)
 		}
 	}
@@ -164,7 +186,9 @@ func check(t *testing.T, rep *apipb.Report, name string) *apipb.Check {
 // TestNodeDiesInTheTest checks that when a node hangs in any step, the other node removes its keys and the
 // report names it.
 func TestNodeDiesInTheTest(t *testing.T) {
-	for step, name := range map[string]string{"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "flush": "Write cache"} {
+	for step, name := range map[string]string{
+		"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "flush": "Write cache",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			a, b := pair()
 			a.hang = step
@@ -184,7 +208,9 @@ func TestNodeDiesInTheTest(t *testing.T) {
 // TestClusterTakesTheLUNMeanwhile checks that when a cluster takes the LUN during any step, its key is kept
 // and the test is skipped.
 func TestClusterTakesTheLUNMeanwhile(t *testing.T) {
-	for step, name := range map[string]string{"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "unmark": "Failover"} {
+	for step, name := range map[string]string{
+		"reserve": "Reservations", "preempt": "Reservations", "fence": "Failover", "mark": "Failover", "unmark": "Failover",
+	} {
 		a, b := pair()
 		var once sync.Once
 		a.at = func(q *apipb.ProbeLunRequest) {

@@ -19,7 +19,8 @@ import (
 // weaknesses are found. LIO has none of these.
 func TestTarget(t *testing.T) {
 	_, portal := tgttest.Start(t, tgt.Options{IQN: "iqn.2026-11.test.quorate:san", LUNs: []tgt.LUN{
-		{Number: 1, Name: "Q", Size: 500 << 20, ID: "51000001", Serial: "A0001"}, {Number: 2, Name: "V", Size: 8 << 30, ID: "51000002", Serial: "B0002"},
+		{Number: 1, Name: "Q", Size: 500 << 20, ID: "51000001", Serial: "A0001"},
+		{Number: 2, Name: "V", Size: 8 << 30, ID: "51000002", Serial: "B0002"},
 	}})
 	a, b := pair()
 	c, _ := pair()
@@ -61,7 +62,8 @@ func TestTarget(t *testing.T) {
 			t.Errorf("left behind: %v, found: %v", left, found)
 		}
 		for name, want := range map[string]string{
-			"SAN answers": Passed, "Same LUNs": Passed, "Abilities": weak, "Reservations": Passed, "Strictness": weak, "Arbitration": Passed, "Failover": Passed, "Simultaneous failover": Passed, "Write cache": Passed, "Witness": Passed, "Volume": Passed,
+			"SAN answers": Passed, "Same LUNs": Passed, "Abilities": weak, "Reservations": Passed, "Strictness": weak, "Arbitration": Passed,
+			"Failover": Passed, "Simultaneous failover": Passed, "Write cache": Passed, "Witness": Passed, "Volume": Passed,
 		} {
 			if results[name] != want {
 				t.Errorf("%s: %s, not %s", name, results[name], want)
@@ -84,7 +86,8 @@ func leave(t *testing.T, portal string) {
 		t.Fatal(err)
 	}
 	for _, step := range []string{"register", "reserve", "mark"} {
-		res, err := s.Probe(t.Context(), san.ProbeRequest{URL: found[0].LUNs[0].URL, Step: step, Key: san.ProbeKeys | 1, Type: uint8(witnessType), Session: "dead"})
+		res, err := s.Probe(t.Context(),
+			san.ProbeRequest{URL: found[0].LUNs[0].URL, Step: step, Key: san.ProbeKeys | 1, Type: uint8(witnessType), Session: "dead"})
 		if err != nil || res.Conflict || res.Error != "" || res.Spared {
 			t.Fatalf("Probe(%s) = %+v, %v, want success", step, res, err)
 		}

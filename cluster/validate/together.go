@@ -42,15 +42,17 @@ func (r *run) checkTogether(ctx context.Context, luns []*lun) {
 	wg.Wait()
 	c := &apipb.Check{
 		Category: Storage, Name: "Simultaneous failover", Subject: r.names(),
-		Advice: "Each LUN can be taken over alone, but not all at the same moment, as after the failure of a node. Look for errors in the SAN's log, and update its firmware.",
+		Advice: "Each LUN can be taken over alone, but not all at the same moment, as after the failure of a node. " +
+			"Look for errors in the SAN's log, and update its firmware.",
 	}
 	var alone time.Duration
 	for _, l := range free {
 		alone = max(alone, l.took)
 	}
 	slowest := slices.Max(took)
-	c.Result, c.Text = Passed, fmt.Sprintf("%d LUNs were taken over from node to node at the same moment, each in %v at most; one alone took %v",
-		len(free), slowest.Round(time.Millisecond), alone.Round(time.Millisecond))
+	c.Result, c.Text = Passed,
+		fmt.Sprintf("%d LUNs were taken over from node to node at the same moment, each in %v at most; one alone took %v",
+			len(free), slowest.Round(time.Millisecond), alone.Round(time.Millisecond))
 	if slowest > slowTakeover {
 		c.Result = Warning
 		c.Advice = "Check the load of the SAN and the storage network: after a node failure, its VMs wait for this takeover."

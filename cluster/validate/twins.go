@@ -35,8 +35,9 @@ func (r *run) checkTwins(l *lun) bool {
 	l.unfit = "another LUN has the same identity"
 	r.add(&apipb.Check{
 		Category: Storage, Name: "LUN identities", Subject: l.name(), Result: Failed,
-		Text:   strings.Join(faults, "; ") + ". A cluster would take one for the other, so neither was tested",
-		Advice: "Give each LUN a serial number of its own on the SAN. Linux's own target makes the identity of the hexadecimal digits of the serial number: Q0001 and V0001 are the same. If it is one LUN that is mapped twice, remove one mapping.",
+		Text: strings.Join(faults, "; ") + ". A cluster would take one for the other, so neither was tested",
+		Advice: "Give each LUN a serial number of its own on the SAN. Linux's own target makes the identity of the hexadecimal digits of the " +
+			"serial number: Q0001 and V0001 are the same. If it is one LUN that is mapped twice, remove one mapping.",
 	})
 	return false
 }

@@ -38,7 +38,9 @@ func TestNothingWrong(t *testing.T) {
 const witnessLUN, volumeLUN = "iscsi://san/q/1", "iscsi://san/v/1"
 
 // answering changes the answers to one step.
-func answering(step string, do func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse)) func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse) {
+func answering(
+	step string, do func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse),
+) func(*apipb.ProbeLunRequest, *apipb.ProbeLunResponse) {
 	return func(r *apipb.ProbeLunRequest, res *apipb.ProbeLunResponse) {
 		if r.Step == step {
 			do(r, res)
@@ -58,7 +60,9 @@ type finding struct {
 
 var general = []finding{
 	{
-		"node down", func(_, b *fake) { b.down = errors.New("connection refused") }, "Node answers", Failed, "s2 does not answer: connection refused",
+		"node down", func(_, b *fake) {
+			b.down = errors.New("connection refused")
+		}, "Node answers", Failed, "s2 does not answer: connection refused",
 		[]string{"Clocks", "Redundancy", "Reservations"},
 	},
 	{"clock a bit off", func(_, b *fake) { b.ahead = 3 * time.Second }, "Clocks", Warning, "s2 is 3s ahead of that of s1", nil},
@@ -87,8 +91,15 @@ var general = []finding{
 	{"a program that does not work", func(_, b *fake) {
 		b.finds.Programs[0].Fault = "permission denied"
 	}, "Programs", Warning, "on s2, qemu-img (needed to create disks of machines) does not work: permission denied", nil},
-	{"an older version without a survey", func(_, b *fake) { b.older = true }, "Programs", Warning, "s2: its version of Quorate is too old", []string{"Time sources", "Name resolution", "Failover"}},
-	{"noded does not run", func(_, b *fake) { b.desc.KeeperFault = "its noded does not answer" }, "noded", Failed, "s2: its noded does not answer", nil},
+	{
+		"an older version without a survey", func(_, b *fake) { b.older = true }, "Programs", Warning, "s2: its version of Quorate is too old",
+		[]string{"Time sources", "Name resolution", "Failover"},
+	},
+	{
+		"noded does not run", func(_, b *fake) {
+			b.desc.KeeperFault = "its noded does not answer"
+		}, "noded", Failed, "s2: its noded does not answer", nil,
+	},
 	{"kernels", func(_, b *fake) { b.desc.Kernel = "6.12" }, "Operating systems", Warning, "s2: Debian 12, Linux 6.12", nil},
 	{"a firewall", func(a, _ *fake) { a.cut[":7401"] = true }, "Ports", Failed, "s1 cannot reach s2 at 192.168.0.11:7401: i/o timeout", nil},
 	{"a member's noded that does not listen", func(a, b *fake) {
@@ -96,7 +107,9 @@ var general = []finding{
 	}, "Ports", Warning, "nobody answers s1 at 192.168.0.11:7401 of s2", []string{"Witness", "Volume", "Writes under load"}},
 	{"a firewall that drops UDP", func(a, b *fake) {
 		a.desc.Joined, b.desc.Joined, a.deaf = true, true, true
-	}, "Ports", Warning, "s1 reaches s2 over TCP, but not over UDP: no answer over UDP from 192.168.0.11:7402", []string{"Witness", "Volume", "Writes under load"}},
+	}, "Ports", Warning, "s1 reaches s2 over TCP, but not over UDP: no answer over UDP from 192.168.0.11:7402", []string{
+		"Witness", "Volume", "Writes under load",
+	}},
 	{"slow writes", func(_, b *fake) {
 		b.answer = answering("load", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.LatencyUs = []int64{900, 200_000} })
 	}, "Writes under load", Warning, "a write of s2 is durable after 900µs (p50), 200ms at most", nil},
@@ -107,10 +120,21 @@ var general = []finding{
 	}, "Writes under load", Failed, "s2, load: SYNCHRONIZE CACHE: illegal request", []string{"Witness", "Volume"}},
 	{"versions", func(_, b *fake) { b.desc.Version = "2" }, "Versions", Warning, "s1: 1; s2: 2", nil},
 	{"QEMU", func(_, b *fake) { b.desc.QemuVersion = "8" }, "QEMU versions", Warning, "s2: 8", nil},
-	{"vendor", func(_, b *fake) { b.desc.CpuVendor = "AuthenticAMD" }, "Processor vendor", Failed, "s2: AuthenticAMD", []string{"Processor model"}},
+	{
+		"vendor", func(_, b *fake) { b.desc.CpuVendor = "AuthenticAMD" }, "Processor vendor", Failed, "s2: AuthenticAMD",
+		[]string{"Processor model"},
+	},
 	{"family", func(_, b *fake) { b.desc.CpuFamily = "15" }, "Processor family and model", Warning, "s2: 15, Xeon", nil},
-	{"emulated", func(_, b *fake) { b.desc.Accelerator, b.desc.AcceleratorNote = "tcg", "no /dev/kvm" }, "Virtualisation", Warning, "no /dev/kvm", []string{"Processor model"}},
-	{"no QEMU", func(_, b *fake) { b.desc.Accelerator, b.desc.AcceleratorNote = "none", "not installed" }, "Virtualisation", Failed, "not installed", []string{"Processor model"}},
+	{
+		"emulated", func(_, b *fake) { b.desc.Accelerator, b.desc.AcceleratorNote = "tcg", "no /dev/kvm" }, "Virtualisation", Warning,
+		"no /dev/kvm",
+		[]string{"Processor model"},
+	},
+	{
+		"no QEMU", func(_, b *fake) { b.desc.Accelerator, b.desc.AcceleratorNote = "none", "not installed" }, "Virtualisation", Failed,
+		"not installed",
+		[]string{"Processor model"},
+	},
 	{"a model that one lacks", func(a, b *fake) {
 		a.desc.ClusterCpuModel = "Haswell-noTSX"
 		b.desc.CpuModels = []*apipb.CpuModel{{Name: "x86-64-v2"}, {Name: "Haswell-noTSX", Missing: []string{"avx2"}}}
@@ -144,7 +168,11 @@ var general = []finding{
 		a.desc.Joined, a.desc.ClusterId, a.desc.ClusterName = true, "1", "c1"
 		b.desc.Joined, b.desc.ClusterId, b.desc.ClusterName = true, "2", "c2"
 	}, "Membership", Failed, "s2 is a node of cluster c2", []string{"Witness", "Volume", "Writes under load"}},
-	{"cut", func(a, _ *fake) { a.cut["192.168.101.11"] = true }, "Reachability", Failed, "s1 cannot reach s2 at 192.168.101.11:7400: i/o timeout", nil},
+	{
+		"cut", func(a, _ *fake) {
+			a.cut["192.168.101.11"] = true
+		}, "Reachability", Failed, "s1 cannot reach s2 at 192.168.101.11:7400: i/o timeout", nil,
+	},
 	{"a switch without jumbo frames", func(a, b *fake) {
 		a.desc.Addresses[0].Mtu, b.desc.Addresses[0].Mtu = 9000, 9000
 	}, "Packet size", Failed, "s1 to s2: a packet of 9000 bytes does not arrive, but small packets arrive", nil},
@@ -152,14 +180,31 @@ var general = []finding{
 	{"FUSE requests end", func(_, b *fake) {
 		b.desc.FuseLimits = &apipb.FuseLimits{MaxRequestTimeout: 120}
 	}, "FUSE timeouts", Warning, "on s2 fs.fuse.max_request_timeout is 120 s", nil},
-	{"the key is everywhere", func(a, _ *fake) { a.desc.AuthorityEverywhere = true }, "Authority", Warning, "every present and former node", nil},
-	{"one network", func(a, b *fake) { a.desc.Addresses, b.desc.Addresses = a.desc.Addresses[:1], b.desc.Addresses[:1] }, "Redundancy", Warning, "only 192.168.0.0/24", nil},
 	{
-		"a network missing", func(_, b *fake) { b.desc.Addresses = b.desc.Addresses[:1] }, "Same networks", Warning, "s2 has no address on 192.168.101.0/24",
+		"the key is everywhere", func(a, _ *fake) {
+			a.desc.AuthorityEverywhere = true
+		}, "Authority", Warning, "every present and former node", nil,
+	},
+	{
+		"one network", func(a, b *fake) { a.desc.Addresses, b.desc.Addresses = a.desc.Addresses[:1], b.desc.Addresses[:1] },
+		"Redundancy", Warning, "only 192.168.0.0/24", nil,
+	},
+	{
+		"a network missing", func(_, b *fake) {
+			b.desc.Addresses = b.desc.Addresses[:1]
+		}, "Same networks", Warning, "s2 has no address on 192.168.101.0/24",
 		[]string{"Redundancy"},
 	},
-	{"one address twice", func(a, b *fake) { b.desc.Addresses[0].Host = a.desc.Addresses[0].Host }, "Addresses", Failed, "both have the address 192.168.0.10", []string{"Name resolution"}},
-	{"LUN not seen", func(_, b *fake) { delete(b.luns, witnessLUN) }, "Same LUNs", Failed, "s2 does not see it", []string{"Reservations", "Volume", "Witness"}},
+	{
+		"one address twice", func(a, b *fake) { b.desc.Addresses[0].Host = a.desc.Addresses[0].Host }, "Addresses", Failed,
+		"both have the address 192.168.0.10",
+		[]string{"Name resolution"},
+	},
+	{
+		"LUN not seen", func(_, b *fake) {
+			delete(b.luns, witnessLUN)
+		}, "Same LUNs", Failed, "s2 does not see it", []string{"Reservations", "Volume", "Witness"},
+	},
 	{"two LUNs with one identity", func(a, b *fake) {
 		for _, f := range []*fake{a, b} {
 			f.luns["iscsi://san/q/2"] = disk.NewMemory(600<<20, 512)
@@ -167,7 +212,10 @@ var general = []finding{
 		}
 	}, "LUN identities", Failed, "on s1, iscsi://san/q/1 and iscsi://san/q/2 both have the identity naa.1", []string{"Witness", "Volume"}},
 	{"no LUN", func(a, b *fake) { a.luns, b.luns = nil, nil }, "Shared storage", Warning, "no node sees a LUN", nil},
-	{"data", func(a, _ *fake) { a.holds[volumeLUN] = "an XFS file system" }, "Reservations", Skipped, "it contains an XFS file system", []string{"Volume"}},
+	{
+		"data", func(a, _ *fake) { a.holds[volumeLUN] = "an XFS file system" }, "Reservations", Skipped, "it contains an XFS file system",
+		[]string{"Volume"},
+	},
 	{"in use", func(a, _ *fake) {
 		_ = a.luns[witnessLUN].Nexus("other").Reserve(context.Background(), disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 77})
 	}, "Reservations", Skipped, "key 0x000000000000004d is registered", []string{"Volume", "Witness"}},
@@ -245,7 +293,8 @@ func TestReservationsOfOneLUN(t *testing.T) {
 			res.Conflict = false
 		}
 	}
-	if err := Reservations(t.Context(), members, "t", "naa.1"); err == nil || !strings.Contains(err.Error(), "a node that is not registered can write") {
+	if err := Reservations(t.Context(), members, "t", "naa.1"); err == nil ||
+		!strings.Contains(err.Error(), "a node that is not registered can write") {
 		t.Fatalf("got %v", err)
 	}
 	b.answer = nil
@@ -329,7 +378,8 @@ func TestLUNsWithUnreachablePortal(t *testing.T) {
 		t.Errorf("LUNs = %v, %v, want two LUNs seen by both nodes", luns, err)
 	}
 	b.luns = nil
-	if _, err := LUNs(t.Context(), members, away); err == nil || !strings.Contains(err.Error(), "node s2") || !strings.Contains(err.Error(), away[0]) {
+	if _, err := LUNs(t.Context(), members, away); err == nil || !strings.Contains(err.Error(), "node s2") ||
+		!strings.Contains(err.Error(), away[0]) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -427,7 +477,10 @@ func TestSpareCapacity(t *testing.T) {
 		text   string
 	}{
 		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 16384}}, Passed, "have room"},
-		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 4096}}, Warning, "if s1 failed, there would be no capacity for sql (8192 MiB)"},
+		{
+			&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_UP, Facts: &pb.NodeFacts{MemoryMib: 4096}}, Warning,
+			"if s1 failed, there would be no capacity for sql (8192 MiB)",
+		},
 		{&pb.Node{Id: 2, Name: "s2", State: pb.NodeState_NODE_STATE_DOWN}, Warning, "only one node is up"},
 	} {
 		s := &pb.State{

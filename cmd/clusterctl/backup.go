@@ -33,8 +33,10 @@ To back up the cluster's own settings, see `+"`clusterctl cluster backup`"+`.`,
   clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
   clusterctl backup run vWS08-SQL01
   clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday`,
-		nounBackupTarget{a}, &cmdBackupSchedule{app: a}, &cmdBackupRun{app: a}, &cmdBackupJobs{app: a}, &cmdBackupCancel{app: a}, &cmdBackupStatus{a},
-		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a}, &cmdBackupFetch{app: a}, &cmdBackupKey{a})
+		nounBackupTarget{a}, &cmdBackupSchedule{app: a}, &cmdBackupRun{app: a}, &cmdBackupJobs{app: a}, &cmdBackupCancel{app: a},
+		&cmdBackupStatus{a},
+		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a},
+		&cmdBackupFetch{app: a}, &cmdBackupKey{a})
 }
 
 // targetFlag adds --target.
@@ -155,7 +157,9 @@ func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string
 func jobEnded(j *apipb.BackupJobInfo) bool { return j.State != "waiting" && j.State != "running" }
 
 // follow shows the progress of the jobs and returns them once all have finished.
-func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*apipb.BackupJobInfo) (ended []*apipb.BackupJobInfo, err error) {
+func (c *cmdBackupRun) follow(
+	ctx context.Context, cl *client.Client, open []*apipb.BackupJobInfo,
+) (ended []*apipb.BackupJobInfo, err error) {
 	line := c.app.live(c.app.out)
 	defer line.clear()
 	for {
@@ -191,7 +195,9 @@ func (c *cmdBackupRun) follow(ctx context.Context, cl *client.Client, open []*ap
 			return nil, err
 		}
 		if open = res.Msg.Jobs; len(open) < len(ask.Ids) {
-			return nil, &statusError{client.ExitFailed, "the cluster no longer has a record of some of these backups: see `clusterctl backup status`"}
+			return nil, &statusError{
+				client.ExitFailed, "the cluster no longer has a record of some of these backups: see `clusterctl backup status`",
+			}
 		}
 	}
 }

@@ -61,7 +61,9 @@ func openPoint(ctx context.Context, cl *client.Client, choice *pointChoice, arg 
 	case errors.Is(err, store.ErrNeedsKey):
 		return nil, &statusError{client.ExitRefused, clean(err.Error()) + ": name the file with --key-file"}
 	case errors.Is(err, store.ErrNoStore), errors.Is(err, os.ErrPermission):
-		return nil, &statusError{client.ExitRefused, clean(fmt.Sprintf("this computer cannot read %s (%v): run the command as root on a node", targets[i].Folder, err))}
+		return nil, &statusError{
+			client.ExitRefused, clean(fmt.Sprintf("this computer cannot read %s (%v): run the command as root on a node", targets[i].Folder, err)),
+		}
 	}
 	if err == nil {
 		opened.Point.Machine = p.Machine
@@ -120,7 +122,8 @@ func (a *app) showDisks(ctx context.Context, cl *client.Client, choice *pointCho
 	}
 	disk, err := a.printDisks(o, func(name string) string { return filepath.Join(folder, name+".raw") }, nil)
 	if disk != "" {
-		a.printf("\nIn another terminal, attach a disk and mount one of its partitions:\n  losetup --find --show --read-only --partscan %s\nUnmount it, detach it with `losetup -d`, and then press Ctrl-C here.\n", shell.Quote(disk))
+		a.printf("\nIn another terminal, attach a disk and mount one of its partitions:\n  losetup --find --show --read-only --partscan %s\n"+
+			"Unmount it, detach it with `losetup -d`, and then press Ctrl-C here.\n", shell.Quote(disk))
 	}
 	if err == nil {
 		<-ctx.Done()

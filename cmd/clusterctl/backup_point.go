@@ -54,7 +54,8 @@ func (c *cmdBackupList) run(ctx context.Context, cl *client.Client, args []strin
 			if p.Damage != "" {
 				verified = "damaged"
 			}
-			g.rows = append(g.rows, row(p.Machine, p.Id, p.Target, c.app.minute(p.AtMs), pointKind(p.Full), formatSize(p.Stored), p.Consistency, verified, c.notes(p)))
+			g.rows = append(g.rows,
+				row(p.Machine, p.Id, p.Target, c.app.minute(p.AtMs), pointKind(p.Full), formatSize(p.Stored), p.Consistency, verified, c.notes(p)))
 		}
 		c.app.grid(g)
 	}
@@ -156,7 +157,8 @@ Until the command ends, this uses the VM's disk space on the volume and its memo
 	c.point.add(c.app, cmd)
 	f := cmd.Flags()
 	f.BoolVar(&c.req.Boot, "boot", false, "also boot the restore point, without networking")
-	f.StringVar(&c.req.ConsoleText, "expect", "", "`text` on the serial console that indicates a successful boot (default: the guest agent responds)")
+	f.StringVar(&c.req.ConsoleText, "expect", "", "`text` on the serial console that indicates a successful boot (default: "+
+		"the guest agent responds)")
 	f.DurationVar(&c.limit, "boot-timeout", 0, "`time` limit for the boot (default 5m)")
 	f.StringVar(&c.req.Volume, "to", "", "`volume` for the scratch directory (default: the VM's volume)")
 	complete(cmd, "expect", cobra.NoFileCompletions)
@@ -247,7 +249,8 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if c.app.asJSON() {
 		return c.app.printJSON(message(end))
 	}
-	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()), pointName(end.Point))
+	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()),
+		pointName(end.Point))
 	c.app.printUndo(end.Trash)
 	if len(end.DroppedDisks) > 0 {
 		c.app.printf("The VM no longer has these disks: %s.\n", clean(list(end.DroppedDisks)))
@@ -274,7 +277,8 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 	if c.app.asJSON() {
 		return usage("nothing was typed, so nothing was replaced: in scripts, use --yes")
 	}
-	c.app.printf("%s will be restored to %s (%s). All data written since then will be deleted.\n", clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	c.app.printf("%s will be restored to %s (%s). All data written since then will be deleted.\n",
+		clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
 	if len(plan.DroppedDisks) > 0 {
 		c.app.printf("The VM will lose these disks, which are not in the restore point: %s.\n", clean(list(plan.DroppedDisks)))
 	}

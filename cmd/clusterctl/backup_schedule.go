@@ -23,7 +23,8 @@ type cmdBackupSchedule struct {
 }
 
 func (c *cmdBackupSchedule) command() *cobra.Command {
-	cmd := noun("schedule", "Schedule regular backups of VMs", `Adds a schedule, or changes the given settings of an existing one. Without flags, lists the
+	cmd := noun("schedule", "Schedule regular backups of VMs",
+		`Adds a schedule, or changes the given settings of an existing one. Without flags, lists the
 schedules. Backups start only within the window, but a running backup is allowed to finish.
 Without a window, the first backup starts immediately.
 
@@ -67,7 +68,9 @@ func ownZone() string {
 }
 
 func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []string) error {
-	for flag, to := range map[string]**string{"every": &c.req.Every, "keep": &c.req.Keep, "window": &c.req.Window, "time-zone": &c.req.TimeZone} {
+	for flag, to := range map[string]**string{
+		"every": &c.req.Every, "keep": &c.req.Keep, "window": &c.req.Window, "time-zone": &c.req.TimeZone,
+	} {
 		if c.flags.Changed(flag) {
 			*to = new(c.flags.Lookup(flag).Value.String())
 		}

@@ -159,7 +159,8 @@ func (c *cmdBalanceShow) follow(ctx context.Context, cl *client.Client, _ []stri
 				continue
 			}
 		}
-		c.app.printf("Recorded to %s, samples: %d. Try out settings on it with `clusterctl balance test %s`.\n", c.record, lines, shell.Quote(c.record))
+		c.app.printf("Recorded to %s, samples: %d. Try out settings on it with `clusterctl balance test %s`.\n",
+			c.record, lines, shell.Quote(c.record))
 		return nil
 	}
 }
@@ -180,14 +181,17 @@ func (a *app) printBalance(b *apipb.BalanceInfo) error {
 		after = (time.Duration(b.AfterMs) * time.Millisecond).String()
 	}
 	printPairs(a.out, row("Level", b.Level), row("Hours", hours), row("After", after))
-	g := grid{head: table.Row{"Node", "Loaded", "Processors", "of", "Memory", "of", "Waits for processors", "memory", "I/O", "Machines", "Classes"}}
+	g := grid{
+		head: table.Row{"Node", "Loaded", "Processors", "of", "Memory", "of", "Waits for processors", "memory", "I/O", "Machines", "Classes"},
+	}
 	for _, n := range b.Nodes {
 		if !n.Known {
 			g.rows = append(g.rows, row(n.Node, "unknown", "", n.Cpus, "", memory(n.MemoryMib), "", "", "", "", list(n.Classes)))
 			continue
 		}
 		l := n.Load
-		g.rows = append(g.rows, row(n.Node, promille(n.Loaded), fmt.Sprintf("%.1f", float64(l.Used.GetCpuMilli())/1000), n.Cpus, memory(uint64(l.Used.GetMemoryMib())), memory(n.MemoryMib),
+		g.rows = append(g.rows, row(n.Node, promille(n.Loaded), fmt.Sprintf("%.1f", float64(l.Used.GetCpuMilli())/1000), n.Cpus,
+			memory(uint64(l.Used.GetMemoryMib())), memory(n.MemoryMib),
 			promille(l.CpuStalled), promille(l.MemoryStalled), promille(l.IoStalled), len(l.Machines), list(n.Classes)))
 	}
 	a.section("Nodes", g)

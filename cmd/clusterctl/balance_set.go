@@ -131,7 +131,8 @@ would have been migrated, when and why. Nothing is changed.
 
 The recording contains the cluster's settings; flags override them. If neither sets a level, the
 level is medium.`,
-		Example: "  clusterctl balance test monday.load\n  clusterctl balance test monday.load --level high\n  clusterctl balance test monday.load --rules rules.txt",
+		Example: "  clusterctl balance test monday.load\n  clusterctl balance test monday.load --level high\n  clusterctl balance test " +
+			"monday.load --rules rules.txt",
 	}
 	c.add(cmd)
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {

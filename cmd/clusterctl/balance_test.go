@@ -46,7 +46,9 @@ func planned(at int64) *apipb.BalanceMove {
 	return &apipb.BalanceMove{Group: "vWS08-SQL01", From: "s1", To: "s2", AtMs: at, Why: "s1 is loaded to 101%, and is then to 46%, s2 to 57%"}
 }
 
-func (f *fake) BalanceRun(_ context.Context, r *connect.Request[apipb.BalanceRunRequest]) (*connect.Response[apipb.BalanceRunResponse], error) {
+func (f *fake) BalanceRun(
+	_ context.Context, r *connect.Request[apipb.BalanceRunRequest],
+) (*connect.Response[apipb.BalanceRunResponse], error) {
 	res := &apipb.BalanceRunResponse{Moves: []*apipb.BalanceMove{planned(0)}}
 	if r.Msg.Apply {
 		res.Moves = append(res.Moves, &apipb.BalanceMove{Group: "web2", From: "s1", To: "s2", Refused: "web2 is being saved"})
@@ -54,8 +56,12 @@ func (f *fake) BalanceRun(_ context.Context, r *connect.Request[apipb.BalanceRun
 	return connect.NewResponse(res), nil
 }
 
-func (f *fake) BalanceTest(context.Context, *connect.Request[apipb.BalanceTestRequest]) (*connect.Response[apipb.BalanceTestResponse], error) {
-	return connect.NewResponse(&apipb.BalanceTestResponse{FromMs: 1_800_000_000_000, UntilMs: 1_800_000_600_000, Moves: []*apipb.BalanceMove{planned(1_800_000_180_000)}}), nil
+func (f *fake) BalanceTest(
+	context.Context, *connect.Request[apipb.BalanceTestRequest],
+) (*connect.Response[apipb.BalanceTestResponse], error) {
+	return connect.NewResponse(&apipb.BalanceTestResponse{
+		FromMs: 1_800_000_000_000, UntilMs: 1_800_000_600_000, Moves: []*apipb.BalanceMove{planned(1_800_000_180_000)},
+	}), nil
 }
 
 // TestBalanceSetSendsOnlyGivenFlags checks that `balance set` changes only the given settings.

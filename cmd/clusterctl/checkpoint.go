@@ -39,18 +39,19 @@ func (a *app) checkpointNames() cobra.CompletionFunc {
 			return a.names(machineNames)(cmd, args, word)
 		}
 		const only = cobra.ShellCompDirectiveNoFileComp
-		return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
-			res, err := c.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: args[0]}))
-			if err != nil {
-				return nil, err
-			}
-			for _, k := range res.Msg.Checkpoints {
-				if k.State == "ready" {
-					names = append(names, k.Name)
+		return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError,
+			func(ctx context.Context, c *client.Client) (names []string, err error) {
+				res, err := c.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: args[0]}))
+				if err != nil {
+					return nil, err
 				}
-			}
-			return names, nil
-		})(cmd, args, word)
+				for _, k := range res.Msg.Checkpoints {
+					if k.State == "ready" {
+						names = append(names, k.Name)
+					}
+				}
+				return names, nil
+			})(cmd, args, word)
 	}
 }
 
@@ -85,7 +86,8 @@ func (c *cmdCheckpointList) run(ctx context.Context, cl *client.Client, args []s
 		if k.Current {
 			mark = "*"
 		}
-		g.rows = append(g.rows, row(mark, k.Name, time.UnixMilli(k.AtMs).In(c.app.zone).Format(time.DateTime), k.Parent, yesNo(k.Memory), formatSize(k.Bytes), k.State))
+		g.rows = append(g.rows,
+			row(mark, k.Name, time.UnixMilli(k.AtMs).In(c.app.zone).Format(time.DateTime), k.Parent, yesNo(k.Memory), formatSize(k.Bytes), k.State))
 	}
 	c.app.grid(g)
 	if len(l.Checkpoints) > 0 {
@@ -192,7 +194,8 @@ func (c *cmdCheckpointRevert) run(ctx context.Context, cl *client.Client, args [
 		}
 		return c.app.printJSON(joined{keys, machine(g)})
 	}
-	c.app.printf("%s has returned to the checkpoint %s, and is %s on %s.\n", clean(g.GetName()), clean(res.Msg.Checkpoint), clean(g.GetState()), clean(g.GetOwner()))
+	c.app.printf("%s has returned to the checkpoint %s, and is %s on %s.\n",
+		clean(g.GetName()), clean(res.Msg.Checkpoint), clean(g.GetState()), clean(g.GetOwner()))
 	c.app.printUndo(res.Msg.Trash)
 	return nil
 }
@@ -205,7 +208,8 @@ func (c *cmdCheckpointRevert) confirm(ctx context.Context, cl *client.Client) er
 	text := "The power of " + clean(c.req.Name) + " will be cut, and the data written since its latest checkpoint will be "
 	res, err := cl.Cluster.CheckpointRevertCheck(ctx, connect.NewRequest(&c.req))
 	switch {
-	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory: // the node runs an older version, which would ignore --without-memory
+	// the node runs an older version, which would ignore --without-memory
+	case connect.CodeOf(err) == connect.CodeUnimplemented && !c.req.WithoutMemory:
 		text += "lost.\n"
 	case err != nil || c.yes:
 		return err

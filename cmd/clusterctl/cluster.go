@@ -25,7 +25,8 @@ fails. clusterctl --cluster connects to this address. The sensitivity is a set o
 determines how soon a node is considered failed. The format is the version of the cluster's
 database; raise it with cluster upgrade when all nodes are upgraded. The CPU model is the CPU that
 VMs see, chosen so that they can migrate to every node.`,
-		"  clusterctl cluster show\n  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster cpu set auto\n  clusterctl cluster backup /mnt/backup/ws08r2-cl01.json",
+		"  clusterctl cluster show\n  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster cpu set auto\n  clusterctl cluster "+
+			"backup /mnt/backup/ws08r2-cl01.json",
 		&cmdClusterShow{n.app}, &cmdClusterSet{app: n.app}, &cmdClusterUpgrade{n.app}, nounClusterCPU(n),
 		&cmdClusterRename{n.app}, &cmdClusterBackup{app: n.app}, &cmdClusterRestore{app: n.app}, &cmdClusterDestroy{app: n.app})
 }
@@ -38,7 +39,8 @@ type cmdClusterShow struct{ app *app }
 func (c *cmdClusterShow) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "show", Short: "Show the cluster's name, address, timings and database format", Args: cobra.NoArgs,
-		Long:    "Shows the cluster's name and identity, its address and the node that serves it, its\ntimings, and the format of its database. If a newer format is available, it also shows\nwhich nodes do not support it yet.",
+		Long: "Shows the cluster's name and identity, its address and the node that serves it, its\n" +
+			"timings, and the format of its database. If a newer format is available, it also shows\nwhich nodes do not support it yet.",
 		Example: "  clusterctl cluster show",
 		RunE:    c.app.once(c.run),
 	}
@@ -70,7 +72,8 @@ func (a *app) printCluster(s *apipb.StatusResponse) error {
 	printPairs(a.out,
 		row("Name", s.Cluster.GetName()), row("Identity", s.Cluster.GetId()), row("Address", s.Cluster.GetAddress()),
 		row("Address state", withReason(j.State, j.Detail, "online")), row("Served by", j.Owner), row("Sensitivity", sensitivity(p)),
-		row("Heartbeat, election", ms(p.GetRaftHeartbeatMs(), p.GetElectionMs())), row("Lease renewal, lease", ms(p.GetLeaseHeartbeatMs(), p.GetLeaseMs())),
+		row("Heartbeat, election", ms(p.GetRaftHeartbeatMs(), p.GetElectionMs())), row("Lease renewal, lease",
+			ms(p.GetLeaseHeartbeatMs(), p.GetLeaseMs())),
 		row("Witness heartbeat, challenge", ms(p.GetWitnessHeartbeatMs(), p.GetChallengeMs())),
 		row("Database format", formatText(j)), row("Formats of the nodes", nodeFormats(j.FormatOfNodes)))
 	return nil

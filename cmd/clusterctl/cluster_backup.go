@@ -31,8 +31,9 @@ are on the shared volumes and are not included.
 With a passphrase the file is encrypted, and also contains the passwords of fence agents.
 
 Run this command as root on a node.`,
-		Example: "  clusterctl cluster backup /mnt/backup/ws08r2-cl01.json\n  clusterctl cluster backup ws08r2-cl01.age --passphrase-file /root/passphrase",
-		RunE:    c.app.once(c.run),
+		Example: "  clusterctl cluster backup /mnt/backup/ws08r2-cl01.json\n  clusterctl cluster backup ws08r2-cl01.age --passphrase-file " +
+			"/root/passphrase",
+		RunE: c.app.once(c.run),
 	}
 	passphraseFlag(cmd, &c.passphrase)
 	return cmd
@@ -88,8 +89,9 @@ witness. The volumes still belong to the lost cluster: make sure that its server
 
 If the command fails, fix the reported problem and run it again: it creates only the missing
 objects. Run it as root on a node.`,
-		Example: "  clusterctl cluster restore ws08r2-cl01.json --node s1 --node s2 --force\n  clusterctl cluster restore ws08r2-cl01.age --passphrase-file /root/passphrase",
-		RunE:    c.app.long(c.run),
+		Example: "  clusterctl cluster restore ws08r2-cl01.json --node s1 --node s2 --force\n  clusterctl cluster restore ws08r2-cl01.age " +
+			"--passphrase-file /root/passphrase",
+		RunE: c.app.long(c.run),
 	}
 	f := cmd.Flags()
 	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` of a new cluster: enrolment line, name or address; can be repeated")

@@ -35,7 +35,9 @@ func (a *app) names(of func(*apipb.StatusResponse) []string) cobra.CompletionFun
 
 // completeFromCluster completes a word with names that ask fetches from the cluster. found and failed are the
 // shell directives for success and failure.
-func (a *app) completeFromCluster(found, failed cobra.ShellCompDirective, ask func(context.Context, *client.Client) ([]string, error)) cobra.CompletionFunc {
+func (a *app) completeFromCluster(
+	found, failed cobra.ShellCompDirective, ask func(context.Context, *client.Client) ([]string, error),
+) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 		ctx := cmd.Context()
 		if ctx == nil {

@@ -21,7 +21,8 @@ type nounConfig struct{ app *app }
 
 func (n nounConfig) command() *cobra.Command {
 	return noun("config", "Give administrators access from other computers, and revoke it",
-		"An access file contains the addresses and certificates of a cluster, and a certificate\nand key for one administrator. clusterctl --cluster uses it.",
+		"An access file contains the addresses and certificates of a cluster, and a certificate\nand key for one administrator. "+
+			"clusterctl --cluster uses it.",
 		"  clusterctl config export > ws08r2-cl01.yaml\n  clusterctl config list",
 		&cmdConfigExport{app: n.app}, &cmdConfigList{n.app}, &cmdConfigRevoke{n.app})
 }
@@ -79,7 +80,8 @@ func (a *app) writeAccessFile(m *apipb.ConfigExportResponse, out string) error {
 		return err
 	}
 	if !a.asJSON() {
-		a.printf("%s gives access to cluster %s: copy it to ~/.config/quorate on the other computer and use clusterctl --cluster %s\n", out, m.Cluster, m.Cluster)
+		a.printf("%s gives access to cluster %s: copy it to ~/.config/quorate on the other computer and use clusterctl --cluster %s\n",
+			out, m.Cluster, m.Cluster)
 		return nil
 	}
 	return a.printJSON(map[string]string{"file": out})

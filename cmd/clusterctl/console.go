@@ -17,7 +17,8 @@ func init() { commands = append(commands, func(a *app) maker { return nounConsol
 type nounConsole struct{ app *app }
 
 func (n nounConsole) command() *cobra.Command {
-	return noun("console", "Sign in to the web console", `Every node serves the web console, which shows problems and lets you manage VMs, nodes and
+	return noun("console", "Sign in to the web console",
+		`Every node serves the web console, which shows problems and lets you manage VMs, nodes and
 storage. As with clusterctl, a user's role determines which actions are allowed.`,
 		"  clusterctl console login",
 		&cmdConsoleLogin{n.app})

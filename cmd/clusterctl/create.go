@@ -41,7 +41,8 @@ nodes share an enrolment key (/etc/quorate/enroll.key), use its name or address 
 	f.StringVar(&c.req.Ip, "ip", "", "`address` of the cluster, in a network that clients can reach")
 	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` to add: enrolment line, name or address; can be repeated")
 	f.StringArrayVar(&c.req.Portals, "portal", nil, "`host:port` of an iSCSI portal that every node logs in to; can be repeated")
-	f.StringVar(&c.req.Quorum, "quorum", "", "quorum `mode`: node-majority, node-and-disk-majority, node-and-share-majority or disk-only (default: chosen)")
+	f.StringVar(&c.req.Quorum,
+		"quorum", "", "quorum `mode`: node-majority, node-and-disk-majority, node-and-share-majority or disk-only (default: chosen)")
 	f.StringVar(&c.req.Witness, "witness", "", "`disk` for the witness: its identity or URL (default: chosen by size)")
 	f.StringVar(&c.req.Share, "share", "", "`directory` for a file share witness, with the same path on all nodes")
 	f.BoolVar(&c.req.Force, "force", false, "take the witness LUN even if it belongs to another cluster, and overwrite it")
@@ -101,7 +102,9 @@ func (a *app) progress(stream *connect.ServerStreamForClient[apipb.Progress]) er
 // checkComplete returns an error if a stream ended before the command was complete.
 func checkComplete(done bool) error {
 	if !done {
-		return &statusError{client.ExitFailed, "the connection to clusterd ended before the command was complete: see `clusterctl status` for what was done"}
+		return &statusError{
+			client.ExitFailed, "the connection to clusterd ended before the command was complete: see `clusterctl status` for what was done",
+		}
 	}
 	return nil
 }

@@ -19,7 +19,8 @@ type nounCsv struct{ app *app }
 func (n nounCsv) command() *cobra.Command {
 	return noun("csv", "Manage cluster shared volumes",
 		`A cluster shared volume stores VMs. All nodes mount it at the same time, at /ClusterStorage/NAME.`,
-		"  clusterctl csv enable\n  clusterctl csv add", &cmdCsvEnable{app: n.app}, &cmdCsvAdd{app: n.app}, &cmdCsvList{n.app}, &cmdCsvShow{app: n.app}, &cmdCsvMove{app: n.app}, &cmdCsvCheck{app: n.app}, &cmdCsvGrow{app: n.app},
+		"  clusterctl csv enable\n  clusterctl csv add", &cmdCsvEnable{app: n.app}, &cmdCsvAdd{app: n.app}, &cmdCsvList{n.app},
+		&cmdCsvShow{app: n.app}, &cmdCsvMove{app: n.app}, &cmdCsvCheck{app: n.app}, &cmdCsvGrow{app: n.app},
 		&cmdCsvMaintenance{app: n.app}, &cmdCsvRemove{n.app}, &cmdCsvSet{app: n.app})
 }
 
@@ -73,13 +74,15 @@ With --path a directory of a file system that all nodes have mounted becomes the
 its files. Every node checks that it is the same directory, that it sees what the other nodes
 write, and that file locks work between nodes. Only NFSv4, GFS2, OCFS2 and CephFS are
 supported. The volume appears at /ClusterStorage/NAME, and each node monitors it.`,
-		Example:           "  clusterctl csv add\n  clusterctl csv add \"Cluster Disk 2\" --name Volume1\n  clusterctl csv add \"Cluster Disk 2\" --keep\n  clusterctl csv add --path /mnt/shared --name Shared",
+		Example: "  clusterctl csv add\n  clusterctl csv add \"Cluster Disk 2\" --name Volume1\n  clusterctl csv add \"Cluster Disk " +
+			"2\" --keep\n  clusterctl csv add --path /mnt/shared --name Shared",
 		ValidArgsFunction: firstArgOnly(c.app.names(diskNames)),
 		RunE:              c.app.once(c.run),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.req.Name, "name", "", "`name` of the volume (default: the next free one of Volume1, Volume2, …)")
-	f.BoolVar(&c.req.Force, "force", false, "take the disk even if it belongs to another cluster or contains data; without --keep the data is lost")
+	f.BoolVar(&c.req.Force, "force", false,
+		"take the disk even if it belongs to another cluster or contains data; without --keep the data is lost")
 	f.StringVar(&c.req.Path, "path", "", "use this `directory`, mounted on all nodes from NFSv4, GFS2, OCFS2 or CephFS, instead of a disk")
 	f.BoolVar(&c.req.Keep, "keep", false, "keep the shared volume that is on the disk")
 	complete(cmd, "name", cobra.NoFileCompletions)

@@ -71,5 +71,6 @@ func (c *cmdCsvCheck) print(volume string, r *apipb.CsvCheckResponse, left int) 
 	if len(r.Findings) > 0 {
 		verdict = fmt.Sprintf("%d errors found, %d repaired", len(r.Findings), len(r.Findings)-left)
 	}
-	c.app.printf("%s: %d files, %d directories and %d extents checked on %s, %s.\n", volume, r.Files, r.Directories, r.Extents, r.Node, verdict)
+	c.app.printf("%s: %d files, %d directories and %d extents checked on %s, %s.\n",
+		volume, r.Files, r.Directories, r.Extents, r.Node, verdict)
 }

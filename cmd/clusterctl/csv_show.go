@@ -74,7 +74,8 @@ func (c *cmdCsvShow) run(ctx context.Context, cl *client.Client, args []string) 
 		}
 		g := grid{head: table.Row{"Node", "Access", "Pauses", "Last", "Longest", "Duration", "Reason"}}
 		for _, on := range v.On {
-			g.rows = append(g.rows, row(on.Node, on.State, on.Pauses, pauseText(on.LastPauseMs), pauseText(on.LongestPauseMs), histogram(on.PauseCounts), on.Reason))
+			g.rows = append(g.rows,
+				row(on.Node, on.State, on.Pauses, pauseText(on.LastPauseMs), pauseText(on.LongestPauseMs), histogram(on.PauseCounts), on.Reason))
 		}
 		c.app.section("On the nodes", g)
 		return nil

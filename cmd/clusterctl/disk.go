@@ -17,7 +17,8 @@ type nounDisk struct{ app *app }
 
 func (n nounDisk) command() *cobra.Command {
 	return noun("disk", "List the cluster's disks, and add LUNs",
-		"A disk is a LUN that all nodes see. It is available, is the witness, contains a shared\nvolume, or belongs to a group (see clusterctl resource --help).",
+		"A disk is a LUN that all nodes see. It is available, is the witness, contains a shared\n"+
+			"volume, or belongs to a group (see clusterctl resource --help).",
 		"  clusterctl disk list\n  clusterctl disk add", &cmdDiskList{n.app}, &cmdDiskAdd{n.app})
 }
 

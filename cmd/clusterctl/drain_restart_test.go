@@ -18,7 +18,9 @@ type drainRecorder struct {
 	asked *apipb.NodeDrainRequest
 }
 
-func (d *drainRecorder) NodeDrain(_ context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
+func (d *drainRecorder) NodeDrain(
+	_ context.Context, r *connect.Request[apipb.NodeDrainRequest],
+) (*connect.Response[apipb.NodeDrainResponse], error) {
 	d.asked = r.Msg
 	return connect.NewResponse(&apipb.NodeDrainResponse{Node: "s1"}), nil
 }

@@ -20,7 +20,9 @@ var drainPlanned = []*apipb.DrainItem{
 	{Name: "Cluster Group", Kind: "address", How: "hands", To: "s2"},
 }
 
-var stuckItem = &apipb.DrainItem{Name: "files1", Kind: "machine", How: "cannot", Why: "no node can take it; not s2: 512 MiB are free, 4096 are needed"}
+var stuckItem = &apipb.DrainItem{
+	Name: "files1", Kind: "machine", How: "cannot", Why: "no node can take it; not s2: 512 MiB are free, 4096 are needed",
+}
 
 // drainSteps are the states of a drain that successive polls return.
 var drainSteps = []*apipb.DrainInfo{
@@ -28,14 +30,17 @@ var drainSteps = []*apipb.DrainInfo{
 	{State: "drained", Why: "new memory", Force: "save", Away: []string{"vWS08-SQL01", "web2", "Volume1"}, Held: []string{"files1"}},
 }
 
-func (f *fake) NodeDrain(_ context.Context, r *connect.Request[apipb.NodeDrainRequest]) (*connect.Response[apipb.NodeDrainResponse], error) {
+func (f *fake) NodeDrain(
+	_ context.Context, r *connect.Request[apipb.NodeDrainRequest],
+) (*connect.Response[apipb.NodeDrainResponse], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	res := &apipb.NodeDrainResponse{Node: "s1", Plan: drainPlanned}
 	if r.Msg.Node == "s2" {
 		res.Node, res.Plan = "s2", append([]*apipb.DrainItem{stuckItem}, drainPlanned...)
 		if r.Msg.Force == "" && !r.Msg.Check {
-			return nil, connect.NewError(connect.CodeFailedPrecondition, errors.New("not all machines and groups can move from s2, so nothing was changed: files1 (no room)"))
+			return nil, connect.NewError(connect.CodeFailedPrecondition,
+				errors.New("not all machines and groups can move from s2, so nothing was changed: files1 (no room)"))
 		}
 	}
 	if !r.Msg.Check {
@@ -44,7 +49,9 @@ func (f *fake) NodeDrain(_ context.Context, r *connect.Request[apipb.NodeDrainRe
 	return connect.NewResponse(res), nil
 }
 
-func (f *fake) NodeResume(_ context.Context, r *connect.Request[apipb.NodeResumeRequest]) (*connect.Response[apipb.NodeResumeResponse], error) {
+func (f *fake) NodeResume(
+	_ context.Context, r *connect.Request[apipb.NodeResumeRequest],
+) (*connect.Response[apipb.NodeResumeResponse], error) {
 	return connect.NewResponse(&apipb.NodeResumeResponse{Node: "s1", Away: []string{"vWS08-SQL01", "Volume1"}, Held: []string{"files1"}}), nil
 }
 
@@ -98,7 +105,8 @@ func TestDrainedAndDisarmedIsShown(t *testing.T) {
 
 func TestDrainIsRefusedWithItsPlan(t *testing.T) {
 	f := newFake(t)
-	golden(t, "node_drain_refused", show(t, f, "node drain s2")+"\n"+show(t, f, "node drain s2 --check")+"\n"+show(t, f, "node drain s2 --check --force stop"))
+	golden(t, "node_drain_refused", show(t, f, "node drain s2")+"\n"+show(t, f, "node drain s2 --check")+"\n"+
+		show(t, f, "node drain s2 --check --force stop"))
 	if f.drained != nil {
 		t.Error("it was begun")
 	}

@@ -136,7 +136,8 @@ func TestUnknownNodeListsAvailableNodes(t *testing.T) {
 func TestWithoutClusterd(t *testing.T) {
 	f := &fake{socket: filepath.Join(t.TempDir(), "none")}
 	r := f.run(t, "status")
-	if r.status != 1 || !strings.Contains(r.err, "clusterd does not run on this node") || !strings.Contains(r.err, "systemctl start clusterd") {
+	if r.status != 1 || !strings.Contains(r.err, "clusterd does not run on this node") ||
+		!strings.Contains(r.err, "systemctl start clusterd") {
 		t.Errorf("status without clusterd = %+v, want status 1 and a hint to start clusterd", r)
 	}
 	if r := f.run(t, "version"); r.status != 0 || !strings.Contains(r.out, "clusterctl") || !strings.Contains(r.err, "does not run") {
@@ -213,8 +214,10 @@ func TestTruncatedStreams(t *testing.T) {
 
 func TestRequestsSent(t *testing.T) {
 	for line, want := range map[string]string{
-		"vm create w --memory 1.5GiB --cpus 2 --disk-size 20GB --image ./x.raw --network lan --volume V": `VmCreateRequest name:"w" volume:"V" memory_mib:1536 cpus:2 disk_size:20000000000 image:"/x.raw" networks:"lan"`,
-		"create --name c --node a,b --node d --portal p:1 --quorum disk-only --witness naa.1 --force":    `CreateRequest name:"c" nodes:"a,b" nodes:"d" portals:"p:1" quorum:"disk-only" witness:"naa.1" force:true`,
+		"vm create w --memory 1.5GiB --cpus 2 --disk-size 20GB --image ./x.raw --network lan " +
+			"--volume V": `VmCreateRequest name:"w" volume:"V" memory_mib:1536 cpus:2 disk_size:20000000000 image:"/x.raw" networks:"lan"`,
+		"create --name c --node a,b --node d --portal p:1 --quorum disk-only --witness " +
+			"naa.1 --force": `CreateRequest name:"c" nodes:"a,b" nodes:"d" portals:"p:1" quorum:"disk-only" witness:"naa.1" force:true`,
 
 		"vm stop w --hard":                    `VmStopRequest name:"w" hard:true wait:true`,
 		"vm start w --no-wait":                `VmStartRequest name:"w"`,
@@ -244,18 +247,21 @@ func TestRequestsSent(t *testing.T) {
 		"vm discard-state web2 --yes":         `VmDiscardStateRequest name:"web2"`,
 		"csv add naa.2 --name V --force":      `CsvAddRequest disk:"naa.2" name:"V" force:true`,
 		"events --after 7":                    `EventsRequest after:7`,
-		"events --since 1970-01-01T00:00:00Z --node s1 --group w --volume v --level ERROR": `EventsRequest group:"w" node:"s1" volume:"v" level:"error"`,
-		"events --since 1969-12-31T23:59:59Z":                                              `EventsRequest since_ms:-1000`,
-		"node enroll --address 10.0.0.1":                                                   `EnrollRequest address:"10.0.0.1"`,
-		"live-migrate w --to s2":                                                           `LiveMigrateRequest vm:"w" to:"s2"`,
-		"vm show w --log --log-bytes 100":                                                  `VmShowRequest name:"w" console:true console_bytes:100`,
-		"vm move-storage w --cancel":                                                       `VmMoveStorageRequest name:"w" cancel:true`,
-		"validate --node s1 --portal p:3260":                                               `ValidateRequest nodes:"s1" portals:"p:3260"`,
-		"migration cancel w":                                                               `MigrationCancelRequest vm:"w"`,
-		"migration set --bandwidth 0":                                                      `MigrationSetRequest options:{bandwidth:0}`,
-		"network set A --migration-order 0":                                                `NetworkSetRequest network:"A" migration_order:0`,
+		"events --since 1970-01-01T00:00:00Z --node s1 --group w --volume v " +
+			"--level ERROR": `EventsRequest group:"w" node:"s1" volume:"v" level:"error"`,
+		"events --since 1969-12-31T23:59:59Z": `EventsRequest since_ms:-1000`,
+		"node enroll --address 10.0.0.1":      `EnrollRequest address:"10.0.0.1"`,
+		"live-migrate w --to s2":              `LiveMigrateRequest vm:"w" to:"s2"`,
+		"vm show w --log " +
+			"--log-bytes 100": `VmShowRequest name:"w" console:true console_bytes:100`,
+		"vm move-storage w --cancel":         `VmMoveStorageRequest name:"w" cancel:true`,
+		"validate --node s1 --portal p:3260": `ValidateRequest nodes:"s1" portals:"p:3260"`,
+		"migration cancel w":                 `MigrationCancelRequest vm:"w"`,
+		"migration set --bandwidth 0":        `MigrationSetRequest options:{bandwidth:0}`,
+		"network set A --migration-order 0":  `NetworkSetRequest network:"A" migration_order:0`,
 
-		"san login p --target iqn.x --chap-user u --chap-password-file -": `SanLoginRequest portal:"p" target:"iqn.x" chap:{user:"u" password:"hidden"}`,
+		"san login p --target iqn.x --chap-user u " +
+			"--chap-password-file -": `SanLoginRequest portal:"p" target:"iqn.x" chap:{user:"u" password:"hidden"}`,
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Chdir("/")
@@ -297,7 +303,8 @@ func TestNamesComplete(t *testing.T) {
 		r := f.run(t, append([]string{"__complete"}, words...)...)
 		got := []string{}
 		for l := range strings.Lines(r.out) {
-			if name, _, _ := strings.Cut(strings.TrimSpace(l), "\t"); !strings.HasPrefix(l, ":") && strings.HasPrefix(name, words[len(words)-1]) || name == "html" {
+			if name, _, _ := strings.Cut(strings.TrimSpace(l), "\t"); !strings.HasPrefix(l, ":") && strings.HasPrefix(name, words[len(words)-1]) ||
+				name == "html" {
 				got = append(got, name)
 			}
 		}
@@ -334,7 +341,8 @@ func TestDeleteAsksForTheName(t *testing.T) {
 		if len(f.asked) != asked || (asked == 2) != (r.status == 0) || !strings.Contains(f.asked[0], "check:true") {
 			t.Errorf("typed %q: asked %v, %+v", typed, f.asked, r)
 		}
-		if !strings.HasPrefix(r.out, `The directory /ClusterStorage/Volume1/web2 will be deleted with all disks in it, and with the VM's saved memory.
+		if !strings.HasPrefix(r.out,
+			`The directory /ClusterStorage/Volume1/web2 will be deleted with all disks in it, and with the VM's saved memory.
 It also contains files that do not belong to the VM:
   notes .txt
   old/
@@ -354,7 +362,8 @@ func TestWitnessThatIsNamedVotes(t *testing.T) {
 	was := quorumNow
 	t.Cleanup(func() { quorumNow = was })
 	for now, want := range map[string]string{
-		"node-majority": "node-and-disk-majority", "node-and-share-majority": "node-and-disk-majority", "node-and-disk-majority": "node-and-disk-majority", "disk-only": "disk-only",
+		"node-majority": "node-and-disk-majority", "node-and-share-majority": "node-and-disk-majority",
+		"node-and-disk-majority": "node-and-disk-majority", "disk-only": "disk-only",
 	} {
 		quorumNow = proto.CloneOf(was)
 		quorumNow.Mode = now
@@ -365,7 +374,8 @@ func TestWitnessThatIsNamedVotes(t *testing.T) {
 		}
 	}
 	f := newFake(t)
-	if r := f.run(t, "quorum", "set", "Node-Majority", "--witness", "naa.2"); r.status != 2 || len(f.asked) != 0 || !strings.Contains(r.err, "node-majority has no witness disk") {
+	if r := f.run(t, "quorum", "set", "Node-Majority", "--witness", "naa.2"); r.status != 2 || len(f.asked) != 0 ||
+		!strings.Contains(r.err, "node-majority has no witness disk") {
 		t.Errorf("quorum set node-majority --witness = %+v with requests %v, want status 2 and no request", r, f.asked)
 	}
 }

@@ -144,7 +144,8 @@ func (c *cmdExplainNode) run(ctx context.Context, cl *client.Client, args []stri
 			continue
 		}
 		if !isPresent(n) {
-			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s, so nothing is on it: `clusterctl events --node %s` shows where its VMs went", n.Name, n.State, shell.Quote(n.Name)))
+			return connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("%s is %s, so nothing is on it: "+
+				"`clusterctl events --node %s` shows where its VMs went", n.Name, n.State, shell.Quote(n.Name)))
 		}
 		if !c.app.asJSON() {
 			c.app.printf("%s is %s and has %d MiB of memory.\n", clean(n.Name), n.State, n.MemoryMib)

@@ -62,7 +62,8 @@ func (c *cmdExplainEvent) run(ctx context.Context, cl *client.Client, args []str
 	case event == nil && latest:
 		return connect.NewError(connect.CodeNotFound, errors.New("there is no warning or error among the latest events"))
 	case event == nil:
-		return connect.NewError(connect.CodeNotFound, fmt.Errorf("there is no event %d among the newest 1000: look for it in the journal of clusterd", id))
+		return connect.NewError(connect.CodeNotFound,
+			fmt.Errorf("there is no event %d among the newest 1000: look for it in the journal of clusterd", id))
 	}
 	out := explainEventJSON{Event: newEventJSON(event, c.app.zone), Others: []eventJSON{}}
 	meaning := notify.Meanings[event.Kind]

@@ -62,7 +62,9 @@ func (c *cmdExplainVolume) run(ctx context.Context, cl *client.Client, args []st
 		}
 	}
 	if c.app.asJSON() {
-		return c.app.printJSON(explainVolumeJSON{detail(v), each(problems, message), on, each(about, func(e *apipb.Event) eventJSON { return newEventJSON(e, c.app.zone) })})
+		return c.app.printJSON(explainVolumeJSON{
+			detail(v), each(problems, message), on, each(about, func(e *apipb.Event) eventJSON { return newEventJSON(e, c.app.zone) }),
+		})
 	}
 	c.app.printf("%s is %s. Its coordinator is %s.\n", clean(v.Name), v.State, clean(cmp.Or(v.Coordinator, "no node")))
 	if len(problems) > 0 {
@@ -79,7 +81,9 @@ func (c *cmdExplainVolume) run(ctx context.Context, cl *client.Client, args []st
 }
 
 // eventsAndProblems returns the latest events that match r, and the problems whose subject is name.
-func (a *app) eventsAndProblems(ctx context.Context, cl *client.Client, s *apipb.StatusResponse, name string, r *apipb.EventsRequest) (latest []*apipb.Event, problems []*apipb.ProblemInfo, err error) {
+func (a *app) eventsAndProblems(
+	ctx context.Context, cl *client.Client, s *apipb.StatusResponse, name string, r *apipb.EventsRequest,
+) (latest []*apipb.Event, problems []*apipb.ProblemInfo, err error) {
 	for _, p := range s.Problems {
 		if p.Subject == name {
 			problems = append(problems, p)

@@ -62,7 +62,8 @@ func (c *cmdFailoverList) run(ctx context.Context, cl *client.Client, _ []string
 				most, slowest, target = p.TookMs, millis(p.TookMs).String(), millis(p.TargetMs).String()
 			}
 		}
-		g.rows = append(g.rows, row(f.Id, f.Node, c.app.moment(f.FoundMs), yesNo(f.FencedMs != 0), f.Count, onlineOf(online, f), slowest, target, f.Reason))
+		g.rows = append(g.rows,
+			row(f.Id, f.Node, c.app.moment(f.FoundMs), yesNo(f.FencedMs != 0), f.Count, onlineOf(online, f), slowest, target, f.Reason))
 	}
 	c.app.grid(g)
 	return nil
@@ -118,7 +119,8 @@ func (c *cmdFailoverShow) run(ctx context.Context, cl *client.Client, args []str
 }
 
 func (a *app) printFailover(f *apipb.FailoverInfo) {
-	printPairs(a.out, row("Node", f.Node), row("Why", f.Reason), row("Last response", a.moment(f.HeardMs)), row("Declared failed", a.moment(f.FoundMs)),
+	printPairs(a.out, row("Node", f.Node), row("Why", f.Reason), row("Last response", a.moment(f.HeardMs)),
+		row("Declared failed", a.moment(f.FoundMs)),
 		row("Fenced", a.moment(f.FencedMs)), row("Machines", f.Count), row("Targets for", f.Profile))
 	proofs := grid{head: table.Row{"At", "Proof"}}
 	for _, p := range f.Proofs {

@@ -16,7 +16,8 @@ import (
 func failovers() []*apipb.FailoverInfo {
 	return []*apipb.FailoverInfo{
 		{
-			Id: 7, Node: "s2", Reason: "s2 has not answered for 1.5 s", Profile: "normal", HeardMs: 10_000, FoundMs: 11_520, FencedMs: 13_060, Count: 2,
+			Id: 7, Node: "s2", Reason: "s2 has not answered for 1.5 s", Profile: "normal", HeardMs: 10_000, FoundMs: 11_520,
+			FencedMs: 13_060, Count: 2,
 			Proofs: []*apipb.FailoverProofInfo{{AtMs: 13_050, Text: "its lease ran out"}, {AtMs: 13_060, Text: "its key was removed from volume-1"}},
 			Groups: []*apipb.FailoverGroupInfo{
 				{Name: "vWS08-SQL01", To: "s1", PlacedMs: 13_070, StartingMs: 13_090, OnlineMs: 13_900, Standing: "online"},
@@ -37,7 +38,9 @@ func failovers() []*apipb.FailoverInfo {
 	}
 }
 
-func (f *fake) FailoverList(_ context.Context, r *connect.Request[apipb.FailoverListRequest]) (*connect.Response[apipb.FailoverListResponse], error) {
+func (f *fake) FailoverList(
+	_ context.Context, r *connect.Request[apipb.FailoverListRequest],
+) (*connect.Response[apipb.FailoverListResponse], error) {
 	res := &apipb.FailoverListResponse{}
 	for _, x := range failovers() {
 		if r.Msg.Id == 0 || r.Msg.Id == x.Id {
@@ -53,7 +56,8 @@ func (f *fake) FailoverList(_ context.Context, r *connect.Request[apipb.Failover
 // TestFailoverShowTakesAnID checks that a malformed ID is a usage error and an unknown ID is not found.
 func TestFailoverShowTakesAnID(t *testing.T) {
 	f := newFake(t)
-	if r := f.run(t, "failover", "show", "s2"); r.status != client.ExitUsage || !strings.Contains(r.err, "is not the ID of a failover") || len(f.asked) > 0 {
+	if r := f.run(t, "failover", "show", "s2"); r.status != client.ExitUsage || !strings.Contains(r.err, "is not the ID of a failover") ||
+		len(f.asked) > 0 {
 		t.Errorf("exit status %d, %s", r.status, r.err)
 	}
 	if r := f.run(t, "failover", "show", "9"); r.status != client.ExitNotFound {

@@ -110,15 +110,18 @@ The time limit for the agent follows from its own timeouts, such as power_timeou
 least 30 seconds. Use --agent-timeout to set another limit.
 
 Test the agent with ` + "`clusterctl fence test`" + `.`,
-		Example: `  clusterctl fence set s1 fence_ipmilan --option ip=10.0.0.11 --option lanplus=1 --option username=admin --option password=@/root/ipmi
+		Example: `  clusterctl fence set s1 fence_ipmilan --option ip=10.0.0.11 --option lanplus=1 --option username=admin --option ` +
+			`password=@/root/ipmi
   clusterctl fence set s1 fence_ipmilan --always`,
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.once(c.run),
 	}
-	c.cmd.Flags().StringArrayVar(&c.options, "option", nil, "`name=value` of an option; =@FILE reads the value from a file, an empty value removes the option")
+	c.cmd.Flags().StringArrayVar(&c.options, "option", nil,
+		"`name=value` of an option; =@FILE reads the value from a file, an empty value removes the option")
 	c.cmd.Flags().BoolVar(&c.always, "always", false, "cut the power whenever the node fails, not only if other fencing fails")
 	c.cmd.Flags().BoolVar(&c.stayOff, "stay-off", false, "do not switch the node on again")
-	c.cmd.Flags().DurationVar(&c.timeout, "agent-timeout", 0, "`time` limit for one run of the agent, as in 3m; 0: from the agent's own timeouts")
+	c.cmd.Flags().DurationVar(&c.timeout, "agent-timeout", 0,
+		"`time` limit for one run of the agent, as in 3m; 0: from the agent's own timeouts")
 	complete(c.cmd, "option", cobra.NoFileCompletions)
 	return c.cmd
 }

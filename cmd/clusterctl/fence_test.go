@@ -19,7 +19,9 @@ func (f *fake) FenceList(context.Context, *connect.Request[apipb.FenceListReques
 }
 
 func (f *fake) FenceSet(_ context.Context, r *connect.Request[apipb.FenceSetRequest]) (*connect.Response[apipb.FenceInfo], error) {
-	return connect.NewResponse(&apipb.FenceInfo{Node: r.Msg.Node, Agent: r.Msg.Agent, Always: r.Msg.GetAlways(), Options: map[string]string{"ip": r.Msg.Options["ip"]}}), nil
+	return connect.NewResponse(&apipb.FenceInfo{
+		Node: r.Msg.Node, Agent: r.Msg.Agent, Always: r.Msg.GetAlways(), Options: map[string]string{"ip": r.Msg.Options["ip"]},
+	}), nil
 }
 
 func (f *fake) FenceTest(context.Context, *connect.Request[apipb.FenceTestRequest]) (*connect.Response[apipb.FenceTestResponse], error) {
@@ -36,7 +38,9 @@ func (f *fake) FenceNow(_ context.Context, r *connect.Request[apipb.FenceNowRequ
 // TestFenceAgentTimeIsSet checks that --agent-timeout=0 resets the timeout and that omitting the flag keeps
 // it.
 func TestFenceAgentTimeIsSet(t *testing.T) {
-	for flags, want := range map[string]string{"--agent-timeout=2m30s": "timeout_ms:150000", "--agent-timeout=0": "timeout_ms:0", "--always": ""} {
+	for flags, want := range map[string]string{
+		"--agent-timeout=2m30s": "timeout_ms:150000", "--agent-timeout=0": "timeout_ms:0", "--always": "",
+	} {
 		f := newFake(t)
 		if r := f.run(t, "fence", "set", "s2", "fence_ipmilan", flags); r.status != 0 {
 			t.Fatalf("fence set %s = %+v, want status 0", flags, r)

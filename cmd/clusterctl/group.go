@@ -89,7 +89,8 @@ func (c *cmdGroupList) run(ctx context.Context, cl *client.Client, _ []string) e
 			g.rows = append(g.rows, row(i.Name, i.State, i.Owner, "", "", "", "", ""))
 			continue
 		}
-		g.rows = append(g.rows, row(i.Name, i.State, i.Owner, p.Priority, list(p.Preferred), cmp.Or(list(p.Possible), "all"), failoversUsed(p), p.Failback))
+		g.rows = append(g.rows,
+			row(i.Name, i.State, i.Owner, p.Priority, list(p.Preferred), cmp.Or(list(p.Possible), "all"), failoversUsed(p), p.Failback))
 	}
 	c.app.grid(g)
 	return nil
@@ -131,7 +132,8 @@ func (a *app) printGroup(g *apipb.GroupInfo) error {
 		rows = append(rows, row("Detail", g.Detail))
 	}
 	if p := g.Policy; p != nil {
-		rows = append(rows, row("Priority", p.Priority), row("Preferred owners", list(p.Preferred)), row("Possible owners", cmp.Or(list(p.Possible), "all")),
+		rows = append(rows, row("Priority", p.Priority), row("Preferred owners", list(p.Preferred)),
+			row("Possible owners", cmp.Or(list(p.Possible), "all")),
 			row("Failovers", failoversUsed(p)), row("Failback", p.Failback))
 		if p.Away != "" {
 			rows = append(rows, row("Failed over from", p.Away))

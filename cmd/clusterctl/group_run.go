@@ -45,7 +45,8 @@ type cmdGroupStart struct {
 func (c *cmdGroupStart) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "start GROUP", Short: "Start a group of resources", Args: cobra.ExactArgs(1),
-		Long:              "Starts a group on its owner and waits until it runs. From then on the cluster keeps it\nrunning, on this node or another one.",
+		Long: "Starts a group on its owner and waits until it runs. From then on the cluster keeps it\n" +
+			"running, on this node or another one.",
 		Example:           "  clusterctl group start shop",
 		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),

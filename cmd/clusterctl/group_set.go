@@ -95,11 +95,14 @@ func (c *cmdGroupSet) request(cmd *cobra.Command, name string) (*apipb.GroupSetR
 	set := cmd.Flags().Changed
 	r := &apipb.GroupSetRequest{Name: name}
 	any := false
-	for _, f := range append([]string{"priority", "preferred", "possible", "failovers", "failover-period", "failback", "after", "after-delay"}, watchNames...) {
+	for _, f := range append([]string{
+		"priority", "preferred", "possible", "failovers", "failover-period", "failback", "after", "after-delay",
+	}, watchNames...) {
 		any = any || set(f)
 	}
 	if !any {
-		return nil, usage("name a setting: --priority, --preferred, --possible, --failovers, --failover-period, --failback, --after, --after-delay, --watch or --watch-service")
+		return nil, usage("name a setting: --priority, --preferred, --possible, --failovers, --failover-period, --failback, --after, " +
+			"--after-delay, --watch or --watch-service")
 	}
 	c.watch.request(cmd, r)
 	if set("priority") {

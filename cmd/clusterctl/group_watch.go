@@ -40,7 +40,9 @@ func (w *watchFlags) add(cmd *cobra.Command) {
 	f.StringVar(&w.action, "watch-action", "", "action after a failure: `event`, reset or move")
 	f.Uint32Var(&w.limit, "watch-limit", 0, "`number` of actions allowed within --watch-period (default 3)")
 	f.DurationVar(&w.period, "watch-period", 0, "`time` in which actions are counted (default 1h)")
-	for name, words := range map[string][]string{"watch": {"agent", "disk", "agent,disk", "qemu", "none"}, "watch-action": {"event", "reset", "move"}, "watch-service": {"none"}} {
+	for name, words := range map[string][]string{
+		"watch": {"agent", "disk", "agent,disk", "qemu", "none"}, "watch-action": {"event", "reset", "move"}, "watch-service": {"none"},
+	} {
 		complete(cmd, name, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 	}
 	for _, name := range []string{"watch-after", "watch-limit", "watch-period"} {
@@ -85,7 +87,8 @@ func watchRows(w *apipb.WatchInfo) []table.Row {
 	}
 	does := "event, after " + span(time.Duration(w.AfterMs)*time.Millisecond)
 	if w.Action != "event" {
-		does = fmt.Sprintf("%s, after %s; %d of %d in %s", w.Action, span(time.Duration(w.AfterMs)*time.Millisecond), w.Used, w.Limit, span(time.Duration(w.PeriodMs)*time.Millisecond))
+		does = fmt.Sprintf("%s, after %s; %d of %d in %s", w.Action, span(time.Duration(w.AfterMs)*time.Millisecond), w.Used, w.Limit,
+			span(time.Duration(w.PeriodMs)*time.Millisecond))
 	}
 	return []table.Row{row("Watched", strings.Join(what, ", ")), row("On failure", does), row("Failing", w.Detail)}
 }

@@ -128,7 +128,9 @@ func (c *cmdLogCollect) run(ctx context.Context, cl *client.Client, args []strin
 
 // fill adds the status, the events and the logs of all nodes to the archive. Data that cannot be fetched is
 // noted as missing and is not an error.
-func (c *cmdLogCollect) fill(ctx context.Context, cl *client.Client, a *archive, status *apipb.StatusResponse, span *apipb.LogCollectRequest) ([]collectedJSON, error) {
+func (c *cmdLogCollect) fill(
+	ctx context.Context, cl *client.Client, a *archive, status *apipb.StatusResponse, span *apipb.LogCollectRequest,
+) ([]collectedJSON, error) {
 	state, err := json.MarshalIndent(message(status), "", "  ")
 	if err != nil {
 		return nil, err
@@ -186,7 +188,8 @@ func receiveLogs(ctx context.Context, cl *client.Client, a *archive, node string
 	silence := fmt.Errorf("%s has sent nothing for %v", node, collectSilence)
 	timer := time.AfterFunc(collectSilence, func() { cancel(silence) })
 	defer timer.Stop()
-	stream, err := cl.Cluster.LogCollect(ctx, connect.NewRequest(&apipb.LogCollectRequest{Node: node, SinceMs: span.SinceMs, UntilMs: span.UntilMs}))
+	stream, err := cl.Cluster.LogCollect(ctx,
+		connect.NewRequest(&apipb.LogCollectRequest{Node: node, SinceMs: span.SinceMs, UntilMs: span.UntilMs}))
 	if err != nil {
 		return 0, err
 	}

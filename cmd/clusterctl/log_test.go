@@ -17,7 +17,9 @@ import (
 )
 
 // LogCollect returns logs only for s1.
-func (f *fake) LogCollect(ctx context.Context, r *connect.Request[apipb.LogCollectRequest], out *connect.ServerStream[apipb.LogPiece]) error {
+func (f *fake) LogCollect(
+	ctx context.Context, r *connect.Request[apipb.LogCollectRequest], out *connect.ServerStream[apipb.LogPiece],
+) error {
 	_ = f.answer(ctx, r.Msg)
 	if r.Msg.Node != "s1" {
 		return connect.NewError(connect.CodeUnavailable, errors.New("nobody answers there"))
@@ -72,13 +74,15 @@ func TestLogCollectSkipsUnreachableNodes(t *testing.T) {
 	}
 	files := unpacked(t, path)
 	for name, want := range map[string]string{
-		"s1/clusterd.log": "one two\n", "s1/config/noded.yaml": "a: b\n", "status.json": `"name": "s1"`, "missing.txt": "s2: nobody answers there\n",
+		"s1/clusterd.log": "one two\n", "s1/config/noded.yaml": "a: b\n", "status.json": `"name": "s1"`,
+		"missing.txt": "s2: nobody answers there\n",
 	} {
 		if !strings.Contains(files[name], want) {
 			t.Errorf("%s is %q, want %q", name, files[name], want)
 		}
 	}
-	if missing := files["missing.txt"]; !strings.Contains(missing, "s1/noded.log: the journal has nothing") || !strings.Contains(missing, "leads out of the archive") {
+	if missing := files["missing.txt"]; !strings.Contains(missing, "s1/noded.log: the journal has nothing") ||
+		!strings.Contains(missing, "leads out of the archive") {
 		t.Errorf("missing.txt: %s", missing)
 	}
 	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {

@@ -60,7 +60,8 @@ func (c *cmdMediaList) run(ctx context.Context, cl *client.Client, _ []string) e
 		if where == "" {
 			where = filepath.Dir(m.Path)
 		}
-		g.rows = append(g.rows, row(m.Name, m.Kind, formatSize(m.Size), time.UnixMilli(m.ModifiedMs).In(c.app.zone).Format("2006-01-02 15:04"), where, list(m.Machines)))
+		g.rows = append(g.rows,
+			row(m.Name, m.Kind, formatSize(m.Size), time.UnixMilli(m.ModifiedMs).In(c.app.zone).Format("2006-01-02 15:04"), where, list(m.Machines)))
 	}
 	c.app.grid(g)
 	return nil

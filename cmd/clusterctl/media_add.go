@@ -86,7 +86,8 @@ func (c *cmdMediaAdd) run(ctx context.Context, cl *client.Client, args []string)
 	if c.app.asJSON() {
 		return c.app.printJSON(message(m))
 	}
-	c.app.printf("Added %s (%s, %s) as %s.\n%s\n", clean(m.GetName()), formatSize(m.GetSize()), m.GetKind(), clean(m.GetPath()), mediaUse(m, args[0]))
+	c.app.printf("Added %s (%s, %s) as %s.\n%s\n", clean(m.GetName()), formatSize(m.GetSize()), m.GetKind(), clean(m.GetPath()),
+		mediaUse(m, args[0]))
 	return nil
 }
 
@@ -94,7 +95,8 @@ func (c *cmdMediaAdd) run(ctx context.Context, cl *client.Client, args []string)
 func mediaUse(m *apipb.MediumInfo, file string) string {
 	name := image.Quote(clean(m.GetName()))
 	if m.GetKind() == string(image.ISO) {
-		return "Install from it with `clusterctl vm create NAME --disk-size 40GiB --iso " + name + "`, or put it into a drive with `clusterctl vm insert`."
+		return "Install from it with `clusterctl vm create NAME --disk-size 40GiB --iso " + name +
+			"`, or put it into a drive with `clusterctl vm insert`."
 	}
 	kind := image.Kind(m.GetKind())
 	if image.Unpack(bytes.NewReader(nil), 0, kind, "") != "" {

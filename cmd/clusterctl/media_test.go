@@ -19,7 +19,10 @@ import (
 )
 
 var mediaThere = []*apipb.MediumInfo{
-	{Name: "Debian 12.iso", Path: "/ClusterStorage/Volume1/.media/Debian 12.iso", Volume: "Volume1", Size: 660 << 20, ModifiedMs: 1795516681000, Kind: "iso", Machines: []string{"vWS08-SQL01", "web1"}},
+	{
+		Name: "Debian 12.iso", Path: "/ClusterStorage/Volume1/.media/Debian 12.iso", Volume: "Volume1", Size: 660 << 20,
+		ModifiedMs: 1795516681000, Kind: "iso", Machines: []string{"vWS08-SQL01", "web1"},
+	},
 	{Name: "server.qcow2", Path: "/srv/iso/server.qcow2", Size: 3 << 30, ModifiedMs: 1795516681000, Kind: "qcow2"},
 }
 
@@ -29,12 +32,16 @@ func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListReques
 }
 
 // MediaRemove implements the service.
-func (f *fake) MediaRemove(context.Context, *connect.Request[apipb.MediaRemoveRequest]) (*connect.Response[apipb.MediaRemoveResponse], error) {
+func (f *fake) MediaRemove(
+	context.Context, *connect.Request[apipb.MediaRemoveRequest],
+) (*connect.Response[apipb.MediaRemoveResponse], error) {
 	return connect.NewResponse(&apipb.MediaRemoveResponse{Medium: mediaThere[1]}), nil
 }
 
 // MediaAdd refuses an image named "full" and accepts any other upload that arrives intact.
-func (f *fake) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
+func (f *fake) MediaAdd(
+	_ context.Context, s *connect.ClientStream[apipb.MediaAddRequest],
+) (*connect.Response[apipb.MediaAddResponse], error) {
 	s.Receive()
 	start := s.Msg().Start
 	if start.GetName() == "full.iso" {
@@ -48,7 +55,12 @@ func (f *fake) MediaAdd(_ context.Context, s *connect.ClientStream[apipb.MediaAd
 			if end.Size != int64(len(got)) || !bytes.Equal(end.Sha256, sum[:]) || start.Size != 0 && start.Size != end.Size {
 				return nil, errors.New("it came damaged")
 			}
-			return connect.NewResponse(&apipb.MediaAddResponse{Medium: &apipb.MediumInfo{Name: start.Name, Path: "/ClusterStorage/Volume1/.media/" + start.Name, Volume: "Volume1", Size: end.Size, ModifiedMs: 1795516681000, Kind: "iso"}}), nil
+			return connect.NewResponse(&apipb.MediaAddResponse{
+				Medium: &apipb.MediumInfo{
+					Name: start.Name, Path: "/ClusterStorage/Volume1/.media/" + start.Name, Volume: "Volume1", Size: end.Size, ModifiedMs: 1795516681000,
+					Kind: "iso",
+				},
+			}), nil
 		}
 	}
 	return nil, errors.New("it was cut off")
@@ -89,7 +101,9 @@ func TestMediaHintDoesNotReopenPipe(t *testing.T) {
 	if err := unix.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for kind, want := range map[string]string{"raw": "vm create NAME --image a`", "xz": "unpack it and add the contents", "zip": "unpack it and add the contents"} {
+	for kind, want := range map[string]string{
+		"raw": "vm create NAME --image a`", "xz": "unpack it and add the contents", "zip": "unpack it and add the contents",
+	} {
 		for _, file := range []string{pipe, "-"} {
 			said := make(chan string, 1)
 			go func() { said <- mediaUse(&apipb.MediumInfo{Name: "a", Kind: kind, Size: 9}, file) }()

@@ -19,13 +19,20 @@ import (
 func TestMessagesAsJSON(t *testing.T) {
 	for want, m := range map[string]messageJSON{
 		`{}`: message(&apipb.StatusRequest{}),
-		`{"name":"a <b>","add":false,"bridge":"","nodes":{"s1":"br0"},"vlan":0,"trunk":""}`:                message(&apipb.VirtualNetworkSetRequest{Name: "a <b>", Nodes: map[string]string{"s1": "br0"}}),
-		`{"network":{"name":"","bridge":"","nodes":[],"machines":[],"vlan":0,"trunk":""}}`:                 message(&apipb.VirtualNetworkSetResponse{}),
-		`{"id":7,"at_ms":1795516681000,"level":"","kind":"","subject":"","text":"","by":""}`:               message(&apipb.Event{Id: 7, AtMs: 1795516681000}),
-		`{"name":"d","id":"","size":9,"role":"","state":""}`:                                               message(&apipb.DiskInfo{Name: "d", Size: 9, Url: "iscsi://x"}),
-		`{"name":"","id":"","size":0,"role":"group","state":"","group":"shop"}`:                            message(&apipb.DiskInfo{Role: "group", Group: "shop"}),
-		`{"disk":"a.raw","format":"raw","size":0,"bus":""}`:                                                message(&apipb.VmDiskInfo{Path: "a.raw", Format: "raw"}),
-		`{"user":"anna","role":"reader","certificate":"","since_ms":0,"until_ms":0,"revoked_ms":0}`:        detail(&apipb.AdministratorInfo{User: "anna", Role: "reader"}),
+		`{"name":"a <b>","add":false,"bridge":"","nodes":{"s1":"br0"},"vlan":0,"trunk":""}`: message(
+			&apipb.VirtualNetworkSetRequest{Name: "a <b>", Nodes: map[string]string{"s1": "br0"}}),
+		`{"network":{"name":"","bridge":"","nodes":[],"machines":[],"vlan":0,"trunk":""}}`: message(
+			&apipb.VirtualNetworkSetResponse{}),
+		`{"id":7,"at_ms":1795516681000,"level":"","kind":"","subject":"","text":"","by":""}`: message(
+			&apipb.Event{Id: 7, AtMs: 1795516681000}),
+		`{"name":"d","id":"","size":9,"role":"","state":""}`: message(
+			&apipb.DiskInfo{Name: "d", Size: 9, Url: "iscsi://x"}),
+		`{"name":"","id":"","size":0,"role":"group","state":"","group":"shop"}`: message(
+			&apipb.DiskInfo{Role: "group", Group: "shop"}),
+		`{"disk":"a.raw","format":"raw","size":0,"bus":""}`: message(
+			&apipb.VmDiskInfo{Path: "a.raw", Format: "raw"}),
+		`{"user":"anna","role":"reader","certificate":"","since_ms":0,"until_ms":0,"revoked_ms":0}`: detail(
+			&apipb.AdministratorInfo{User: "anna", Role: "reader"}),
 		`{"mode":"","have":0,"needed":0,"total":0,"state":"","witness":` + noWitness + `,` + noVotes + `}`: detail((*apipb.QuorumInfo)(nil)),
 	} {
 		got, err := json.Marshal(m)
@@ -70,10 +77,15 @@ func TestOptionsOfTheAPI(t *testing.T) {
 }
 
 func TestAnOptionThatNamesNoFieldIsRefused(t *testing.T) {
-	for option, right := range map[string]bool{"name": true, "key=inner.name": true, "nam": false, "key=": false, "name.x": false, "key=inner.x": false, "key=all.name": false, "*": false} {
+	for option, right := range map[string]bool{
+		"name": true, "key=inner.name": true, "nam": false, "key=": false, "name.x": false, "key=inner.x": false,
+		"key=all.name": false, "*": false,
+	} {
 		set := &descriptorpb.MessageOptions{}
 		proto.SetExtension(set, apipb.E_Json, option)
-		field := func(name string, number int32, kind descriptorpb.FieldDescriptorProto_Type, label descriptorpb.FieldDescriptorProto_Label) *descriptorpb.FieldDescriptorProto {
+		field := func(
+			name string, number int32, kind descriptorpb.FieldDescriptorProto_Type, label descriptorpb.FieldDescriptorProto_Label,
+		) *descriptorpb.FieldDescriptorProto {
 			f := &descriptorpb.FieldDescriptorProto{Name: &name, Number: &number, Type: &kind, Label: &label}
 			if kind == descriptorpb.FieldDescriptorProto_TYPE_MESSAGE {
 				f.TypeName = proto.String(".Answer")
@@ -81,13 +93,15 @@ func TestAnOptionThatNamesNoFieldIsRefused(t *testing.T) {
 			return f
 		}
 		const one, many = descriptorpb.FieldDescriptorProto_LABEL_OPTIONAL, descriptorpb.FieldDescriptorProto_LABEL_REPEATED
-		file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{Name: proto.String("answer.proto"), Syntax: proto.String("proto3"), MessageType: []*descriptorpb.DescriptorProto{{
-			Name: proto.String("Answer"), Options: set, Field: []*descriptorpb.FieldDescriptorProto{
-				field("name", 1, descriptorpb.FieldDescriptorProto_TYPE_STRING, one),
-				field("inner", 2, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, one),
-				field("all", 3, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, many),
-			},
-		}}}, nil)
+		file, err := protodesc.NewFile(&descriptorpb.FileDescriptorProto{
+			Name: proto.String("answer.proto"), Syntax: proto.String("proto3"), MessageType: []*descriptorpb.DescriptorProto{{
+				Name: proto.String("Answer"), Options: set, Field: []*descriptorpb.FieldDescriptorProto{
+					field("name", 1, descriptorpb.FieldDescriptorProto_TYPE_STRING, one),
+					field("inner", 2, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, one),
+					field("all", 3, descriptorpb.FieldDescriptorProto_TYPE_MESSAGE, many),
+				},
+			}},
+		}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -152,7 +152,9 @@ func (c *cmdLiveMigrate) followAll(ctx context.Context, cl *client.Client, names
 		wg.Go(func() {
 			one := *c.app
 			one.out = out
-			errs[i] = (&cmdLiveMigrate{app: &one, req: apipb.LiveMigrateRequest{To: c.req.To, Priority: c.req.Priority, Options: c.req.Options}, watch: c.watch}).follow(ctx, cl, name, nil)
+			errs[i] = (&cmdLiveMigrate{
+				app: &one, req: apipb.LiveMigrateRequest{To: c.req.To, Priority: c.req.Priority, Options: c.req.Options}, watch: c.watch,
+			}).follow(ctx, cl, name, nil)
 		})
 	}
 	wg.Wait()

@@ -50,12 +50,16 @@ func (a *app) checkMove(ctx context.Context, cl *client.Client, name, to string)
 // forecast describes the expected migration in one sentence.
 func forecast(r *apipb.MigrationCheckResponse) string {
 	if r.Rate <= 0 {
-		return fmt.Sprintf("%s can migrate from %s to %s over %s, by %s. There is no forecast, since the speed of that network could not be measured.",
+		return fmt.Sprintf("%s can migrate from %s to %s over %s, by %s. There is no forecast, since the speed of that network could not "+
+			"be measured.",
 			r.Vm, r.From, r.To, r.Network, r.Carriage)
 	}
-	text := fmt.Sprintf("%s can migrate from %s to %s over %s, which carried %s/s, by %s", r.Vm, r.From, r.To, r.Network, formatSize(r.Rate), r.Carriage)
+	text := fmt.Sprintf("%s can migrate from %s to %s over %s, which carried %s/s, by %s",
+		r.Vm, r.From, r.To, r.Network, formatSize(r.Rate), r.Carriage)
 	if r.ExpectedMs < 0 {
-		return text + "; its memory changes faster than it can be copied, so the migration will need longer pauses or throttling (see `clusterctl migration set --converge`)."
+		return text + "; its memory changes faster than it can be copied, so the migration will need longer pauses or throttling (see " +
+			"`clusterctl migration set --converge`)."
 	}
-	return text + fmt.Sprintf("; about %s for %s, paused for about %s.", millis(r.ExpectedMs).Round(10*time.Millisecond), formatSize(r.Bytes), millis(r.ExpectedPauseMs))
+	return text + fmt.Sprintf("; about %s for %s, paused for about %s.", millis(r.ExpectedMs).Round(10*time.Millisecond), formatSize(r.Bytes),
+		millis(r.ExpectedPauseMs))
 }

@@ -52,7 +52,8 @@ func (c *cmdMigrationList) run(ctx context.Context, cl *client.Client, _ []strin
 	}
 	g := grid{head: table.Row{"ID", "Name", "From", "To", "Phase", "Sent", "Left", "Rate", "Status"}}
 	for _, u := range res.Msg.Moves {
-		g.rows = append(g.rows, row(u.Id, u.Vm, u.From, u.To, u.Phase, formatSize(u.Bytes), formatSize(u.Remaining), formatSize(u.Rate)+"/s", migrationStatus(u)))
+		g.rows = append(g.rows,
+			row(u.Id, u.Vm, u.From, u.To, u.Phase, formatSize(u.Bytes), formatSize(u.Remaining), formatSize(u.Rate)+"/s", migrationStatus(u)))
 	}
 	c.app.grid(g)
 	return nil
@@ -103,7 +104,10 @@ func (c *cmdMigrationShow) run(ctx context.Context, cl *client.Client, args []st
 		}
 	}
 	if u == nil {
-		return &statusError{client.ExitNotFound, fmt.Sprintf("no migration of %q is known: nodes keep only their latest ones; `clusterctl events` has older ones", clean(args[0]))}
+		return &statusError{
+			client.ExitNotFound, fmt.Sprintf("no migration of %q is known: nodes keep only their latest ones; `clusterctl events` has older ones",
+				clean(args[0])),
+		}
 	}
 	if c.app.asJSON() {
 		return c.app.printJSON(detail(u))

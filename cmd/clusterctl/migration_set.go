@@ -29,7 +29,8 @@ func (c *transferFlags) add(cmd *cobra.Command) {
 	f.StringVar(&c.compress, "compress", "", "auto, on or off; auto compresses if the CPUs have spare time and the network is the bottleneck")
 	f.Var(rate{&c.bandwidth}, "bandwidth", "bandwidth limit of one migration per second, as in 100MiB (0: none)")
 	f.Var(rate{&c.maxBandwidth}, "max-bandwidth", "bandwidth limit if memory changes faster than it is copied (0: none)")
-	f.StringVar(&c.remedies, "converge", "", "what to do, in this order, if memory changes faster than it is copied: wait, pause, bandwidth, throttle (default pause,bandwidth,throttle)")
+	f.StringVar(&c.remedies, "converge", "", "what to do, in this order, if memory changes faster than it is copied: "+
+		"wait, pause, bandwidth, throttle (default pause,bandwidth,throttle)")
 	f.DurationVar(&c.pause, "max-pause", 0, "longest allowed pause if memory changes faster than it is copied (0: 500ms)")
 	complete(cmd, "compress", cobra.FixedCompletions([]string{"auto", "on", "off"}, cobra.ShellCompDirectiveNoFileComp))
 	for _, name := range []string{"streams", "bandwidth", "max-bandwidth", "converge", "max-pause"} {
@@ -132,7 +133,8 @@ func (c *cmdMigrationSet) run(ctx context.Context, cl *client.Client, f *pflag.F
 	c.app.grid(grid{rows: []table.Row{
 		row("From a node at once", s.GetOut()), row("To a node at once", s.GetIn()),
 		row("Bandwidth of a node", rate(s.GetNodeBandwidth())), row("Bandwidth of a migration", rate(o.GetBandwidth())),
-		row("Bandwidth if memory changes too fast", rate(o.GetMaxBandwidth())), row("Connections", streams), row("Compression", o.GetCompression()),
+		row("Bandwidth if memory changes too fast", rate(o.GetMaxBandwidth())), row("Connections", streams),
+		row("Compression", o.GetCompression()),
 		row("If memory changes too fast", o.GetRemedies()), row("Longest pause", cmp.Or(millis(int64(o.GetMaxPauseMs())), 500*time.Millisecond)),
 	}})
 	return nil

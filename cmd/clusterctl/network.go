@@ -96,7 +96,8 @@ both nodes share, client networks last.`,
 	f.StringVar(&c.req.Name, "name", "", "the new `name`")
 	f.StringVar(&c.req.Role, "role", "", "`role`: cluster, cluster-and-client or none")
 	f.Uint32Var(&c.req.Metric, "metric", 0, "`number`: the network with the lowest metric is preferred")
-	f.Uint32Var(&c.order, "migration-order", 0, "`number`: VMs migrate over the network with the lowest number; 0 removes the network from the order")
+	f.Uint32Var(&c.order, "migration-order", 0,
+		"`number`: VMs migrate over the network with the lowest number; 0 removes the network from the order")
 	complete(cmd, "migration-order", cobra.NoFileCompletions)
 	complete(cmd, "role", cobra.FixedCompletions([]string{"cluster", "cluster-and-client", "none"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "name", cobra.NoFileCompletions)

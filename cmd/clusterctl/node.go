@@ -80,10 +80,12 @@ func (c *cmdNodeShow) run(ctx context.Context, cl *client.Client, args []string)
 			return c.app.printJSON(detail(n))
 		}
 		printPairs(c.app.out, append([]table.Row{
-			row("Name", n.Name), row("State", withReason(n.State, n.Reason, "up")), row("Down since", c.app.moment(n.DownSinceMs)), row("Vote", yesNo(n.Vote)), row("Site", n.Site),
+			row("Name", n.Name), row("State", withReason(n.State, n.Reason, "up")), row("Down since", c.app.moment(n.DownSinceMs)),
+			row("Vote", yesNo(n.Vote)), row("Site", n.Site),
 			row("Addresses", addresses(n.Addresses)), row("Coordinates", list(n.Coordinates)), row("Groups", list(n.Groups)),
 			row("Processors", cpus(n.Cpus, n.CpuModel)), row("Memory", memory(n.MemoryMib)),
-			row("Accelerator", withReason(n.Accelerator, n.AcceleratorNote, "")), row("Watchdog", watchdogText(n.Watchdog)), row("Version", n.Version),
+			row("Accelerator", withReason(n.Accelerator, n.AcceleratorNote, "")), row("Watchdog", watchdogText(n.Watchdog)),
+			row("Version", n.Version),
 		}, slices.Concat(drainRows(n), c.app.quarantineRows(n))...)...)
 		return nil
 	}

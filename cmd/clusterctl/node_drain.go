@@ -52,7 +52,8 @@ A drain continues if the leader changes or the node that received the command fa
 this command does not stop the drain; use --cancel, which leaves migrated VMs where they are. If a
 drain has to wait, the reason is shown here, in ` + "`node show`" + ` and in the events, and the drain
 continues as soon as it can.`,
-		Example:           "  clusterctl node drain s1 --check\n  clusterctl node drain s1 --force save --why 'new memory'\n  clusterctl node drain s1 --cancel",
+		Example: "  clusterctl node drain s1 --check\n  clusterctl node drain s1 --force save --why 'new memory'\n  clusterctl node " +
+			"drain s1 --cancel",
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 		RunE:              c.app.long(c.run),
 	}
@@ -154,7 +155,10 @@ func (c *cmdNodeDrain) finishCheck(plan *apipb.NodeDrainResponse) error {
 	if len(stuck) == 0 || c.req.Force != "" {
 		return nil
 	}
-	return &statusError{client.ExitRefused, fmt.Sprintf("%s cannot be drained because of: %s. Use --force to stop or save them, or to wait", clean(plan.Node), strings.Join(stuck, ", "))}
+	return &statusError{
+		client.ExitRefused, fmt.Sprintf("%s cannot be drained because of: %s. Use --force to stop or save them, or to wait",
+			clean(plan.Node), strings.Join(stuck, ", ")),
+	}
 }
 
 var leaveWords = map[string]string{

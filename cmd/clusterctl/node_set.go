@@ -30,7 +30,8 @@ there are more nodes than votes, the votes are distributed over the sites.
 Nodes update their addresses automatically. If all nodes got new addresses while they were off,
 they find each other by their host names. If these do not resolve to the new addresses, run this
 command with --address on one node, once for each of the other nodes.`,
-		Example:           "  clusterctl node set s2 --site hall-b\n  clusterctl node set s2 --site \"\"\n  clusterctl node set s3 --class big,ssd\n  clusterctl node set s2 --address 10.0.0.12",
+		Example: "  clusterctl node set s2 --site hall-b\n  clusterctl node set s2 --site \"\"\n  clusterctl node set s3 --class " +
+			"big,ssd\n  clusterctl node set s2 --address 10.0.0.12",
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
 	}
 	cmd.Flags().StringVar(&c.site, "site", "", "`name` of the node's fault domain; empty: none")

@@ -35,16 +35,17 @@ If the same happens again within 10 minutes, it is counted, and the number is se
 // notifyNames completes the names of targets.
 func (a *app) notifyNames() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (names []string, err error) {
-		res, err := c.Cluster.NotifyList(ctx, connect.NewRequest(&apipb.NotifyListRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range res.Msg.Targets {
-			names = append(names, t.Name)
-		}
-		return names, nil
-	})
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError,
+		func(ctx context.Context, c *client.Client) (names []string, err error) {
+			res, err := c.Cluster.NotifyList(ctx, connect.NewRequest(&apipb.NotifyListRequest{}))
+			if err != nil {
+				return nil, err
+			}
+			for _, t := range res.Msg.Targets {
+				names = append(names, t.Name)
+			}
+			return names, nil
+		})
 }
 
 func (a *app) notifyTargets(targets []*apipb.NotifyInfo) {
@@ -67,7 +68,8 @@ type cmdNotifyList struct{ app *app }
 func (c *cmdNotifyList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the targets of notifications", Args: cobra.NoArgs,
-		Long:    "Lists the targets of notifications, and whether messages reach them. Passwords, tokens and the\npaths of webhooks are not shown.",
+		Long: "Lists the targets of notifications, and whether messages reach them. Passwords, tokens and the\n" +
+			"paths of webhooks are not shown.",
 		Example: "  clusterctl notify list",
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, _ []string) error {
 			res, err := cl.Cluster.NotifyList(ctx, connect.NewRequest(&apipb.NotifyListRequest{}))
@@ -103,7 +105,8 @@ beginning. A password is sent only over an encrypted connection.
 Passwords and tokens are stored in the cluster's database, which root on any node can read. To
 change a target, remove it and add it again.`,
 		Example: `  clusterctl notify add admins --mail ops@example.com --server mail.example.com
-  clusterctl notify add night --mail oncall@example.com --severity error --server smtps://mail.example.com --user quorate --password-file /root/mail-password
+  clusterctl notify add night --mail oncall@example.com --severity error --server smtps://mail.example.com --user quorate ` +
+			`--password-file /root/mail-password
   clusterctl notify add chat --webhook https://chat.example.com/hooks/x1y2 --kind 'node-*,group-moved'`,
 		RunE: c.app.once(c.run),
 	}

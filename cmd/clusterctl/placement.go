@@ -26,7 +26,8 @@ memory, or the percentage that you set, and as many vCPUs per physical CPU as yo
 
 With a reserve, the cluster keeps spare capacity for node failures. It reports which failures it
 could not absorb, and with --refuse-starts it refuses to start VMs that would use the reserve.`,
-		"  clusterctl placement show\n  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 --refuse-starts",
+		"  clusterctl placement show\n  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 "+
+			"--refuse-starts",
 		&cmdPlacementShow{n.app}, &cmdPlacementSet{app: n.app})
 }
 
@@ -64,7 +65,8 @@ func (c *cmdPlacementSet) command() *cobra.Command {
 --memory and --processors are percentages of a node's capacity: --memory 90% leaves 10% to the
 node itself, and --processors 400% allows four vCPUs for each physical CPU. The limits also apply
 to failovers.`,
-		Example: "  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 --refuse-starts\n  clusterctl placement set --reserve 0 --refuse-starts=false",
+		Example: "  clusterctl placement set --memory 90% --processors 400%\n  clusterctl placement set --reserve 1 --refuse-starts\n  " +
+			"clusterctl placement set --reserve 0 --refuse-starts=false",
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.memory, "memory", "", "`percent` of a node's memory that its VMs may use together (default 100%)")

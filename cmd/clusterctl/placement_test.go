@@ -17,17 +17,26 @@ func room() *apipb.PlacementInfo {
 	}}
 }
 
-func (f *fake) PlacementShow(context.Context, *connect.Request[apipb.PlacementShowRequest]) (*connect.Response[apipb.PlacementInfo], error) {
+func (f *fake) PlacementShow(
+	context.Context, *connect.Request[apipb.PlacementShowRequest],
+) (*connect.Response[apipb.PlacementInfo], error) {
 	return connect.NewResponse(room()), nil
 }
 
-func (f *fake) PlacementSet(_ context.Context, r *connect.Request[apipb.PlacementSetRequest]) (*connect.Response[apipb.PlacementInfo], error) {
+func (f *fake) PlacementSet(
+	_ context.Context, r *connect.Request[apipb.PlacementSetRequest],
+) (*connect.Response[apipb.PlacementInfo], error) {
 	p := room()
 	p.MemoryPercent, p.CpuPercent, p.Reserve, p.Refuse = r.Msg.GetMemoryPercent(), r.Msg.GetCpuPercent(), r.Msg.GetReserve(), r.Msg.GetRefuse()
 	for _, n := range p.Nodes {
 		n.Cpus = 32
 	}
-	p.Shortages = []*apipb.ShortageInfo{{Lost: []string{"s1"}, Groups: []string{"web"}, Count: 1, MemoryMib: 2048, Text: "were s1 lost, there would be no room for web (2048 MiB)"}}
+	p.Shortages = []*apipb.ShortageInfo{
+		{
+			Lost: []string{"s1"}, Groups: []string{"web"}, Count: 1, MemoryMib: 2048,
+			Text: "were s1 lost, there would be no room for web (2048 MiB)",
+		},
+	}
 	return connect.NewResponse(p), nil
 }
 

@@ -11,7 +11,8 @@ import (
 )
 
 var policyShown = &apipb.PolicyInfo{
-	Priority: "high", Preferred: []string{"s1", "s2"}, Failovers: 1, MaxFailovers: 3, FailoverPeriodMs: 3600_000, Failback: "22-6", Away: "s2", Rules: []string{"controllers"},
+	Priority: "high", Preferred: []string{"s1", "s2"}, Failovers: 1, MaxFailovers: 3, FailoverPeriodMs: 3600_000, Failback: "22-6",
+	Away: "s2", Rules: []string{"controllers"},
 }
 
 var rules = []*apipb.RuleInfo{

@@ -9,7 +9,9 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-func (f *fake) QuarantineClear(_ context.Context, r *connect.Request[apipb.QuarantineClearRequest]) (*connect.Response[apipb.QuarantineClearResponse], error) {
+func (f *fake) QuarantineClear(
+	_ context.Context, r *connect.Request[apipb.QuarantineClearRequest],
+) (*connect.Response[apipb.QuarantineClearResponse], error) {
 	return connect.NewResponse(&apipb.QuarantineClearResponse{Node: r.Msg.Node}), nil
 }
 

@@ -80,7 +80,8 @@ func (c *cmdQuickMigrate) result(u *apipb.MigrationUpdate) error {
 		return &statusError{client.ExitFailed, clean(fmt.Sprintf("%s was not migrated: %s", u.Vm, u.Reason))}
 	}
 	if !c.app.asJSON() {
-		c.app.printf("%s migrated from %s to %s in %s, with %s of saved memory.\n", clean(u.Vm), clean(u.From), clean(u.To), time.Duration(u.TotalMs)*time.Millisecond, formatSize(u.Bytes))
+		c.app.printf("%s migrated from %s to %s in %s, with %s of saved memory.\n",
+			clean(u.Vm), clean(u.From), clean(u.To), time.Duration(u.TotalMs)*time.Millisecond, formatSize(u.Bytes))
 	}
 	return nil
 }

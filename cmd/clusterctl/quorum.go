@@ -21,7 +21,8 @@ type nounQuorum struct{ app *app }
 
 func (n nounQuorum) command() *cobra.Command {
 	return noun("quorum", "Show and set the cluster's quorum",
-		"The cluster runs while a majority of the votes is available. Nodes have votes, and so does\nthe witness: a small LUN, or a directory on a file share.",
+		"The cluster runs while a majority of the votes is available. Nodes have votes, and so does\nthe witness: "+
+			"a small LUN, or a directory on a file share.",
 		"  clusterctl quorum show\n  clusterctl quorum set node-and-disk-majority",
 		&cmdQuorumShow{n.app}, &cmdQuorumSet{app: n.app}, &cmdQuorumForce{app: n.app})
 }
@@ -70,7 +71,8 @@ func (a *app) printQuorum(q *apipb.QuorumInfo) {
 	printPairs(a.out,
 		row("Mode", q.GetMode()), row("Why", q.GetWhy()), row("State", q.GetState()),
 		row("Votes", fmt.Sprintf("%d of %d, %d needed", q.GetHave(), q.GetTotal(), q.GetNeeded())),
-		row("Survives", losses(q)), row("Not survived", notSurvived(q)), row("Witness", witnessText(q.GetWitness())), row("Leader", q.GetLeader()))
+		row("Survives", losses(q)), row("Not survived", notSurvived(q)), row("Witness", witnessText(q.GetWitness())),
+		row("Leader", q.GetLeader()))
 	if len(q.GetVotes()) > 0 {
 		a.printf("\n")
 		a.grid(voteTable(q.GetVotes()))

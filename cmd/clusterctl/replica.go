@@ -54,7 +54,8 @@ func (a *app) replicas(all ...*apipb.ReplicaInfo) {
 		if r.Point != "" {
 			size = formatSize(r.PointBytes)
 		}
-		g.rows = append(g.rows, row(r.Machine, r.Role, r.Peer, r.State, span(millis(r.LagMs).Round(time.Second)), msSpan(r.EveryMs), msSpan(r.KeepMs), size, r.Detail))
+		g.rows = append(g.rows,
+			row(r.Machine, r.Role, r.Peer, r.State, span(millis(r.LagMs).Round(time.Second)), msSpan(r.EveryMs), msSpan(r.KeepMs), size, r.Detail))
 	}
 	a.grid(g)
 }
@@ -152,7 +153,8 @@ A copy of the VM that this cluster had before a failover can be started again af
 			case c.app.asJSON():
 				return c.app.printJSON(map[string]string{"disabled": res.Msg.Machine})
 			case res.Msg.Role == "primary":
-				c.app.printf("%s is no longer replicated. %s keeps its restore points until you run `clusterctl replica disable %s` there.\n", clean(res.Msg.Machine), clean(res.Msg.Peer), shell.Quote(clean(res.Msg.Machine)))
+				c.app.printf("%s is no longer replicated. %s keeps its restore points until you run `clusterctl replica disable %s` there.\n",
+					clean(res.Msg.Machine), clean(res.Msg.Peer), shell.Quote(clean(res.Msg.Machine)))
 			default:
 				c.app.printf("The replica of %s is deleted.\n", clean(res.Msg.Machine))
 			}

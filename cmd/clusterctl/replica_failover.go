@@ -49,7 +49,8 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 	c.req.Machine = args[0]
 	warning := clean(args[0]) + " will be shut down in the other cluster, and started here.\n"
 	if c.req.Force {
-		warning = "Data that " + clean(args[0]) + " wrote after the restore point will be lost. Make sure that it does not run in the other cluster.\n"
+		warning = "Data that " + clean(args[0]) + " wrote after the restore point will be lost. " +
+			"Make sure that it does not run in the other cluster.\n"
 	}
 	if !c.yes {
 		if err := c.app.confirmMachine(args[0], warning); err != nil {
@@ -61,7 +62,8 @@ func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []
 	if err != nil || c.app.asJSON() {
 		return err
 	}
-	c.app.printf("%s belongs to this cluster now, and is %s on %s.\n", clean(done.Machine), clean(done.Group.GetState()), clean(done.Group.GetOwner()))
+	c.app.printf("%s belongs to this cluster now, and is %s on %s.\n",
+		clean(done.Machine), clean(done.Group.GetState()), clean(done.Group.GetOwner()))
 	return nil
 }
 
@@ -90,7 +92,8 @@ func (a *app) followReplica(stream *connect.ServerStreamForClient[apipb.ReplicaU
 			p.update(up.Copied)
 		}
 	}
-	return nil, cmp.Or(stream.Err(), errors.New("the node closed the response early: see `clusterctl replica list`, and run the command again"))
+	return nil, cmp.Or(stream.Err(),
+		errors.New("the node closed the response early: see `clusterctl replica list`, and run the command again"))
 }
 
 type cmdReplicaTest struct {

@@ -21,7 +21,8 @@ func (n nounPeer) command() *cobra.Command {
 in the other. Each can then replicate VMs to the other, and take over the VMs that it receives.`,
 		`  clusterctl replica peer enroll
   clusterctl replica peer add "$LINE"`,
-		&cmdPeerList{n.app}, &cmdPeerEnroll{app: n.app}, &cmdPeerAdd{app: n.app}, &cmdPeerSet{app: n.app}, &cmdPeerConfirm{n.app}, &cmdPeerRemove{n.app})
+		&cmdPeerList{n.app}, &cmdPeerEnroll{app: n.app}, &cmdPeerAdd{app: n.app}, &cmdPeerSet{app: n.app}, &cmdPeerConfirm{n.app},
+		&cmdPeerRemove{n.app})
 }
 
 func (a *app) peers(all ...*apipb.PeerInfo) {
@@ -53,7 +54,8 @@ func (a *app) printPeer(res *connect.Response[apipb.PeerInfo], err error) error 
 
 // ownSideFlags adds the flags that describe this cluster to a new peer.
 func (a *app) ownSideFlags(cmd *cobra.Command, addresses *[]string, volume *string) {
-	cmd.Flags().StringSliceVar(addresses, "address", nil, "`addresses` under which the other cluster reaches this one (default: those of its nodes)")
+	cmd.Flags().StringSliceVar(addresses, "address", nil,
+		"`addresses` under which the other cluster reaches this one (default: those of its nodes)")
 	cmd.Flags().StringVar(volume, "volume", "", "`volume` for the replicas that this cluster receives (default: the only one)")
 	complete(cmd, "address", cobra.NoFileCompletions)
 	complete(cmd, "volume", a.names(volumeNames))
@@ -137,8 +139,9 @@ type cmdPeerSet struct {
 func (c *cmdPeerSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change the addresses of a peer, or limit the bandwidth to it", Args: cobra.ExactArgs(1),
-		Long:              "Changes the addresses of a peer, or the bandwidth that each node may use to send to it.",
-		Example:           "  clusterctl replica peer set site-b --bandwidth 50Mbit/s\n  clusterctl replica peer set site-b --address 198.51.100.11,198.51.100.12",
+		Long: "Changes the addresses of a peer, or the bandwidth that each node may use to send to it.",
+		Example: "  clusterctl replica peer set site-b --bandwidth 50Mbit/s\n  clusterctl replica peer set site-b --address " +
+			"198.51.100.11,198.51.100.12",
 		ValidArgsFunction: firstArgOnly(c.app.replicaNames(true)),
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("bandwidth") {

@@ -42,7 +42,8 @@ func writeReport(path string, r *apipb.Report, zone *time.Location) (*compared, 
 	before := compare(readPreviousReport(path), r, zone)
 	var out bytes.Buffer
 	if err := page.Execute(&out, map[string]any{
-		"Report": r, "Categories": categories, "Summary": summary(r), "Began": reportTime(r.BeganMs, zone), "Data": string(data), "Before": before,
+		"Report": r, "Categories": categories, "Summary": summary(r), "Began": reportTime(r.BeganMs, zone), "Data": string(data),
+		"Before": before,
 	}); err != nil {
 		return nil, fmt.Errorf("write the report: %w", err)
 	}

@@ -48,23 +48,28 @@ func TestReportIsCompared(t *testing.T) {
 		return &apipb.Check{Category: "System", Name: name, Subject: subject, Result: result, Text: "it " + result}
 	}
 	first := &apipb.Report{BeganMs: 1795516681000, Checks: []*apipb.Check{
-		check("Clocks", `"><b>&#34;`, "passed"), check("Names", "s1", "passed"), check("Latency", "old LUN", "warning"), check("Same LUNs", "gone", "passed"),
+		check("Clocks", `"><b>&#34;`, "passed"), check("Names", "s1", "passed"), check("Latency", "old LUN", "warning"),
+		check("Same LUNs", "gone", "passed"),
 	}}
 	if before, err := writeReport(path, first, time.UTC); err != nil || before != nil {
 		t.Fatalf("first writeReport = %v, %v, want nil, nil", before, err)
 	}
 	second := &apipb.Report{BeganMs: 1795603081000, Checks: []*apipb.Check{
-		check("Clocks", `"><b>&#34;`, "failed"), check("Names", "s1", "passed"), check("Latency", "new LUN", "warning"), check("Same LUNs", "new LUN", "passed"),
+		check("Clocks", `"><b>&#34;`, "failed"), check("Names", "s1", "passed"), check("Latency", "new LUN", "warning"),
+		check("Same LUNs", "new LUN", "passed"),
 	}}
 	before, err := writeReport(path, second, time.UTC)
 	want := []difference{
-		{"Clocks", `"><b>&#34;`, "passed", "failed", "it failed"}, {"Latency", "new LUN", "", "warning", "it warning"}, {"Latency", "old LUN", "warning", "", "it warning"},
+		{"Clocks", `"><b>&#34;`, "passed", "failed", "it failed"},
+		{"Latency", "new LUN", "", "warning", "it warning"},
+		{"Latency", "old LUN", "warning", "", "it warning"},
 	}
 	if err != nil || before == nil || before.Began != "2026-11-24 10:38:01 UTC" || !slices.Equal(before.Changes, want) {
 		t.Fatalf("second writeReport = %+v, %v, want the changes %v", before, err, want)
 	}
 	page, err := os.ReadFile(path)
-	if err != nil || !strings.Contains(string(page), `<td class="passed">passed</td><td class="failed">failed</td>`) || strings.Contains(string(page), "<b>") {
+	if err != nil || !strings.Contains(string(page), `<td class="passed">passed</td><td class="failed">failed</td>`) ||
+		strings.Contains(string(page), "<b>") {
 		t.Errorf("reading the report = %s, %v, want the changed result and escaped HTML", page, err)
 	}
 	if before, err = writeReport(path, second, time.UTC); err != nil || before == nil || len(before.Changes) != 0 {
@@ -93,7 +98,9 @@ func TestAdviceIsGivenOnce(t *testing.T) {
 		{Name: "Abilities", Subject: "V", Advice: "Buy another."},
 		{Name: "Abilities", Subject: "R", Advice: "Mend it."},
 	})
-	want := []advice{{"Abilities", "Abilities, Q; V", "Buy another."}, {"Clocks", "Clocks", "Set them."}, {"Abilities", "Abilities, R", "Mend it."}}
+	want := []advice{
+		{"Abilities", "Abilities, Q; V", "Buy another."}, {"Clocks", "Clocks", "Set them."}, {"Abilities", "Abilities, R", "Mend it."},
+	}
 	if !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}

@@ -42,7 +42,8 @@ The resource types and their settings:
   clusterctl resource add shop web --type service --needs ip unit=nginx.service
   clusterctl group start shop
   clusterctl resource list shop`,
-		&cmdResourceAdd{resourceFlags{app: n.app}}, &cmdResourceSet{resourceFlags{app: n.app}}, &cmdResourceRemove{n.app}, &cmdResourceList{n.app}, &cmdResourceShow{n.app})
+		&cmdResourceAdd{resourceFlags{app: n.app}}, &cmdResourceSet{resourceFlags{app: n.app}}, &cmdResourceRemove{n.app},
+		&cmdResourceList{n.app}, &cmdResourceShow{n.app})
 }
 
 // types lists the resource types for the help text.
@@ -110,7 +111,8 @@ type cmdResourceList struct{ app *app }
 func (c *cmdResourceList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list GROUP", Short: "List a group's resources and their state", Args: cobra.ExactArgs(1),
-		Long:              "Lists the resources of a group with their state, their dependencies, and the number of\nrestarts in the counted period.",
+		Long: "Lists the resources of a group with their state, their dependencies, and the number of\n" +
+			"restarts in the counted period.",
 		Example:           "  clusterctl resource list shop",
 		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
 		RunE:              c.app.once(c.run),
@@ -183,13 +185,17 @@ func (a *app) resource(g *apipb.GroupInfo, name string) error {
 	name = names.Among(each(g.Resources, (*apipb.ResourceInfo).GetName), namespb.Kind_RESOURCE, name)
 	i := slices.IndexFunc(g.Resources, func(r *apipb.ResourceInfo) bool { return r.Name == name })
 	if i < 0 {
-		return connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no resource %q: see `clusterctl resource list %s`", g.Name, name, shell.Quote(g.Name)))
+		return connect.NewError(connect.CodeNotFound, fmt.Errorf("%s has no resource %q: see `clusterctl resource list %s`",
+			g.Name, name, shell.Quote(g.Name)))
 	}
 	r := g.Resources[i]
 	if a.asJSON() {
 		return a.printJSON(message(r))
 	}
-	rows := []table.Row{row("Name", r.Name), row("Group", g.Name), row("Type", r.Type), row("State", withReason(r.State, r.Detail, "")), row("Needs", list(r.Needs))}
+	rows := []table.Row{
+		row("Name", r.Name), row("Group", g.Name), row("Type", r.Type), row("State", withReason(r.State, r.Detail, "")),
+		row("Needs", list(r.Needs)),
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Settings)) {
 		rows = append(rows, row(name, r.Settings[name]))
 	}

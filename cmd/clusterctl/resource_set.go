@@ -144,7 +144,8 @@ they are. format= creates a file system on an empty disk, and with --force on an
 			return err
 		}
 		if *force && r.Settings["format"] == "" && r.Settings["lun"] == "" {
-			return usage("--force is only for disks that are formatted or belong to another cluster: use it with format=ext4 or lun='Cluster Disk 3'")
+			return usage("--force is only for disks that are formatted or belong to another cluster: " +
+				"use it with format=ext4 or lun='Cluster Disk 3'")
 		}
 		r.Add, r.Type, r.Force = true, c.typ, *force
 		return c.send(ctx, cl, r)

@@ -21,7 +21,8 @@ var commands []func(*app) maker
 
 // root is the root command with all others below it.
 func (a *app) root() *cobra.Command {
-	cmd := noun("clusterctl", "Manage a failover cluster of virtual machines", `clusterctl creates and manages failover clusters of Linux servers: the quorum, the shared volumes
+	cmd := noun("clusterctl", "Manage a failover cluster of virtual machines",
+		`clusterctl creates and manages failover clusters of Linux servers: the quorum, the shared volumes
 and the highly available virtual machines (VMs).
 
 Run it as root on any node: that node's clusterd handles requests for the whole cluster. You can

@@ -50,7 +50,8 @@ func (c *cmdRuleSet) command() *cobra.Command {
 A strict rule is refused if VMs currently violate it (migrate a VM first), if it contradicts
 another rule, or if no node is a possible owner of all VMs that must be together. A VM can be in
 only one rule with --together --strict.`,
-		Example: "  clusterctl rule set controllers --apart --strict dc1 dc2\n  clusterctl rule set shop --together --strict shop-web shop-db\n  clusterctl rule set web --apart web1 web2 web3",
+		Example: "  clusterctl rule set controllers --apart --strict dc1 dc2\n  clusterctl rule set shop --together --strict shop-web " +
+			"shop-db\n  clusterctl rule set web --apart web1 web2 web3",
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
 			if len(args) == 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp

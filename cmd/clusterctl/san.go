@@ -23,7 +23,8 @@ type nounSan struct{ app *app }
 
 func (n nounSan) command() *cobra.Command {
 	return noun("san", "List iSCSI targets and LUNs, and log in to them",
-		"These commands work on the server on which they run, even if it does not belong to a cluster\nyet. Only paths needs a cluster, and shows all its nodes.",
+		"These commands work on the server on which they run, even if it does not belong to a cluster\nyet. Only paths needs a cluster, "+
+			"and shows all its nodes.",
 		"  clusterctl san discover 192.168.0.1:3260\n  clusterctl san list",
 		&cmdSanDiscover{app: n.app}, &cmdSanLogin{app: n.app}, &cmdSanList{n.app}, &cmdSanPaths{n.app})
 }
@@ -148,7 +149,8 @@ type cmdSanList struct{ app *app }
 func (c *cmdSanList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List this node's targets and their LUNs", Args: cobra.NoArgs,
-		Long:    "Lists the targets to which this node is logged in, with the LUNs that it sees, and then the\nLUNs of its kernel: Fibre Channel, SAS arrays, multipath and NVMe over Fabrics. For a LUN that\nis not offered to the cluster, it says why.",
+		Long: "Lists the targets to which this node is logged in, with the LUNs that it sees, and then the\nLUNs of its kernel: " +
+			"Fibre Channel, SAS arrays, multipath and NVMe over Fabrics. For a LUN that\nis not offered to the cluster, it says why.",
 		Example: "  clusterctl san list",
 		RunE:    c.app.once(c.run),
 	}

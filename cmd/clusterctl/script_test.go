@@ -22,24 +22,42 @@ var moveDone = &apipb.MigrationUpdate{
 }
 
 var checks = []*apipb.Check{
-	{Category: "Network", Name: "Reachability", Subject: "192.168.100.0/24", Result: "passed", Text: "every node reaches every other one, in 0.2 ms at most"},
-	{Category: "System", Name: "Clocks", Subject: "s1, s2", Result: "warning", Text: "they differ by 1.4 s", Advice: "Run a time service on every node."},
-	{Category: "Storage", Name: "Reservations", Subject: "LABV0002 <1 TiB>", Result: "failed", Text: "s2 could write without a key", Advice: "Choose a target that keeps persistent reservations."},
+	{
+		Category: "Network", Name: "Reachability", Subject: "192.168.100.0/24", Result: "passed",
+		Text: "every node reaches every other one, in 0.2 ms at most",
+	},
+	{
+		Category: "System", Name: "Clocks", Subject: "s1, s2", Result: "warning", Text: "they differ by 1.4 s",
+		Advice: "Run a time service on every node.",
+	},
+	{
+		Category: "Storage", Name: "Reservations", Subject: "LABV0002 <1 TiB>", Result: "failed", Text: "s2 could write without a key",
+		Advice: "Choose a target that keeps persistent reservations.",
+	},
 	{Category: "Storage", Name: "Latency", Subject: "LABR0003", Result: "skipped", Text: "it is not reachable"},
 }
 
-var web = &apipb.GroupInfo{Name: "vWS08-SQL01", Type: "vm", State: "online", Owner: "s1", Epoch: 7, Desired: "started", Volume: "Volume1", MemoryMib: 2048, Policy: policyShown, Watch: watchShown}
+var web = &apipb.GroupInfo{
+	Name: "vWS08-SQL01", Type: "vm", State: "online", Owner: "s1", Epoch: 7, Desired: "started", Volume: "Volume1", MemoryMib: 2048,
+	Policy: policyShown, Watch: watchShown,
+}
 
 var watchShown = &apipb.WatchInfo{
-	Items:   []*apipb.WatchItem{{What: "guest agent", State: "failed"}, {What: "disk", State: "well"}, {What: "nginx", State: "not heard yet"}},
+	Items: []*apipb.WatchItem{
+		{What: "guest agent", State: "failed"}, {What: "disk", State: "well"}, {What: "nginx", State: "not heard yet"},
+	},
 	AfterMs: 60000, Action: "reset", Used: 3, Limit: 3, PeriodMs: 3600000,
 	Detail: "its guest agent has not answered for 1m0s; something was done about it 3 times within 1h0m0s, and it is left alone now",
 }
 
 var volume1 = &apipb.VolumeInfo{
-	Name: "Volume1", Path: "/ClusterStorage/Volume1", Coordinator: "s1", State: "online", Size: 1 << 40, Used: 3 << 30, Free: 1<<40 - 4<<30, WarnAt: []uint32{80, 90, 95, 99}, Disk: "Cluster Disk 2", Epoch: 2,
+	Name: "Volume1", Path: "/ClusterStorage/Volume1", Coordinator: "s1", State: "online", Size: 1 << 40, Used: 3 << 30, Free: 1<<40 - 4<<30,
+	WarnAt: []uint32{80, 90, 95, 99}, Disk: "Cluster Disk 2", Epoch: 2,
 	On: []*apipb.VolumeOnNode{
-		{Node: "s1", State: "direct", Pauses: 3, LastPauseMs: 84, LongestPauseMs: 12300, PauseCounts: []*apipb.PauseCount{{UpToMs: 100, Count: 2}, {UpToMs: 10000}, {Count: 1}}},
+		{
+			Node: "s1", State: "direct", Pauses: 3, LastPauseMs: 84, LongestPauseMs: 12300,
+			PauseCounts: []*apipb.PauseCount{{UpToMs: 100, Count: 2}, {UpToMs: 10000}, {Count: 1}},
+		},
 		{Node: "s2", State: "paused", Reason: "waiting for the coordinator"},
 	},
 }
@@ -51,8 +69,9 @@ var disks = []*apipb.DiskInfo{
 }
 
 var quorumNow = &apipb.QuorumInfo{
-	Mode: "node-and-disk-majority", Have: 3, Needed: 2, Total: 3, State: "ok", Witness: &apipb.Witness{Disk: "Cluster Disk 1", State: "online", Host: "s1"},
-	Why: "2 nodes are an even number of votes, so a witness decides", Survives: 1, Leader: "s1",
+	Mode: "node-and-disk-majority", Have: 3, Needed: 2, Total: 3, State: "ok",
+	Witness: &apipb.Witness{Disk: "Cluster Disk 1", State: "online", Host: "s1"},
+	Why:     "2 nodes are an even number of votes, so a witness decides", Survives: 1, Leader: "s1",
 	Votes: []*apipb.Vote{
 		{Name: "s1", Vote: true, Here: true, Why: "it is up", Site: "hall-a"},
 		{Name: "s2", Vote: true, Here: true, Why: "it is up", Site: "hall-b"},
@@ -62,12 +81,16 @@ var quorumNow = &apipb.QuorumInfo{
 
 var nodes = []*apipb.NodeInfo{
 	{
-		Name: "s1", State: "up", Vote: true, Address: "192.168.100.11", Coordinates: []string{"Volume1"}, Groups: []string{"vWS08-SQL01"}, Id: 1, Epoch: 1,
+		Name: "s1", State: "up", Vote: true, Address: "192.168.100.11", Coordinates: []string{"Volume1"}, Groups: []string{"vWS08-SQL01"},
+		Id: 1, Epoch: 1,
 		Addresses: []*apipb.Address{{Network: "192.168.100.0/24", Host: "192.168.100.11"}, {Network: "192.168.0.0/24", Host: "192.168.0.11"}},
 		Version:   "0.2", Format: 3, Accelerator: "kvm", MemoryMib: 24576, Cpus: 8, CpuModel: "AMD EPYC",
 		Watchdog: &apipb.WatchdogInfo{Device: "/dev/watchdog", TimeoutMs: 4000, Late: true},
 	},
-	{Name: "s2", State: "fencing", Vote: true, Address: "192.168.100.12", Id: 2, Epoch: 4, Reason: "s2 has not answered for 1.5 s", DownSinceMs: 1795516681000, Version: "0.1", Format: 2},
+	{
+		Name: "s2", State: "fencing", Vote: true, Address: "192.168.100.12", Id: 2, Epoch: 4, Reason: "s2 has not answered for 1.5 s",
+		DownSinceMs: 1795516681000, Version: "0.1", Format: 2,
+	},
 }
 
 func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*connect.Response[apipb.StatusResponse], error) {
@@ -83,11 +106,20 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 		shown = []*apipb.NodeInfo{nodes[0], {Name: "s2", State: "up", Id: 2}}
 	}
 	s := f.maintained(&apipb.StatusResponse{
-		Cluster: &apipb.ClusterInfo{Name: "ws08r2-cl01", Id: "5f1c", Address: "192.168.100.200", CsvEnabled: true, Format: 1, FormatReachable: 2, FormatWaits: []string{"s2 has version 0.1, which supports format 2"}},
-		Quorum:  q, Nodes: shown, Disks: disks, Volumes: []*apipb.VolumeInfo{volume1},
-		Groups: []*apipb.GroupInfo{web, {Name: clusterGroup, Type: "cluster", State: "online", Owner: "s1", Epoch: 2, Desired: "started"}, {Name: "files", Type: "address", State: "failed", Owner: "s2", Detail: "no such network", Desired: "started"}},
-		Stale:  f.stale, AnsweredBy: "s1", Networks: networks, VirtualNetworks: vnets, Rules: rules,
-		Profile: &apipb.Profile{Name: "normal", RaftHeartbeatMs: 150, ElectionMs: 1500, WitnessHeartbeatMs: 200, ChallengeMs: 1200, LeaseHeartbeatMs: 250, LeaseMs: 3000},
+		Cluster: &apipb.ClusterInfo{
+			Name: "ws08r2-cl01", Id: "5f1c", Address: "192.168.100.200", CsvEnabled: true, Format: 1, FormatReachable: 2,
+			FormatWaits: []string{"s2 has version 0.1, which supports format 2"},
+		},
+		Quorum: q, Nodes: shown, Disks: disks, Volumes: []*apipb.VolumeInfo{volume1},
+		Groups: []*apipb.GroupInfo{
+			web,
+			{Name: clusterGroup, Type: "cluster", State: "online", Owner: "s1", Epoch: 2, Desired: "started"},
+			{Name: "files", Type: "address", State: "failed", Owner: "s2", Detail: "no such network", Desired: "started"},
+		},
+		Stale: f.stale, AnsweredBy: "s1", Networks: networks, VirtualNetworks: vnets, Rules: rules,
+		Profile: &apipb.Profile{
+			Name: "normal", RaftHeartbeatMs: 150, ElectionMs: 1500, WitnessHeartbeatMs: 200, ChallengeMs: 1200, LeaseHeartbeatMs: 250, LeaseMs: 3000,
+		},
 	})
 	if f.off != nil {
 		s.Groups = append(s.Groups, f.off)
@@ -98,7 +130,8 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 
 var networks = []*apipb.NetworkInfo{
 	{
-		Name: "Cluster Network 2", Subnet: "192.168.101.0/24", Role: "cluster", Metric: 1000, State: "partitioned", Detail: "s2 is not reached by s1",
+		Name: "Cluster Network 2", Subnet: "192.168.101.0/24", Role: "cluster", Metric: 1000, State: "partitioned",
+		Detail:    "s2 is not reached by s1",
 		Addresses: []*apipb.NetworkAddress{{Node: "s1", Host: "192.168.101.11"}, {Node: "s2", Host: "192.168.101.12"}},
 	},
 	{
@@ -116,23 +149,32 @@ var vnets = []*apipb.VirtualNetworkInfo{
 		Name: "External", Bridge: "br0", Machines: []string{"vWS08-SQL01", "web1"},
 		Nodes: []*apipb.VirtualNetworkNode{
 			{Node: "s1", Bridge: "br0"},
-			{Node: "s2", Bridge: "ext0", Own: true, Lacks: "the bridge ext0 of s2, which is its network External, is down: set it up there (`ip link set ext0 up`)"},
+			{
+				Node: "s2", Bridge: "ext0", Own: true,
+				Lacks: "the bridge ext0 of s2, which is its network External, is down: set it up there (`ip link set ext0 up`)",
+			},
 		},
 	},
 }
 
-func (f *fake) VirtualNetworkSet(_ context.Context, r *connect.Request[apipb.VirtualNetworkSetRequest]) (*connect.Response[apipb.VirtualNetworkSetResponse], error) {
+func (f *fake) VirtualNetworkSet(
+	_ context.Context, r *connect.Request[apipb.VirtualNetworkSetRequest],
+) (*connect.Response[apipb.VirtualNetworkSetResponse], error) {
 	if r.Msg.Name == vnets[0].Name {
 		return connect.NewResponse(&apipb.VirtualNetworkSetResponse{Network: vnets[0]}), nil
 	}
 	return connect.NewResponse(&apipb.VirtualNetworkSetResponse{Network: vnets[1]}), nil
 }
 
-func (f *fake) VirtualNetworkRemove(context.Context, *connect.Request[apipb.VirtualNetworkRemoveRequest]) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
+func (f *fake) VirtualNetworkRemove(
+	context.Context, *connect.Request[apipb.VirtualNetworkRemoveRequest],
+) (*connect.Response[apipb.VirtualNetworkRemoveResponse], error) {
 	return connect.NewResponse(&apipb.VirtualNetworkRemoveResponse{}), nil
 }
 
-func (f *fake) NetworkSet(_ context.Context, r *connect.Request[apipb.NetworkSetRequest]) (*connect.Response[apipb.NetworkSetResponse], error) {
+func (f *fake) NetworkSet(
+	_ context.Context, r *connect.Request[apipb.NetworkSetRequest],
+) (*connect.Response[apipb.NetworkSetResponse], error) {
 	return connect.NewResponse(&apipb.NetworkSetResponse{Network: networks[1]}), nil
 }
 
@@ -144,7 +186,10 @@ var cpuNow = &apipb.ClusterCpuResponse{
 	Model: "IvyBridge", Set: true, Baseline: "IvyBridge", Models: []string{"x86-64-v2", "IvyBridge", "Haswell-noTSX"},
 	Nodes: []*apipb.CpuNode{
 		{Name: "s1", Vendor: "GenuineIntel", Family: "6", Processor: "Intel(R) Xeon(R) E5-2690 v4", Accelerator: "kvm", Most: "Broadwell-noTSX"},
-		{Name: "s2", Vendor: "GenuineIntel", Family: "6", Processor: "Intel(R) Xeon(R) E5-2690 v2", Accelerator: "kvm", Most: "IvyBridge", LacksOf: "Haswell-noTSX", Lacks: []string{"avx2", "bmi1"}},
+		{
+			Name: "s2", Vendor: "GenuineIntel", Family: "6", Processor: "Intel(R) Xeon(R) E5-2690 v2", Accelerator: "kvm", Most: "IvyBridge",
+			LacksOf: "Haswell-noTSX", Lacks: []string{"avx2", "bmi1"},
+		},
 	},
 	Machines: []*apipb.CpuMachine{
 		{Name: "files", Owner: "s2", State: "offline"},
@@ -158,17 +203,24 @@ func (f *fake) ClusterCpu(context.Context, *connect.Request[apipb.ClusterCpuRequ
 	return connect.NewResponse(cpuNow), nil
 }
 
-func (f *fake) ClusterCpuSet(context.Context, *connect.Request[apipb.ClusterCpuSetRequest]) (*connect.Response[apipb.ClusterCpuResponse], error) {
+func (f *fake) ClusterCpuSet(
+	context.Context, *connect.Request[apipb.ClusterCpuSetRequest],
+) (*connect.Response[apipb.ClusterCpuResponse], error) {
 	return connect.NewResponse(cpuNow), nil
 }
 
-func (f *fake) ClusterUpgrade(context.Context, *connect.Request[apipb.ClusterUpgradeRequest]) (*connect.Response[apipb.ClusterUpgradeResponse], error) {
+func (f *fake) ClusterUpgrade(
+	context.Context, *connect.Request[apipb.ClusterUpgradeRequest],
+) (*connect.Response[apipb.ClusterUpgradeResponse], error) {
 	return connect.NewResponse(&apipb.ClusterUpgradeResponse{From: 1, To: 2}), nil
 }
 
-func (f *fake) ConfigExport(_ context.Context, r *connect.Request[apipb.ConfigExportRequest]) (*connect.Response[apipb.ConfigExportResponse], error) {
+func (f *fake) ConfigExport(
+	_ context.Context, r *connect.Request[apipb.ConfigExportRequest],
+) (*connect.Response[apipb.ConfigExportResponse], error) {
 	return connect.NewResponse(&apipb.ConfigExportResponse{
-		Cluster: "ws08r2-cl01", Address: "192.168.100.200:7400", Nodes: []string{"192.168.100.11:7400"}, Ca: []byte("ca\n"), Certificate: []byte(r.Msg.User + "\n"), Key: []byte("key\n"),
+		Cluster: "ws08r2-cl01", Address: "192.168.100.200:7400", Nodes: []string{"192.168.100.11:7400"}, Ca: []byte("ca\n"),
+		Certificate: []byte(r.Msg.User + "\n"), Key: []byte("key\n"),
 	}), nil
 }
 
@@ -176,7 +228,9 @@ func (f *fake) Version(context.Context, *connect.Request[apipb.VersionRequest]) 
 	return connect.NewResponse(&apipb.VersionResponse{Version: "0.1"}), nil
 }
 
-func (f *fake) Validate(_ context.Context, r *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate]) error {
+func (f *fake) Validate(
+	_ context.Context, r *connect.Request[apipb.ValidateRequest], out *connect.ServerStream[apipb.ValidateUpdate],
+) error {
 	_ = f.answer(context.Background(), r.Msg)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -209,21 +263,31 @@ func tell(out *connect.ServerStream[apipb.Progress], list ...*apipb.Progress) er
 
 func (f *fake) Create(_ context.Context, r *connect.Request[apipb.CreateRequest], out *connect.ServerStream[apipb.Progress]) error {
 	_ = f.answer(context.Background(), r.Msg)
-	return tell(out, &apipb.Progress{Step: "san", Detail: "log in to 192.168.0.1:3260 on every node"}, &apipb.Progress{Step: "disks", Warning: "LABX is seen by s1 alone"},
+	return tell(out, &apipb.Progress{Step: "san", Detail: "log in to 192.168.0.1:3260 on every node"},
+		&apipb.Progress{Step: "disks", Warning: "LABX is seen by s1 alone"},
 		&apipb.Progress{Step: "done", Detail: "cluster " + r.Msg.Name + " is up", Done: true})
 }
 
-func (f *fake) ClusterBackup(context.Context, *connect.Request[apipb.ClusterBackupRequest]) (*connect.Response[apipb.ClusterBackupResponse], error) {
+func (f *fake) ClusterBackup(
+	context.Context, *connect.Request[apipb.ClusterBackupRequest],
+) (*connect.Response[apipb.ClusterBackupResponse], error) {
 	return connect.NewResponse(&apipb.ClusterBackupResponse{File: []byte("settings")}), nil
 }
 
-func (f *fake) ClusterDestroy(_ context.Context, r *connect.Request[apipb.ClusterDestroyRequest], out *connect.ServerStream[apipb.Progress]) error {
-	return tell(out, &apipb.Progress{Step: "nodes", Detail: "remove s2"}, &apipb.Progress{Step: "done", Detail: "cluster " + r.Msg.Name + " does not exist any more", Done: true})
+func (f *fake) ClusterDestroy(
+	_ context.Context, r *connect.Request[apipb.ClusterDestroyRequest], out *connect.ServerStream[apipb.Progress],
+) error {
+	return tell(out, &apipb.Progress{Step: "nodes", Detail: "remove s2"},
+		&apipb.Progress{Step: "done", Detail: "cluster " + r.Msg.Name + " does not exist any more", Done: true})
 }
 
-func (f *fake) ClusterRestore(_ context.Context, r *connect.Request[apipb.ClusterRestoreRequest], out *connect.ServerStream[apipb.Progress]) error {
+func (f *fake) ClusterRestore(
+	_ context.Context, r *connect.Request[apipb.ClusterRestoreRequest], out *connect.ServerStream[apipb.Progress],
+) error {
 	_ = f.answer(context.Background(), r.Msg)
-	return tell(out, &apipb.Progress{Step: "volumes", Detail: "Volume1"}, &apipb.Progress{Step: "missing", Warning: "anna needs a new certificate"}, &apipb.Progress{Step: "done", Detail: "everything is there", Done: true})
+	return tell(out, &apipb.Progress{Step: "volumes", Detail: "Volume1"}, &apipb.Progress{
+		Step: "missing", Warning: "anna needs a new certificate",
+	}, &apipb.Progress{Step: "done", Detail: "everything is there", Done: true})
 }
 
 func (f *fake) NodeAdd(_ context.Context, r *connect.Request[apipb.NodeAddRequest], out *connect.ServerStream[apipb.Progress]) error {
@@ -238,18 +302,24 @@ func (f *fake) NodeSet(context.Context, *connect.Request[apipb.NodeSetRequest]) 
 	return connect.NewResponse(&apipb.NodeSetResponse{}), nil
 }
 
-func (f *fake) NodeRemove(_ context.Context, r *connect.Request[apipb.NodeRemoveRequest]) (*connect.Response[apipb.NodeRemoveResponse], error) {
+func (f *fake) NodeRemove(
+	_ context.Context, r *connect.Request[apipb.NodeRemoveRequest],
+) (*connect.Response[apipb.NodeRemoveResponse], error) {
 	return connect.NewResponse(&apipb.NodeRemoveResponse{Node: cmp.Or(r.Msg.Node, "s1")}), nil
 }
 
-func (f *fake) QuorumForce(_ context.Context, r *connect.Request[apipb.QuorumForceRequest]) (*connect.Response[apipb.QuorumForceResponse], error) {
+func (f *fake) QuorumForce(
+	_ context.Context, r *connect.Request[apipb.QuorumForceRequest],
+) (*connect.Response[apipb.QuorumForceResponse], error) {
 	return connect.NewResponse(&apipb.QuorumForceResponse{
 		ClusterName: "ws08r2-cl01", Done: r.Msg.ClusterName == "ws08r2-cl01",
 		Warnings: []string{"What others have acknowledged and s1 never heard is lost.", "s2 does not answer."},
 	}), nil
 }
 
-func (f *fake) QuorumSet(_ context.Context, r *connect.Request[apipb.QuorumSetRequest]) (*connect.Response[apipb.QuorumSetResponse], error) {
+func (f *fake) QuorumSet(
+	_ context.Context, r *connect.Request[apipb.QuorumSetRequest],
+) (*connect.Response[apipb.QuorumSetResponse], error) {
 	return connect.NewResponse(&apipb.QuorumSetResponse{Quorum: quorumNow, Text: "quorum is " + r.Msg.Mode}), nil
 }
 
@@ -268,13 +338,16 @@ func (f *fake) CsvAdd(context.Context, *connect.Request[apipb.CsvAddRequest]) (*
 // VmImport implements the service: sql.vmx is on a network that the cluster does not have.
 func (f *fake) VmImport(_ context.Context, r *connect.Request[apipb.VmImportRequest]) (*connect.Response[apipb.VmImportResponse], error) {
 	res := &apipb.VmImportResponse{
-		Name: "web1", Volume: "Volume1", Folder: "/ClusterStorage/Volume1/web1", Source: "VMware", MemoryMib: 4096, Cpus: 2, Os: "windows", Firmware: "uefi", SecureBoot: true, Tpm: true,
+		Name: "web1", Volume: "Volume1", Folder: "/ClusterStorage/Volume1/web1", Source: "VMware", MemoryMib: 4096, Cpus: 2, Os: "windows",
+		Firmware: "uefi", SecureBoot: true, Tpm: true,
 		Disks: []*apipb.ImportedDisk{{File: "web1-disk1.vmdk in web1.ova", Size: 40 << 30, Bus: "sata"}, {Size: 1 << 30, Bus: "sata"}},
 		Cards: []*apipb.ImportedCard{{From: "VM Network", Network: "lan", Mac: "00:50:56:01:02:03", Model: "e1000e"}},
 		Left:  []string{"the device \"Parallel port\""},
 	}
 	if strings.HasSuffix(r.Msg.Files[0], ".vmx") {
-		res.Cards[0].Network, res.Needs = "", []string{"the cluster has no network \"VM Network\": choose one for its card, as in --network 'VM Network=br0'"}
+		res.Cards[0].Network, res.Needs = "", []string{
+			"the cluster has no network \"VM Network\": choose one for its card, as in --network 'VM Network=br0'",
+		}
 	}
 	return connect.NewResponse(res), nil
 }
@@ -284,7 +357,9 @@ func (f *fake) EventAdd(context.Context, *connect.Request[apipb.EventAddRequest]
 }
 
 func (f *fake) VmCreate(_ context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
-	return connect.NewResponse(&apipb.VmCreateResponse{Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Volume: "Volume1", CloudInit: r.Msg.CloudInit != nil}), nil
+	return connect.NewResponse(&apipb.VmCreateResponse{
+		Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Volume: "Volume1", CloudInit: r.Msg.CloudInit != nil,
+	}), nil
 }
 
 func (f *fake) VmAdd(context.Context, *connect.Request[apipb.VmAddRequest]) (*connect.Response[apipb.VmAddResponse], error) {
@@ -303,7 +378,9 @@ func (f *fake) VmRename(_ context.Context, r *connect.Request[apipb.VmRenameRequ
 	return connect.NewResponse(&apipb.VmRenameResponse{Folder: "/ClusterStorage/Volume1/" + r.Msg.NewName}), nil
 }
 
-func (f *fake) VmTemplate(_ context.Context, r *connect.Request[apipb.VmTemplateRequest]) (*connect.Response[apipb.VmTemplateResponse], error) {
+func (f *fake) VmTemplate(
+	_ context.Context, r *connect.Request[apipb.VmTemplateRequest],
+) (*connect.Response[apipb.VmTemplateResponse], error) {
 	return connect.NewResponse(&apipb.VmTemplateResponse{Folder: "/ClusterStorage/Volume1/" + r.Msg.Name}), nil
 }
 
@@ -311,13 +388,16 @@ func (f *fake) VmSendKeys(context.Context, *connect.Request[apipb.VmSendKeysRequ
 	return connect.NewResponse(&apipb.VmSendKeysResponse{}), nil
 }
 
-func (f *fake) VmScreenshot(context.Context, *connect.Request[apipb.VmScreenshotRequest]) (*connect.Response[apipb.VmScreenshotResponse], error) {
+func (f *fake) VmScreenshot(
+	context.Context, *connect.Request[apipb.VmScreenshotRequest],
+) (*connect.Response[apipb.VmScreenshotResponse], error) {
 	return connect.NewResponse(&apipb.VmScreenshotResponse{Png: []byte("a picture")}), nil
 }
 
 func (f *fake) VmDelete(_ context.Context, r *connect.Request[apipb.VmDeleteRequest]) (*connect.Response[apipb.VmDeleteResponse], error) {
 	return connect.NewResponse(&apipb.VmDeleteResponse{
-		Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, HighlyAvailable: true, Saved: true, Foreign: []string{"notes\n.txt", "old/"}, Stays: []string{"/ClusterStorage/Volume2/data.raw"},
+		Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, HighlyAvailable: true, Saved: true, Foreign: []string{"notes\n.txt", "old/"},
+		Stays: []string{"/ClusterStorage/Volume2/data.raw"},
 	}), nil
 }
 
@@ -339,7 +419,10 @@ func (f *fake) VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*
 }
 
 // sleeper is a saved VM whose saved state is unusable.
-var sleeper = &apipb.GroupInfo{Name: "files1", Type: "vm", State: "saved", Owner: "s2", Epoch: 3, Desired: "stopped", Volume: "Volume1", MemoryMib: 2048, SavedMs: 1795516681000, SavedBytes: 700 << 20, SavedFault: "it is torn", Detail: "it is torn"}
+var sleeper = &apipb.GroupInfo{
+	Name: "files1", Type: "vm", State: "saved", Owner: "s2", Epoch: 3, Desired: "stopped", Volume: "Volume1", MemoryMib: 2048,
+	SavedMs: 1795516681000, SavedBytes: 700 << 20, SavedFault: "it is torn", Detail: "it is torn",
+}
 
 func (f *fake) VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error) {
 	g := proto.CloneOf(web)
@@ -347,7 +430,9 @@ func (f *fake) VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*
 	return connect.NewResponse(&apipb.VmSaveResponse{Group: g}), nil
 }
 
-func (f *fake) VmDiscardState(_ context.Context, r *connect.Request[apipb.VmDiscardStateRequest]) (*connect.Response[apipb.VmDiscardStateResponse], error) {
+func (f *fake) VmDiscardState(
+	_ context.Context, r *connect.Request[apipb.VmDiscardStateRequest],
+) (*connect.Response[apipb.VmDiscardStateResponse], error) {
 	_ = f.answer(context.Background(), r.Msg)
 	return connect.NewResponse(&apipb.VmDiscardStateResponse{Group: web}), nil
 }
@@ -357,7 +442,9 @@ func (f *fake) VmMedium(_ context.Context, r *connect.Request[apipb.VmMediumRequ
 	return connect.NewResponse(&apipb.VmMediumResponse{Running: r.Msg.Name != sleeper.Name}), nil
 }
 
-func (f *fake) QuickMigrate(_ context.Context, r *connect.Request[apipb.QuickMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (f *fake) QuickMigrate(
+	_ context.Context, r *connect.Request[apipb.QuickMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	u := &apipb.MigrationUpdate{Id: 8, Vm: r.Msg.Vm, From: "s1", To: r.Msg.To, Phase: "save", Bytes: 300 << 20}
 	if err := out.Send(u); err != nil {
 		return err
@@ -408,7 +495,9 @@ func (f *fake) VmShow(_ context.Context, r *connect.Request[apipb.VmShowRequest]
 	switch r.Msg.Name {
 	case web.Name:
 		res.Group, res.Waits = web, waiting
-		res.Disks = []*apipb.VmDiskInfo{{Path: "disk0.raw", Format: "raw", Size: 40 << 30, Bus: "virtio"}, {Path: "disk2.raw", Format: "raw", Size: 20 << 30, Bus: "virtio"}}
+		res.Disks = []*apipb.VmDiskInfo{
+			{Path: "disk0.raw", Format: "raw", Size: 40 << 30, Bus: "virtio"}, {Path: "disk2.raw", Format: "raw", Size: 20 << 30, Bus: "virtio"},
+		}
 		res.Cards = []*apipb.VmCardInfo{{Mac: "52:54:00:8f:89:c1", Network: "External", Model: "virtio", Vlan: 7}}
 	case sleeper.Name:
 		res.Group = sleeper
@@ -426,19 +515,28 @@ func (f *fake) VmShow(_ context.Context, r *connect.Request[apipb.VmShowRequest]
 	return connect.NewResponse(res), nil
 }
 
-func (f *fake) MigrationList(context.Context, *connect.Request[apipb.MigrationListRequest]) (*connect.Response[apipb.MigrationListResponse], error) {
+func (f *fake) MigrationList(
+	context.Context, *connect.Request[apipb.MigrationListRequest],
+) (*connect.Response[apipb.MigrationListResponse], error) {
 	return connect.NewResponse(&apipb.MigrationListResponse{Moves: []*apipb.MigrationUpdate{
-		{Id: 5, Vm: "web2", From: "s1", To: "s2", Phase: "copy", Bytes: 1 << 30, Remaining: 1 << 28, Rate: 110 << 20, DirtyRate: 30 << 20, Rounds: 2, ExpectedMs: 3400, PauseLimitMs: 30, Network: "Migration", Carriage: "2 streams, compressed"},
+		{
+			Id: 5, Vm: "web2", From: "s1", To: "s2", Phase: "copy", Bytes: 1 << 30, Remaining: 1 << 28, Rate: 110 << 20, DirtyRate: 30 << 20,
+			Rounds: 2, ExpectedMs: 3400, PauseLimitMs: 30, Network: "Migration", Carriage: "2 streams, compressed",
+		},
 		{Id: 6, Vm: "vWS08-SQL01", From: "s1", To: "s2", Phase: "queued", Waits: "s1 sends 2, as many as may leave it at once", Priority: 4},
 		moveDone,
 	}}), nil
 }
 
-func (f *fake) MigrationCancel(context.Context, *connect.Request[apipb.MigrationCancelRequest]) (*connect.Response[apipb.MigrationCancelResponse], error) {
+func (f *fake) MigrationCancel(
+	context.Context, *connect.Request[apipb.MigrationCancelRequest],
+) (*connect.Response[apipb.MigrationCancelResponse], error) {
 	return connect.NewResponse(&apipb.MigrationCancelResponse{}), nil
 }
 
-func (f *fake) MigrationSet(_ context.Context, r *connect.Request[apipb.MigrationSetRequest]) (*connect.Response[apipb.MigrationSetResponse], error) {
+func (f *fake) MigrationSet(
+	_ context.Context, r *connect.Request[apipb.MigrationSetRequest],
+) (*connect.Response[apipb.MigrationSetResponse], error) {
 	o := r.Msg.Options
 	if o == nil {
 		o = &apipb.MigrationOptions{}
@@ -448,8 +546,13 @@ func (f *fake) MigrationSet(_ context.Context, r *connect.Request[apipb.Migratio
 	return connect.NewResponse(&apipb.MigrationSetResponse{Settings: &apipb.MigrationSettings{Out: r.Msg.GetOut(), In: 2, Options: o}}), nil
 }
 
-func (f *fake) MigrationCheck(_ context.Context, r *connect.Request[apipb.MigrationCheckRequest]) (*connect.Response[apipb.MigrationCheckResponse], error) {
-	res := &apipb.MigrationCheckResponse{Vm: r.Msg.Vm, From: "s1", To: "s2", Network: "Migration", Carriage: "one stream", Rate: 110 << 20, DirtyRate: 3 << 20, Bytes: 1 << 30, ExpectedMs: 9570, ExpectedPauseMs: 15}
+func (f *fake) MigrationCheck(
+	_ context.Context, r *connect.Request[apipb.MigrationCheckRequest],
+) (*connect.Response[apipb.MigrationCheckResponse], error) {
+	res := &apipb.MigrationCheckResponse{
+		Vm: r.Msg.Vm, From: "s1", To: "s2", Network: "Migration", Carriage: "one stream", Rate: 110 << 20, DirtyRate: 3 << 20, Bytes: 1 << 30,
+		ExpectedMs: 9570, ExpectedPauseMs: 15,
+	}
 	res.Findings = []*apipb.MigrationFinding{{Severity: "warning", What: "qemu", Text: "s2 has QEMU 7.2.0, older than 9.0.0 on s1"}}
 	if r.Msg.To == "s3" {
 		res.To = "s3"
@@ -458,7 +561,9 @@ func (f *fake) MigrationCheck(_ context.Context, r *connect.Request[apipb.Migrat
 	return connect.NewResponse(res), nil
 }
 
-func (f *fake) LiveMigrate(_ context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate]) error {
+func (f *fake) LiveMigrate(
+	_ context.Context, r *connect.Request[apipb.LiveMigrateRequest], out *connect.ServerStream[apipb.MigrationUpdate],
+) error {
 	_ = f.answer(context.Background(), r.Msg)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -468,7 +573,9 @@ func (f *fake) LiveMigrate(_ context.Context, r *connect.Request[apipb.LiveMigra
 			Rate: bytes / 2, Remaining: left, DirtyRate: left / 8, ExpectedMs: left >> 18,
 		})
 	}
-	for _, err := range []error{step("prepare", 0, 0, 0), step("copy", 512<<20, 1, 1536<<20), step("copy", 2<<30, 2, 64<<20), step("finish", 2200<<20, 4, 0)} {
+	for _, err := range []error{
+		step("prepare", 0, 0, 0), step("copy", 512<<20, 1, 1536<<20), step("copy", 2<<30, 2, 64<<20), step("finish", 2200<<20, 4, 0),
+	} {
 		if err != nil {
 			return err
 		}
@@ -479,7 +586,9 @@ func (f *fake) LiveMigrate(_ context.Context, r *connect.Request[apipb.LiveMigra
 	return out.Send(f.moved)
 }
 
-func (f *fake) VmMoveStorage(_ context.Context, r *connect.Request[apipb.VmMoveStorageRequest], out *connect.ServerStream[apipb.StorageUpdate]) error {
+func (f *fake) VmMoveStorage(
+	_ context.Context, r *connect.Request[apipb.VmMoveStorageRequest], out *connect.ServerStream[apipb.StorageUpdate],
+) error {
 	_ = f.answer(context.Background(), r.Msg)
 	up := apipb.StorageUpdate{Name: r.Msg.Name, From: "Volume1", To: "Volume2", Phase: "copying", Copied: 1 << 30, Total: 40 << 30}
 	if err := out.Send(&up); err != nil {
@@ -521,14 +630,22 @@ func (f *fake) Enroll(context.Context, *connect.Request[apipb.EnrollRequest]) (*
 
 var targets = []*apipb.SanTarget{
 	{Iqn: "iqn.2026-11.example:san", Portals: []string{"192.168.0.1:3260"}, Favourite: true, Luns: []*apipb.Lun{
-		{Url: "iscsi://192.168.0.1:3260/iqn.2026-11.example:san/1", Id: "naa.6001", Serial: "LABQ0001", Vendor: "QUORATE", Product: "Q", Size: 500 << 20, BlockSize: 512, Holds: "quorate witness of ws08r2-cl01"},
-		{Url: "iscsi://192.168.0.1:3260/iqn.2026-11.example:san/2", Id: "naa.6002", Serial: "LABV0002", Vendor: "QUORATE", Product: "V", Size: 1 << 40, BlockSize: 512},
+		{
+			Url: "iscsi://192.168.0.1:3260/iqn.2026-11.example:san/1", Id: "naa.6001", Serial: "LABQ0001", Vendor: "QUORATE", Product: "Q",
+			Size: 500 << 20, BlockSize: 512, Holds: "quorate witness of ws08r2-cl01",
+		},
+		{
+			Url: "iscsi://192.168.0.1:3260/iqn.2026-11.example:san/2", Id: "naa.6002", Serial: "LABV0002", Vendor: "QUORATE", Product: "V",
+			Size: 1 << 40, BlockSize: 512,
+		},
 	}},
 	{Iqn: "iqn.2026-11.example:locked", Portals: []string{"192.168.0.1:3260"}, Error: "login refused: CHAP is wanted"},
 	{Iqn: "iqn.2026-11.example:empty"},
 }
 
-func (f *fake) SanDiscover(context.Context, *connect.Request[apipb.SanDiscoverRequest]) (*connect.Response[apipb.SanDiscoverResponse], error) {
+func (f *fake) SanDiscover(
+	context.Context, *connect.Request[apipb.SanDiscoverRequest],
+) (*connect.Response[apipb.SanDiscoverResponse], error) {
 	return connect.NewResponse(&apipb.SanDiscoverResponse{Targets: targets}), nil
 }
 
@@ -555,7 +672,9 @@ func (f *fake) CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) 
 	return connect.NewResponse(&apipb.CsvGrowResponse{Volume: volume1, From: 1 << 40, To: 1<<40 + 1<<39, Unasked: []string{"s3"}}), nil
 }
 
-func (f *fake) CsvMaintenance(_ context.Context, r *connect.Request[apipb.CsvMaintenanceRequest]) (*connect.Response[apipb.CsvMaintenanceResponse], error) {
+func (f *fake) CsvMaintenance(
+	_ context.Context, r *connect.Request[apipb.CsvMaintenanceRequest],
+) (*connect.Response[apipb.CsvMaintenanceResponse], error) {
 	v := proto.CloneOf(volume1)
 	if r.Msg.On {
 		v.State, v.Maintenance, v.Held = "maintenance", true, []string{"vWS08-SQL01"}

@@ -76,7 +76,9 @@ func TestHelpShowsNoDefaultWhereThereIsNone(t *testing.T) {
 }
 
 func TestFormatSize(t *testing.T) {
-	for n, want := range map[int64]string{0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 500 << 20: "500 MiB", 1 << 50: "1024 TiB", 1e12: "931.3 GiB"} {
+	for n, want := range map[int64]string{
+		0: "0 B", 1023: "1023 B", 1024: "1 KiB", 1536: "1.5 KiB", 500 << 20: "500 MiB", 1 << 50: "1024 TiB", 1e12: "931.3 GiB",
+	} {
 		if got := formatSize(n); got != want {
 			t.Errorf("%d shows as %q, want %q", n, got, want)
 		}

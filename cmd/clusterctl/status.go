@@ -202,7 +202,8 @@ func witnessText(w *apipb.Witness) string {
 func nodeTable(nodes []*apipb.NodeInfo) grid {
 	g := grid{head: table.Row{"Name", "State", "Vote", "Address", "Coordinates", "Groups"}}
 	for _, n := range nodes {
-		g.rows = append(g.rows, row(n.Name, withReason(n.State, shortenReason(n.Reason), "up"), yesNo(n.Vote), n.Address, list(n.Coordinates), list(n.Groups)))
+		g.rows = append(g.rows,
+			row(n.Name, withReason(n.State, shortenReason(n.Reason), "up"), yesNo(n.Vote), n.Address, list(n.Coordinates), list(n.Groups)))
 	}
 	return g
 }

@@ -34,18 +34,19 @@ interrupts the other, or is refused with the number of the blocking task.`,
 // taskNumbers completes the numbers of tasks that have not ended.
 func (a *app) taskNumbers() cobra.CompletionFunc {
 	const only = cobra.ShellCompDirectiveNoFileComp
-	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError, func(ctx context.Context, c *client.Client) (numbers []string, err error) {
-		res, err := c.Cluster.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{}))
-		if err != nil {
-			return nil, err
-		}
-		for _, t := range res.Msg.Tasks {
-			if !taskEnded(t) {
-				numbers = append(numbers, strconv.FormatUint(t.Id, 10))
+	return a.completeFromCluster(only, only|cobra.ShellCompDirectiveError,
+		func(ctx context.Context, c *client.Client) (numbers []string, err error) {
+			res, err := c.Cluster.TaskList(ctx, connect.NewRequest(&apipb.TaskListRequest{}))
+			if err != nil {
+				return nil, err
 			}
-		}
-		return numbers, nil
-	})
+			for _, t := range res.Msg.Tasks {
+				if !taskEnded(t) {
+					numbers = append(numbers, strconv.FormatUint(t.Id, 10))
+				}
+			}
+			return numbers, nil
+		})
 }
 
 // taskRequest parses a task number, including forms pasted from a message such as "#17" or "17,".

@@ -19,9 +19,15 @@ func fakeMove() *apipb.TaskInfo {
 
 func (f *fake) TaskList(context.Context, *connect.Request[apipb.TaskListRequest]) (*connect.Response[apipb.TaskListResponse], error) {
 	return connect.NewResponse(&apipb.TaskListResponse{Tasks: []*apipb.TaskInfo{
-		{Id: 16, Operation: "start", Machine: "web\x1b[2J", State: "done", Node: "s2", Percent: 100, BegunMs: 1793990000000, EndedMs: 1793990001000},
+		{
+			Id: 16, Operation: "start", Machine: "web\x1b[2J", State: "done", Node: "s2", Percent: 100, BegunMs: 1793990000000,
+			EndedMs: 1793990001000,
+		},
 		fakeMove(),
-		{Id: 18, Operation: "backup", Machine: "web2", Detail: "to nas", State: "waiting", Reason: "it waits for its turn", Node: "s1", BegunMs: 1794000060000},
+		{
+			Id: 18, Operation: "backup", Machine: "web2", Detail: "to nas", State: "waiting", Reason: "it waits for its turn", Node: "s1",
+			BegunMs: 1794000060000,
+		},
 	}}), nil
 }
 

@@ -65,7 +65,8 @@ it had succeeded. --resume --skip continues with the next node. The output of th
 the node in /var/lib/quorate/updates.
 
 Interrupting this command does not stop the update; use update cancel.`,
-		Example:           "  clusterctl update run 'apt-get -y upgrade'\n  clusterctl update run --node s2 --node s3 --restarts /root/firmware.sh\n  clusterctl update run --resume",
+		Example: "  clusterctl update run 'apt-get -y upgrade'\n  clusterctl update run --node s2 --node s3 --restarts " +
+			"/root/firmware.sh\n  clusterctl update run --resume",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE:              c.app.long(c.run),
 	}
@@ -146,7 +147,8 @@ func (c *cmdUpdateRun) follow(ctx context.Context, cl *client.Client, u *apipb.U
 	}
 	text := fmt.Sprintf("update %d is %s%s", id, cmp.Or(u.State, "gone"), colon(u.Why))
 	if u.State == "stopped" {
-		text += ". Fix the problem and continue with `clusterctl update run --resume`, or end the update with `clusterctl update cancel`; until then the node stays drained"
+		text += ". Fix the problem and continue with `clusterctl update run --resume`, or end the update with `clusterctl update cancel`; " +
+			"until then the node stays drained"
 	}
 	return &statusError{client.ExitFailed, text}
 }
@@ -169,8 +171,9 @@ func (c *cmdUpdateRun) printSteps(u *apipb.UpdateInfo, said map[string]string) {
 }
 
 var stepWords = map[string]string{
-	"waits": "waiting for its turn", "drain": "draining", "command": "running the command", "well": "waiting until it is healthy", "return": "getting its VMs back",
-	"done": "done", "skipped": "skipped",
+	"waits": "waiting for its turn", "drain": "draining", "command": "running the command", "well": "waiting until it is healthy",
+	"return": "getting its VMs back",
+	"done":   "done", "skipped": "skipped",
 }
 
 type cmdUpdateShow struct{ app *app }
@@ -248,7 +251,8 @@ func (a *app) printUpdate(u *apipb.UpdateInfo) error {
 	if state == updateRuns {
 		state = "running"
 	}
-	printPairs(a.out, row("Update", u.Id), row("State", state+colon(u.Why)), row("Waits", u.Waits), row("Command", u.Command), row("Began", at(u.SinceMs)), row("Ended", at(u.EndedMs)))
+	printPairs(a.out, row("Update", u.Id), row("State", state+colon(u.Why)), row("Waits", u.Waits), row("Command", u.Command),
+		row("Began", at(u.SinceMs)), row("Ended", at(u.EndedMs)))
 	g := grid{head: table.Row{"Node", "Step", "Since", "Runs", "Exit status"}}
 	for _, n := range u.Nodes {
 		exit := ""

@@ -11,10 +11,12 @@ import (
 )
 
 func updating(state, why string) *apipb.UpdateInfo {
-	u := &apipb.UpdateInfo{Id: 3, State: state, Why: why, Command: "apt-get -y upgrade", SinceMs: 1_800_000_000_000, Nodes: []*apipb.UpdateNodeInfo{
-		{Node: "s2", Step: "done", SinceMs: 1_800_000_100_000, Runs: 1},
-		{Node: "s1", Step: "command", SinceMs: 1_800_000_130_000, Runs: 1},
-	}}
+	u := &apipb.UpdateInfo{
+		Id: 3, State: state, Why: why, Command: "apt-get -y upgrade", SinceMs: 1_800_000_000_000, Nodes: []*apipb.UpdateNodeInfo{
+			{Node: "s2", Step: "done", SinceMs: 1_800_000_100_000, Runs: 1},
+			{Node: "s1", Step: "command", SinceMs: 1_800_000_130_000, Runs: 1},
+		},
+	}
 	switch state {
 	case "goes on":
 		u.Waits = "the command runs on s1"

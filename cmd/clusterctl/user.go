@@ -22,7 +22,8 @@ var userRoles = []string{"reader", "operator", "admin"}
 type nounUser struct{ app *app }
 
 func (n nounUser) command() *cobra.Command {
-	return noun("user", "Add, list and revoke users, who use the cluster from other computers", `Users are people, scripts and other systems that use the cluster from another computer. Each has a
+	return noun("user", "Add, list and revoke users, who use the cluster from other computers",
+		`Users are people, scripts and other systems that use the cluster from another computer. Each has a
 role, and an access file with a certificate and its key. A user's requests appear in the events
 with the user's name.
 
@@ -77,7 +78,9 @@ func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) 
 		return err
 	}
 	if m := res.Msg; c.app.asJSON() && c.out == "" {
-		return c.app.printJSON(accessJSON{m.Cluster, m.Address, append([]string{}, m.Nodes...), string(m.Ca), string(m.Certificate), string(m.Key)})
+		return c.app.printJSON(accessJSON{
+			m.Cluster, m.Address, append([]string{}, m.Nodes...), string(m.Ca), string(m.Certificate), string(m.Key),
+		})
 	}
 	return c.app.writeAccessFile(res.Msg, c.out)
 }
@@ -127,7 +130,9 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 		if u.RevokedMs != 0 {
 			revoked = c.app.moment(u.RevokedMs)
 		}
-		g.rows = append(g.rows, table.Row{u.User, u.Role, c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked, u.Certificate[:min(16, len(u.Certificate))]})
+		g.rows = append(g.rows, table.Row{
+			u.User, u.Role, c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked, u.Certificate[:min(16, len(u.Certificate))],
+		})
 	}
 	c.app.grid(g)
 	if res.Msg.Unlisted {

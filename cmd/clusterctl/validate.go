@@ -55,7 +55,8 @@ an error has the level error, a warning the level warning.`,
 		RunE: c.app.long(c.run),
 	}
 	f := cmd.Flags()
-	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` to test: enrolment line, name or address; can be repeated (default: those of the cluster)")
+	f.StringArrayVar(&c.req.Nodes, "node", nil, "`node` to test: enrolment line, name or address; can be repeated (default: "+
+		"those of the cluster)")
 	f.StringArrayVar(&c.req.Portals, "portal", nil, "`host:port` of an iSCSI portal to test; can be repeated")
 	f.StringArrayVar(&c.req.Disks, "disk", nil, "`path` of a kernel-attached LUN to test, before there is a cluster; can be repeated")
 	f.StringVar(&c.report, "report", "", "`file` for the report, as one HTML page; an earlier report there is compared and replaced")
@@ -104,7 +105,9 @@ func (c *cmdValidate) run(ctx context.Context, cl *client.Client, _ []string) er
 		}
 	}
 	if report.Errors > 0 {
-		return &statusError{client.ExitInvalid, fmt.Sprintf("validation found %s: fix what failed before you create a cluster", counted(report.Errors, "error"))}
+		return &statusError{
+			client.ExitInvalid, fmt.Sprintf("validation found %s: fix what failed before you create a cluster", counted(report.Errors, "error")),
+		}
 	}
 	return nil
 }
@@ -178,7 +181,8 @@ func collectAdvice(checks []*apipb.Check) (all []advice) {
 // summary describes the whole report in one line.
 func summary(r *apipb.Report) string {
 	return fmt.Sprintf("%s on %s: %s, %s, in %s.", counted(int32(len(r.Checks)), "test"), list(r.Nodes),
-		counted(r.Errors, "error"), counted(r.Warnings, "warning"), (time.Duration(r.EndedMs-r.BeganMs) * time.Millisecond).Round(100*time.Millisecond))
+		counted(r.Errors, "error"), counted(r.Warnings, "warning"),
+		(time.Duration(r.EndedMs-r.BeganMs) * time.Millisecond).Round(100*time.Millisecond))
 }
 
 func counted(n int32, what string) string {

@@ -157,7 +157,8 @@ func (p *prober) migrateBetweenNodes(ctx context.Context, at string, nodes []str
 		}
 		u, err := p.move(ctx, to)
 		pause := time.Duration(u.GetPauseUs()) * time.Microsecond
-		c.Text = fmt.Sprintf("the probe guest migrated in %v and was paused for %v", time.Duration(u.GetTotalMs())*time.Millisecond, pause.Round(100*time.Microsecond))
+		c.Text = fmt.Sprintf("the probe guest migrated in %v and was paused for %v",
+			time.Duration(u.GetTotalMs())*time.Millisecond, pause.Round(100*time.Microsecond))
 		switch {
 		case err != nil:
 			c.Result, c.Text = "failed", "the probe guest could not be migrated: "+err.Error()
@@ -207,7 +208,8 @@ func (p *prober) cleanUp(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeEnd)
 	defer cancel()
 	if interrupted {
-		_, _ = p.cl.Cluster.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: probeGuest})) // there may be no migration to cancel
+		// there may be no migration to cancel
+		_, _ = p.cl.Cluster.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: probeGuest}))
 	}
 	_, stopped := p.cl.Cluster.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: probeGuest, Hard: true, Wait: true}))
 	_, err := p.cl.Cluster.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: probeGuest}))

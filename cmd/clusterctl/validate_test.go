@@ -46,7 +46,9 @@ func TestProbeGuest(t *testing.T) {
 		t.Errorf("validate --probe-guest = %+v, want a migration from s1 to s2 with its pause", r)
 	}
 	asked := func() string { return strings.Join(f.asked, "\n") }
-	for _, want := range []string{"VmCreateRequest", "VmAddRequest", "VmStartRequest", "LiveMigrateRequest", "VmStopRequest", "VmDeleteRequest"} {
+	for _, want := range []string{
+		"VmCreateRequest", "VmAddRequest", "VmStartRequest", "LiveMigrateRequest", "VmStopRequest", "VmDeleteRequest",
+	} {
 		if !strings.Contains(asked(), want) {
 			t.Errorf("%s is missing in\n%s", want, asked())
 		}
@@ -54,7 +56,8 @@ func TestProbeGuest(t *testing.T) {
 	f = newFake(t)
 	f.bothUp, f.moved = true, &apipb.MigrationUpdate{Done: true, Result: "failed", Reason: "the network was cut"}
 	r = f.run(t, "validate", "--probe-guest")
-	if !strings.Contains(r.out, "failed: the network was cut") || !strings.Contains(r.out, "the probe guest did not get to s2") || !strings.Contains(asked(), "VmDeleteRequest") {
+	if !strings.Contains(r.out, "failed: the network was cut") || !strings.Contains(r.out, "the probe guest did not get to s2") ||
+		!strings.Contains(asked(), "VmDeleteRequest") {
 		t.Errorf("validate --probe-guest with a failing migration = %+v, want the failure reported and the VM deleted", r)
 	}
 }
@@ -88,15 +91,19 @@ func TestValidationIsWatched(t *testing.T) {
 		f.asked = nil
 		return out
 	}
-	if r := watch(); r.status != 0 || !strings.Contains(r.out, "error    validation: Reservations, LABV0002 <1 TiB>: failed: s2 could write without a key") {
+	if r := watch(); r.status != 0 ||
+		!strings.Contains(r.out, "error    validation: Reservations, LABV0002 <1 TiB>: failed: s2 could write without a key") {
 		t.Errorf("validate --watch = %+v, want status 0 and the failed reservation check", r)
 	}
-	if got := events(); len(got) != 2 || !slices.ContainsFunc(got, func(a string) bool { return strings.Contains(a, `level:"warning"`) && strings.Contains(a, "Clocks") }) {
+	if got := events(); len(got) != 2 ||
+		!slices.ContainsFunc(got, func(a string) bool { return strings.Contains(a, `level:"warning"`) && strings.Contains(a, "Clocks") }) {
 		t.Errorf("events: %v", got)
 	}
 	f.set(func() {
 		f.check = slices.Clone(checks)
-		f.check[0] = &apipb.Check{Category: "Network", Name: "Reachability", Subject: "192.168.100.0/24", Result: "failed", Text: "s1 cannot reach s2"}
+		f.check[0] = &apipb.Check{
+			Category: "Network", Name: "Reachability", Subject: "192.168.100.0/24", Result: "failed", Text: "s1 cannot reach s2",
+		}
 	})
 	watch()
 	if got := events(); len(got) != 1 || !strings.Contains(got[0], `level:"error"`) || !strings.Contains(got[0], "s1 cannot reach s2") {

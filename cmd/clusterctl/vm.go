@@ -29,9 +29,13 @@ fails, the cluster restarts it on another node.`,
 		`  clusterctl vm create vWS08-SQL01 --memory 2GiB --disk-size 40GiB --iso /ClusterStorage/Volume1/install.iso
   clusterctl vm add vWS08-SQL01
   clusterctl vm start vWS08-SQL01`,
-		&cmdVMCreate{app: n.app}, &cmdVMAdd{app: n.app}, &cmdVMRemove{app: n.app}, &cmdVMDelete{app: n.app}, &cmdVMClone{app: n.app}, &cmdVMTemplate{app: n.app}, &cmdVMStart{app: n.app}, &cmdVMStop{app: n.app}, &cmdVMSave{app: n.app}, &cmdVMDiscardState{app: n.app}, &cmdVMMove{app: n.app}, &cmdVMMoveStorage{app: n.app}, &cmdVMInsert{app: n.app}, &cmdVMEject{app: n.app},
+		&cmdVMCreate{app: n.app}, &cmdVMAdd{app: n.app}, &cmdVMRemove{app: n.app}, &cmdVMDelete{app: n.app}, &cmdVMClone{
+			app: n.app,
+		}, &cmdVMTemplate{app: n.app}, &cmdVMStart{app: n.app}, &cmdVMStop{app: n.app}, &cmdVMSave{app: n.app}, &cmdVMDiscardState{app: n.app},
+		&cmdVMMove{app: n.app}, &cmdVMMoveStorage{app: n.app}, &cmdVMInsert{app: n.app}, &cmdVMEject{app: n.app},
 		&cmdVMSet{app: n.app}, nounVMDisk(n), nounVMNic(n),
-		&cmdVMShow{app: n.app}, &cmdVMList{n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app}, &cmdVMSendKeys{n.app}, &cmdVMImport{app: n.app})
+		&cmdVMShow{app: n.app}, &cmdVMList{n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app}, &cmdVMSendKeys{n.app},
+		&cmdVMImport{app: n.app})
 }
 
 type cmdVMList struct{ app *app }
@@ -93,7 +97,8 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 	switch {
 	case c.app.asJSON():
 		out := machineJSON{
-			Name: args[0], HighlyAvailable: m.Group != nil, Folder: m.Folder, Settings: m.Settings, Console: string(m.Console), CPUModel: m.CpuModel, CPUNext: m.CpuNext,
+			Name: args[0], HighlyAvailable: m.Group != nil, Folder: m.Folder, Settings: m.Settings, Console: string(m.Console),
+			CPUModel: m.CpuModel, CPUNext: m.CpuNext,
 			Disks: each(m.Disks, message), Cards: each(m.Cards, message), Waits: each(m.Waits, message), WaitsUnknown: m.WaitsUnknown,
 		}
 		if m.Group != nil {
@@ -107,8 +112,10 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 	if g := m.Group; g != nil {
 		rows := []table.Row{
 			row("Name", g.Name), row("State", withReason(g.State, g.Detail, "online")), row("Wanted", g.Desired), row("Owner", g.Owner),
-			row("Epoch", g.Epoch), row("Migrating to", g.MigratingTo), row("Memory", memory(g.MemoryMib)), row("Processors", strings.TrimPrefix(fmt.Sprint(g.Cpus), "0")), row("Saved state", c.app.savedText(g)),
-			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder), row("CPU model", processorText(m.CpuModel, m.CpuNext)),
+			row("Epoch", g.Epoch), row("Migrating to", g.MigratingTo), row("Memory", memory(g.MemoryMib)),
+			row("Processors", strings.TrimPrefix(fmt.Sprint(g.Cpus), "0")), row("Saved state", c.app.savedText(g)),
+			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder),
+			row("CPU model", processorText(m.CpuModel, m.CpuNext)),
 		}
 		rows = append(rows, waitRows(m)...)
 		printPairs(c.app.out, append(rows, watchRows(g.Watch)...)...)

@@ -59,7 +59,8 @@ func (c *cmdVMClone) run(ctx context.Context, cl *client.Client, args []string) 
 	if c.app.asJSON() {
 		return c.app.printJSON(map[string]string{"name": args[1], "volume": res.Msg.Volume, "folder": res.Msg.Folder})
 	}
-	c.app.printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n", clean(args[1]), clean(res.Msg.Folder), shell.Quote(args[1]))
+	c.app.printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
+		clean(args[1]), clean(res.Msg.Folder), shell.Quote(args[1]))
 	return nil
 }
 

@@ -47,7 +47,9 @@ func (c *cloudInitFlags) request(cards int) (*apipb.CloudInit, error) {
 		}
 		c.req.SshKeys = append(append(c.req.SshKeys, text...), '\n')
 	}
-	conf := cloudinit.Config{UserData: c.req.UserData, Keys: c.req.SshKeys, Hostname: c.req.Hostname, Address: c.req.Address, Gateway: c.req.Gateway, DNS: c.req.Dns}
+	conf := cloudinit.Config{
+		UserData: c.req.UserData, Keys: c.req.SshKeys, Hostname: c.req.Hostname, Address: c.req.Address, Gateway: c.req.Gateway, DNS: c.req.Dns,
+	}
 	if conf.Empty() {
 		return nil, nil
 	}

@@ -23,7 +23,8 @@ func TestCloudInitIsReadLocally(t *testing.T) {
 	private := file("id", "-----BEGIN OPENSSH PRIVATE KEY-----\n")
 	create := []string{"vm", "create", "web", "--disk-size", "1GiB", "--network", "br0"}
 	f := newFake(t)
-	if r := f.run(t, append(create, "--cloud-init", user, "--ssh-key", public, "--ssh-key", public, "--address", "192.0.2.10/24", "--dns", "192.0.2.1,192.0.2.2")...); r.status != 0 {
+	if r := f.run(t, append(create, "--cloud-init", user, "--ssh-key", public, "--ssh-key", public,
+		"--address", "192.0.2.10/24", "--dns", "192.0.2.1,192.0.2.2")...); r.status != 0 {
 		t.Fatalf("vm create with cloud-init = %+v, want status 0", r)
 	}
 	for _, want := range []string{"packages: [nginx]", "ssh-ed25519 AAAAC3", `dns:"192.0.2.2"`} {
@@ -32,7 +33,8 @@ func TestCloudInitIsReadLocally(t *testing.T) {
 		}
 	}
 	f = newFake(t)
-	if r := f.run(t, append(create, "--ssh-key", private)...); r.status != 2 || !strings.Contains(r.err, "private SSH key") || len(f.asked) > 0 {
+	if r := f.run(t, append(create, "--ssh-key", private)...); r.status != 2 || !strings.Contains(r.err, "private SSH key") ||
+		len(f.asked) > 0 {
 		t.Errorf("vm create with a private key = %+v with requests %v, want status 2 and no request", r, f.asked)
 	}
 }

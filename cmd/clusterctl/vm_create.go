@@ -40,7 +40,8 @@ Cloud images configure themselves at their first boot: --cloud-init, --ssh-key, 
 The new VM is off. Add it to the cluster with ` + "`clusterctl vm add`" + ` and start it.`,
 		Example: `  clusterctl vm create vWS08-SQL01 --memory 2GiB --cpus 2 --disk-size 40GiB --iso install.iso
   clusterctl vm create web1 --image /srv/debian-12.qcow2 --network "External Virtual Network"
-  clusterctl vm create web2 --image debian-13-genericcloud-amd64.qcow2 --network br0 --ssh-key ~/.ssh/id_ed25519.pub --address 192.0.2.10/24 --gateway 192.0.2.1
+  clusterctl vm create web2 --image debian-13-genericcloud-amd64.qcow2 --network br0 --ssh-key ~/.ssh/id_ed25519.pub --address ` +
+			`192.0.2.10/24 --gateway 192.0.2.1
   clusterctl vm create DC1 --os windows --memory 4GiB --disk-size 60GiB --iso W2022.iso --drivers virtio-win.iso`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
@@ -96,14 +97,19 @@ func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string)
 		return err
 	}
 	if c.req.CloudInit != nil && !res.Msg.CloudInit {
-		return &statusError{client.ExitFailed, fmt.Sprintf("%s was created without its cloud-init ISO image, because the node that created it runs an earlier version: delete %s, and upgrade the node", clean(args[0]), clean(res.Msg.Folder))}
+		return &statusError{
+			client.ExitFailed, fmt.Sprintf("%s was created without its cloud-init ISO image, because the node that created it runs an earlier "+
+				"version: delete %s, and upgrade the node", clean(args[0]), clean(res.Msg.Folder)),
+		}
 	}
 	if c.app.asJSON() {
 		return c.app.printJSON(map[string]string{"name": args[0], "volume": res.Msg.Volume, "folder": res.Msg.Folder})
 	}
-	c.app.printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n", args[0], res.Msg.Folder, shell.Quote(args[0]))
+	c.app.printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
+		args[0], res.Msg.Folder, shell.Quote(args[0]))
 	if volumes := filepath.Dir(filepath.Dir(res.Msg.Folder)); filepath.IsAbs(c.req.Iso) && !strings.HasPrefix(c.req.Iso, volumes+"/") {
-		c.app.printf("As long as it uses %s, it can migrate live only to nodes that have this file. All nodes have the files below %s.\n", c.req.Iso, volumes)
+		c.app.printf("As long as it uses %s, it can migrate live only to nodes that have this file. All nodes have the files below %s.\n",
+			c.req.Iso, volumes)
 	}
 	return nil
 }

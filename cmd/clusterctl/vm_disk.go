@@ -116,7 +116,8 @@ func (c *cmdVMDiskAdd) run(ctx context.Context, cl *client.Client, args []string
 		return usage("--size %s is less than 1 MiB: add a unit, as in 20GiB", c.size.String())
 	}
 	c.disk.Size = int64(c.size)
-	return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddDisk{AddDisk: &c.disk}}, "%[2]s was added to %[1]s.")
+	return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddDisk{AddDisk: &c.disk}},
+		"%[2]s was added to %[1]s.")
 }
 
 type cmdVMDiskGrow struct {
@@ -133,7 +134,8 @@ and the file system in the guest.`,
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			grow := &apipb.VmDiskGrow{Disk: args[1], Size: int64(c.size)}
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}}, "The disk of %s was enlarged.")
+			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_GrowDisk{GrowDisk: grow}},
+				"The disk of %s was enlarged.")
 		}),
 	}
 	cmd.Flags().Var(&c.size, "size", "new size of the disk, as in 80GiB")
@@ -156,7 +158,8 @@ and then change the bus of the other disks.`,
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			set := &apipb.VmDiskSet{Disk: args[1], Bus: c.bus}
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}}, "The disk of %s was changed.")
+			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}},
+				"The disk of %s was changed.")
 		}),
 	}
 	cmd.Flags().StringVar(&c.bus, "bus", "", busHelp)

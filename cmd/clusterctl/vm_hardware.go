@@ -25,7 +25,8 @@ func (h *hardwareFlags) add(a *app, cmd *cobra.Command) {
 	f.Int32Var(&h.req.Sockets, "sockets", 0, "`number` of sockets that the vCPUs are divided among (default: one socket)")
 	f.StringVar(&h.req.Drivers, "drivers", "", "uploaded ISO image or `file` for a second CD drive, such as virtio-win.iso")
 	f.StringVar(&h.req.Boot, "boot", "", "first boot device: disk, cd or network (default: disk, or the ISO image while the disk is empty)")
-	f.StringVar(&h.req.OnShutdown, "on-shutdown", "", "what the cluster does when the guest shuts itself down: restart or stay-off (default: restart)")
+	f.StringVar(&h.req.OnShutdown, "on-shutdown", "", "what the cluster does when the guest shuts itself down: "+
+		"restart or stay-off (default: restart)")
 	f.StringVar(&h.req.Description, "description", "", "`text` that describes the VM")
 	f.StringArrayVar(&h.req.Tags, "tag", nil, "`word` to find the VM by; can be repeated")
 	for _, flag := range []string{"os", "firmware", "disk-bus", "card", "clock", "boot", "on-shutdown"} {
@@ -37,7 +38,9 @@ func (h *hardwareFlags) add(a *app, cmd *cobra.Command) {
 // request returns the hardware given by the flags, or nil if no flag was given.
 func (h *hardwareFlags) request(a *app, cmd *cobra.Command) (*apipb.VmHardware, error) {
 	given := false
-	for _, flag := range []string{"os", "firmware", "secure-boot", "tpm", "disk-bus", "card", "clock", "sockets", "drivers", "boot", "on-shutdown", "description", "tag"} {
+	for _, flag := range []string{
+		"os", "firmware", "secure-boot", "tpm", "disk-bus", "card", "clock", "sockets", "drivers", "boot", "on-shutdown", "description", "tag",
+	} {
 		given = given || cmd.Flags().Changed(flag)
 	}
 	if !given {

@@ -53,8 +53,10 @@ only once.`,
 	f.BoolVar(&c.req.Check, "check", false, "only show what would be created, and what cannot be imported")
 	f.StringVar(&c.req.Name, "name", "", "`name` of the VM (default: the original name)")
 	f.StringVar(&c.req.Volume, "volume", "", "shared `volume` for the VM (default: the only one)")
-	f.StringArrayVar(&c.networks, "network", nil, "virtual `network` or bridge for the NICs; \"VM Network=br0\" for those that were on \"VM Network\"; can be repeated")
-	f.StringVar(&c.from, "from", "", "`directory` on another computer that contains the files, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
+	f.StringArrayVar(&c.networks, "network", nil,
+		"virtual `network` or bridge for the NICs; \"VM Network=br0\" for those that were on \"VM Network\"; can be repeated")
+	f.StringVar(&c.from,
+		"from", "", "`directory` on another computer that contains the files, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
 	f.Var(memorySize{&c.memory}, "memory", "memory, as in 4GiB (default: unchanged)")
 	f.Int32Var(&c.req.Cpus, "cpus", 0, "`number` of vCPUs (default: unchanged)")
 	f.StringVar(&c.req.Firmware, "firmware", "", "`firmware`: bios or uefi (default: unchanged)")
@@ -155,7 +157,8 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 	if c.app.asJSON() {
 		return c.app.printJSON(c.json(res.Msg))
 	}
-	c.app.printf("\n%s was created in %s; make it highly available with `clusterctl vm add %s`.\n", clean(res.Msg.Name), clean(res.Msg.Folder), shell.Quote(clean(res.Msg.Name)))
+	c.app.printf("\n%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
+		clean(res.Msg.Name), clean(res.Msg.Folder), shell.Quote(clean(res.Msg.Name)))
 	return nil
 }
 
@@ -183,7 +186,10 @@ func (c *cmdVMImport) show(m *apipb.VmImportResponse) {
 	if m.Tpm {
 		firmware += ", TPM 2.0"
 	}
-	rows := []table.Row{row("Name", m.Name), row("From", m.Source), row("Volume", m.Volume), row("Memory", memory(uint64(m.MemoryMib))), row("Processors", m.Cpus), row("System", m.Os), row("Firmware", firmware)}
+	rows := []table.Row{
+		row("Name", m.Name), row("From", m.Source), row("Volume", m.Volume), row("Memory", memory(uint64(m.MemoryMib))),
+		row("Processors", m.Cpus), row("System", m.Os), row("Firmware", firmware),
+	}
 	for _, d := range m.Disks {
 		file := c.shown(d.File)
 		if file == "" {

@@ -12,8 +12,10 @@ import (
 
 func TestFolderOnAnotherComputer(t *testing.T) {
 	for typed, want := range map[string]string{
-		"ssh://esxi1/vmfs/volumes/1": "esxi1:/vmfs/volumes/1 ", "SSH://root@10.0.0.1:2222/srv/a%20b": "root@10.0.0.1:/srv/a b 2222", "ssh://[fd00::1]/srv": "[fd00::1]:/srv ",
-		"esxi1:/srv": "", "ssh://esxi1": "", "http://esxi1/srv": "", "ssh:///srv": "", "ssh://root:secret@esxi1/srv": "", "ssh://-oProxyCommand=reboot/srv": "", "ssh://-oProxyCommand=reboot@esxi1/srv": "", "ssh://a%3Ab@esxi1/srv": "",
+		"ssh://esxi1/vmfs/volumes/1": "esxi1:/vmfs/volumes/1 ", "SSH://root@10.0.0.1:2222/srv/a%20b": "root@10.0.0.1:/srv/a b 2222",
+		"ssh://[fd00::1]/srv": "[fd00::1]:/srv ",
+		"esxi1:/srv":          "", "ssh://esxi1": "", "http://esxi1/srv": "", "ssh:///srv": "", "ssh://root:secret@esxi1/srv": "",
+		"ssh://-oProxyCommand=reboot/srv": "", "ssh://-oProxyCommand=reboot@esxi1/srv": "", "ssh://a%3Ab@esxi1/srv": "",
 	} {
 		target, port, err := sshTarget(typed)
 		if got := target + " " + port; want != "" && (err != nil || got != want) || want == "" && err == nil {
@@ -41,9 +43,11 @@ func TestDirectoryIsMountedOverSSH(t *testing.T) {
 		t.Skip("ssh is not here; install Debian's openssh-client")
 	}
 	for name, text := range map[string]string{
-		at("sshd"): fmt.Sprintf("HostKey %s\nAuthorizedKeysFile %s.pub\nStrictModes no\nPermitRootLogin yes\nUsePAM no\nSubsystem sftp internal-sftp\n", at("host"), at("user")),
-		at("conf"): fmt.Sprintf("Host *\nProxyCommand %s -i -f %s\nIdentityFile %s\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\nLogLevel ERROR\n", server, at("sshd"), at("user")),
-		at("ssh"):  fmt.Sprintf("#!/bin/sh\nexec %s -F %s \"$@\"\n", ssh, at("conf")),
+		at("sshd"): fmt.Sprintf("HostKey %s\nAuthorizedKeysFile %s.pub\nStrictModes no\nPermitRootLogin yes\nUsePAM no\n"+
+			"Subsystem sftp internal-sftp\n", at("host"), at("user")),
+		at("conf"): fmt.Sprintf("Host *\nProxyCommand %s -i -f %s\nIdentityFile %s\nStrictHostKeyChecking no\nUserKnownHostsFile /dev/null\n"+
+			"LogLevel ERROR\n", server, at("sshd"), at("user")),
+		at("ssh"): fmt.Sprintf("#!/bin/sh\nexec %s -F %s \"$@\"\n", ssh, at("conf")),
 
 		filepath.Join(folder, "web 1.vmx"): "a machine",
 	} {

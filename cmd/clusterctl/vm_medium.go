@@ -65,7 +65,8 @@ func (a *app) fileOrMedium(named string) (string, error) {
 		}
 	}
 	if away {
-		return "", usage("%s is a file on this computer, which the cluster cannot read: upload it with `clusterctl media add %s`", named, shell.Quote(named))
+		return "", usage("%s is a file on this computer, which the cluster cannot read: upload it with `clusterctl media add %s`",
+			named, shell.Quote(named))
 	}
 	return filepath.Abs(named)
 }

@@ -77,7 +77,8 @@ func (c *cmdVMNicAdd) command() *cobra.Command {
 		Example:           "  clusterctl vm nic add web1 --network \"External Virtual Network\"",
 		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddCard{AddCard: &c.card}}, "%[2]s was added to %[1]s.")
+			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddCard{AddCard: &c.card}},
+				"%[2]s was added to %[1]s.")
 		}),
 	}
 	f := cmd.Flags()
@@ -123,7 +124,8 @@ gets another model only when it is stopped and started.`,
 		if set("vlan") {
 			r.Vlan = &c.vlan
 		}
-		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetCard{SetCard: r}}, "The NIC of %s was changed.")
+		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetCard{SetCard: r}},
+			"The NIC of %s was changed.")
 	})
 	return cmd
 }
@@ -138,7 +140,8 @@ func (c *cmdVMNicRemove) command() *cobra.Command {
 		ValidArgsFunction: c.app.devicesOf(cardAddresses),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			remove := &apipb.VmCardRemove{Card: args[1]}
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveCard{RemoveCard: remove}}, "The NIC was removed from %s.")
+			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveCard{RemoveCard: remove}},
+				"The NIC was removed from %s.")
 		}),
 	}
 }

@@ -46,7 +46,8 @@ func (c *cmdVMSave) run(ctx context.Context, cl *client.Client, args []string) e
 	case c.app.asJSON():
 		return c.app.printVM(g, "")
 	}
-	c.app.printf("%s is saved (%s on %s); its owner is %s.\n", clean(g.GetName()), formatSize(g.GetSavedBytes()), clean(g.GetVolume()), clean(g.GetOwner()))
+	c.app.printf("%s is saved (%s on %s); its owner is %s.\n", clean(g.GetName()), formatSize(g.GetSavedBytes()), clean(g.GetVolume()),
+		clean(g.GetOwner()))
 	return nil
 }
 

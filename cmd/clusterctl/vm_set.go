@@ -71,7 +71,8 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 		if proto.Size(set) == 0 {
 			return nil
 		}
-		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: name, Change: &apipb.VmChangeRequest_Set{Set: set}}, "The settings of %s were changed.")
+		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: name, Change: &apipb.VmChangeRequest_Set{Set: set}},
+			"The settings of %s were changed.")
 	})
 	return cmd
 }
@@ -110,7 +111,8 @@ func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
 		r.Tags = &apipb.VmTags{All: c.tags}
 	}
 	if proto.Size(r) == 0 && !set("name") {
-		return nil, usage("name a setting: --name, --memory, --cpus, --sockets, --cpu-model, --stop-timeout, --boot, --on-shutdown, --description or --tag")
+		return nil, usage("name a setting: --name, --memory, --cpus, --sockets, --cpu-model, --stop-timeout, --boot, --on-shutdown, " +
+			"--description or --tag")
 	}
 	return r, nil
 }
@@ -133,7 +135,8 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 	a.printf(done+"\n", names...)
 	switch {
 	case m.Saved && len(m.Waits) > 0:
-		a.printf("The VM is saved, and will resume without the change. Afterwards, stop and start it to apply: %s.\n", strings.Join(each(m.Waits, waitText), "; "))
+		a.printf("The VM is saved, and will resume without the change. Afterwards, stop and start it to apply: %s.\n",
+			strings.Join(each(m.Waits, waitText), "; "))
 	case len(m.Waits) > 0:
 		why := ""
 		if m.Why != "" {

@@ -119,10 +119,13 @@ func endedText(g *apipb.GroupInfo) string {
 
 // ask prompts the user about a VM that has not shut down within its timeout (first, in ms), and repeats the
 // prompt until the VM is off. began is when the shutdown was requested.
-func (c *cmdVMStop) ask(ctx context.Context, cl *client.Client, q *apipb.VmStopRequest, first int64, began time.Time, typed <-chan string) (*apipb.GroupInfo, error) {
+func (c *cmdVMStop) ask(
+	ctx context.Context, cl *client.Client, q *apipb.VmStopRequest, first int64, began time.Time, typed <-chan string,
+) (*apipb.GroupInfo, error) {
 	for q.TimeoutMs = first; ; {
 		word := func(ms int64) time.Duration { return (time.Duration(ms) * time.Millisecond).Round(time.Second) }
-		fmt.Fprintf(c.app.err, "%s has not shut down after %v. Type cut to cut its power; data that it has not written is lost.\nType wait to give it another %v. Without an answer, its power is cut in %v: ",
+		fmt.Fprintf(c.app.err, "%s has not shut down after %v. Type cut to cut its power; data that it has not written is lost.\n"+
+			"Type wait to give it another %v. Without an answer, its power is cut in %v: ",
 			clean(q.Name), word(q.TimeoutMs), word(first), askTime)
 		answer, g, err := c.answer(ctx, cl, q.Name, typed)
 		if g != nil || err != nil {

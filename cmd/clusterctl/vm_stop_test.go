@@ -28,7 +28,8 @@ func TestStopReportsHowTheVMStopped(t *testing.T) {
 	f.run(t, "vm", "stop", "web", "--timeout", "20m")
 	f.run(t, "vm", "stop", "web", "--timeout", "5s")
 	asked := strings.Join(f.asked[len(f.asked)-2:], "; ")
-	if want := `VmStopRequest name:"web" wait:true timeout_ms:1185000; VmStopRequest name:"web" wait:true`; strings.ReplaceAll(asked, "  ", " ") != want {
+	if want := `VmStopRequest name:"web" wait:true timeout_ms:1185000; VmStopRequest name:"web" wait:true`; strings.ReplaceAll(asked, "  ",
+		" ") != want {
 		t.Errorf("asked %s, want %s", asked, want)
 	}
 }
@@ -37,7 +38,11 @@ func TestStopReportsHowTheVMStopped(t *testing.T) {
 func TestUserIsAskedBeforePowerIsCut(t *testing.T) {
 	f := newFake(t)
 	waits := &apipb.VmStopResponse{Group: &apipb.GroupInfo{Name: "web"}, TimeoutMs: 60_000}
-	f.stopped = []*apipb.VmStopResponse{waits, {Group: waits.Group, TimeoutMs: 120_000}, {Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "asked", Detail: "its power was cut"}}}
+	f.stopped = []*apipb.VmStopResponse{
+		waits,
+		{Group: waits.Group, TimeoutMs: 120_000},
+		{Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "asked", Detail: "its power was cut"}},
+	}
 	var out, errs bytes.Buffer
 	in, typed := io.Pipe()
 	a := newApp(in, &out, &errs)
@@ -56,7 +61,8 @@ func TestUserIsAskedBeforePowerIsCut(t *testing.T) {
 	if err := (&cmdVMStop{app: a, person: true}).run(t.Context(), c, []string{"web"}); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(out.String(), "web is off, its power was cut") || !strings.Contains(errs.String(), "has not shut down after 1m0s") || !strings.Contains(errs.String(), "after 2m0s") || !strings.Contains(errs.String(), "Type cut or wait") {
+	if !strings.Contains(out.String(), "web is off, its power was cut") || !strings.Contains(errs.String(), "has not shut down after 1m0s") ||
+		!strings.Contains(errs.String(), "after 2m0s") || !strings.Contains(errs.String(), "Type cut or wait") {
 		t.Errorf("vm stop printed\n%s\n%s\nwant two prompts and then a power cut", out.String(), errs.String())
 	}
 	var all []string
@@ -77,7 +83,9 @@ func TestUserIsAskedBeforePowerIsCut(t *testing.T) {
 // answer.
 func TestGuestGetsFullExtraTime(t *testing.T) {
 	f := newFake(t)
-	f.stopped = []*apipb.VmStopResponse{{Group: &apipb.GroupInfo{Name: "web"}, TimeoutMs: 60_000}, {Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "guest"}}}
+	f.stopped = []*apipb.VmStopResponse{
+		{Group: &apipb.GroupInfo{Name: "web"}, TimeoutMs: 60_000}, {Group: &apipb.GroupInfo{Name: "web", Owner: "s1", Ended: "guest"}},
+	}
 	a := newApp(strings.NewReader("wait\n"), io.Discard, io.Discard)
 	clock := time.Unix(0, 0)
 	a.socket, a.now = f.socket, func() time.Time { defer func() { clock = clock.Add(350 * time.Second) }(); return clock }

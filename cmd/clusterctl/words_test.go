@@ -26,7 +26,8 @@ func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
 				t.Errorf("%s --%s %s is %q, %v", cmd.CommandPath(), f.Name, typed, f.Value, err)
 			}
 			slip := word + "x"
-			if err := f.Value.Set(slip); list.open && f.Value.String() != slip || !list.open && (err == nil || !strings.Contains(err.Error(), "did you mean ")) {
+			if err := f.Value.Set(slip); list.open && f.Value.String() != slip ||
+				!list.open && (err == nil || !strings.Contains(err.Error(), "did you mean ")) {
 				t.Errorf("%s --%s %s is %q, %v", cmd.CommandPath(), f.Name, slip, f.Value, err)
 			}
 		}

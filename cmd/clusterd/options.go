@@ -83,8 +83,10 @@ func options(args []string) (allOptions, error) {
 	}
 	return allOptions{node.Options{
 		Name: cmp.Or(f.Name, under.Name), StateDir: cmp.Or(f.State, under.State), RunDir: cmp.Or(f.Run, under.Run), EtcDir: under.Etc,
-		StorageDir: under.Storage, MediaDir: under.Media, Listen: cmp.Or(f.Listen, under.Listen), KeeperPort: under.KeeperPort, GossipPort: under.GossipPort,
-		Profile: under.Profile, Accel: vm.Accel(cmp.Or(f.Accel, under.Accel)), QEMU: under.QEMU, Networks: under.Networks, Metrics: under.Metrics, Console: under.Console, Log: log,
+		StorageDir: under.Storage, MediaDir: under.Media, Listen: cmp.Or(f.Listen, under.Listen), KeeperPort: under.KeeperPort,
+		GossipPort: under.GossipPort,
+		Profile:    under.Profile, Accel: vm.Accel(cmp.Or(f.Accel, under.Accel)), QEMU: under.QEMU, Networks: under.Networks,
+		Metrics: under.Metrics, Console: under.Console, Log: log,
 		BackupDir: under.Backups, BackupPassphrase: under.BackupKey, KernelLUNs: luns,
 	}, *check}, nil
 }

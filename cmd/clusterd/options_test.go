@@ -83,7 +83,8 @@ log-level: error
 	if err != nil {
 		t.Fatal(err)
 	}
-	if opt.StorageDir != dir+"/storage" || opt.Networks["Clients"] != "br7" || opt.QEMU != "/usr/bin/env" || opt.Log.Core().Enabled(zapcore.WarnLevel) {
+	if opt.StorageDir != dir+"/storage" || opt.Networks["Clients"] != "br7" || opt.QEMU != "/usr/bin/env" ||
+		opt.Log.Core().Enabled(zapcore.WarnLevel) {
 		t.Errorf("storage, networks or log-level do not count: %+v", opt)
 	}
 	n := started(t, opt.Options)
@@ -109,7 +110,9 @@ log-level: error
 	}
 	add := c.Cluster.MediaAdd(t.Context())
 	sum := sha256.Sum256([]byte("data"))
-	if err := add.Send(&apipb.MediaAddRequest{Start: &apipb.MediumStart{Name: "a.iso"}, Data: []byte("data"), End: &apipb.MediumEnd{Size: 4, Sha256: sum[:]}}); err != nil {
+	if err := add.Send(&apipb.MediaAddRequest{
+		Start: &apipb.MediumStart{Name: "a.iso"}, Data: []byte("data"), End: &apipb.MediumEnd{Size: 4, Sha256: sum[:]},
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if one, err := add.CloseAndReceive(); err != nil || one.Msg.Medium.Path != dir+"/iso/a.iso" {
@@ -212,13 +215,15 @@ func checkDescription(t *testing.T, c *client.Client, port int) {
 // TestFileAsPeopleWriteIt checks that keys and values are accepted regardless of case and separators.
 func TestFileAsPeopleWriteIt(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "clusterd.yaml")
-	write(t, name, "NAME: s1\nkeeper_port: '7501'\nGossip-Port: 7502\naccel: TCG\nprofile: Fast\nlog_level: ERROR\nnetworks:\n\tServer_LAN: br7\n")
+	write(t, name, "NAME: s1\nkeeper_port: '7501'\nGossip-Port: 7502\naccel: TCG\nprofile: Fast\nlog_level: ERROR\nnetworks:\n"+
+		"\tServer_LAN: br7\n")
 	opt, err := options([]string{"--config", name})
 	if err != nil {
 		t.Fatal(err)
 	}
 	opt.EnsureDefaults()
-	if err := opt.Validate(); err != nil || opt.Name != "s1" || opt.KeeperPort != 7501 || opt.GossipPort != 7502 || opt.Accel != "tcg" || opt.Profile != "fast" || opt.Networks["Server_LAN"] != "br7" {
+	if err := opt.Validate(); err != nil || opt.Name != "s1" || opt.KeeperPort != 7501 || opt.GossipPort != 7502 || opt.Accel != "tcg" ||
+		opt.Profile != "fast" || opt.Networks["Server_LAN"] != "br7" {
 		t.Errorf("options = %+v, Validate = %v, want the values of the file and no error", opt, err)
 	}
 	if opt, err = options([]string{"--config", name, "--accel", "KVM"}); err != nil {
@@ -242,8 +247,11 @@ func TestLaterYAMLDocumentsAreIgnored(t *testing.T) {
 func TestBadOptions(t *testing.T) {
 	none := filepath.Join(t.TempDir(), "none")
 	for text, says := range map[string]string{
-		"nam: s1": "did you mean name?", "qemu: qemu-kvm": "qemu-kvm", "accel: kvmm": "did you mean kvm?", "name: s1\nkeper-port: 1": "line 2", "keeper-port: 1\nkeeper_port: 2": "already", "profile: hasty": "hasty", "listen: 7400": "7400", "keeper-port: 70000": "70000",
-		"gossip-port: -1": "-1", "metrics:\n  listen: 7403": "host:port", "metrics:\n  lisen: x": "did you mean listen?", "metrics:\n  listen: :7403\n  client-ca: /x": "certificate", "state: relative": "relative", "name: -s1": "-s1", "log-level: loud": "loud", "networks: [br0]": "line 1",
+		"nam: s1": "did you mean name?", "qemu: qemu-kvm": "qemu-kvm", "accel: kvmm": "did you mean kvm?", "name: s1\nkeper-port: 1": "line 2",
+		"keeper-port: 1\nkeeper_port: 2": "already", "profile: hasty": "hasty", "listen: 7400": "7400", "keeper-port: 70000": "70000",
+		"gossip-port: -1": "-1", "metrics:\n  listen: 7403": "host:port", "metrics:\n  lisen: x": "did you mean listen?",
+		"metrics:\n  listen: :7403\n  client-ca: /x": "certificate", "state: relative": "relative", "name: -s1": "-s1",
+		"log-level: loud": "loud", "networks: [br0]": "line 1",
 	} {
 		name := filepath.Join(t.TempDir(), "clusterd.yaml")
 		write(t, name, text)

@@ -24,8 +24,10 @@ everything again.`,
 		SilenceErrors: true, SilenceUsage: true, Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	root.PersistentFlags().StringVar(&a.dir, "dir", os.Getenv("CLUSTERLAB_DIR"), "directory of the lab (CLUSTERLAB_DIR; default /var/tmp/quorate-lab[-NAME])")
-	root.PersistentFlags().StringVar(&a.name, "name", os.Getenv("CLUSTERLAB_NAME"), "name of the lab, to run several at the same time (CLUSTERLAB_NAME)")
+	root.PersistentFlags().StringVar(&a.dir, "dir", os.Getenv("CLUSTERLAB_DIR"),
+		"directory of the lab (CLUSTERLAB_DIR; default /var/tmp/quorate-lab[-NAME])")
+	root.PersistentFlags().StringVar(&a.name, "name", os.Getenv("CLUSTERLAB_NAME"),
+		"name of the lab, to run several at the same time (CLUSTERLAB_NAME)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
 	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon())
 	root.AddCommand(a.powerCommands()...)

@@ -20,7 +20,8 @@ func (a *app) up() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "The lab is running in %s after %.1f s: nodes %v, SAN at %s.\n", l.Dir(), time.Since(begin).Seconds(), l.Nodes(), lab.Portal)
+			fmt.Fprintf(cmd.OutOrStdout(), "The lab is running in %s after %.1f s: nodes %v, SAN at %s.\n",
+				l.Dir(), time.Since(begin).Seconds(), l.Nodes(), lab.Portal)
 			return nil
 		},
 	}

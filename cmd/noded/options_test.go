@@ -23,7 +23,8 @@ func config(t *testing.T, text string) string {
 
 // TestOptions checks that flags override the file, and the file overrides the defaults.
 func TestOptions(t *testing.T) {
-	name := config(t, "\ufeffstate: /s\nlisten: 127.0.0.1:7\ninitiator: iqn.2026-11.io.quorate:other\nrealtime: true\nwatchdog: /dev/watchdog1\nlog-level: warn\n")
+	name := config(t, "\ufeffstate: /s\nlisten: 127.0.0.1:7\ninitiator: iqn.2026-11.io.quorate:other\nrealtime: true\nwatchdog: "+
+		"/dev/watchdog1\nlog-level: warn\n")
 	o, log, err := options([]string{"--config", name, "--listen", "[::1]:7401", "--storage", "/v"})
 	if err != nil {
 		t.Fatal(err)
@@ -52,8 +53,11 @@ func TestOptions(t *testing.T) {
 
 // TestFileAsPeopleWriteIt checks that keys are accepted regardless of case and separators.
 func TestFileAsPeopleWriteIt(t *testing.T) {
-	o, log, err := options([]string{"--config", config(t, "\ufeffSTATE: /s\r\nlog_level: WARN\r\nRealtime: Yes\r\nInitiator: IQN.2026-11.io.quorate:S1\r\n")})
-	if err != nil || o.StateDir != "/s" || !o.realtime || o.InitiatorName != "iqn.2026-11.io.quorate:s1" || log.Core().Enabled(zapcore.InfoLevel) {
+	o, log, err := options([]string{
+		"--config", config(t, "\ufeffSTATE: /s\r\nlog_level: WARN\r\nRealtime: Yes\r\nInitiator: IQN.2026-11.io.quorate:S1\r\n"),
+	})
+	if err != nil || o.StateDir != "/s" || !o.realtime || o.InitiatorName != "iqn.2026-11.io.quorate:s1" ||
+		log.Core().Enabled(zapcore.InfoLevel) {
 		t.Errorf("options = %+v, %v, want the values of the file and no error", o, err)
 	}
 }

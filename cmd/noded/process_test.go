@@ -89,7 +89,8 @@ func start(t *testing.T, more ...string) *process {
 	p.path = filepath.Join(p.dir, "noded")
 	p.install(program(t))
 	p.cmd = exec.Command(p.path, append([]string{
-		"--config", config(t, ""), "--state", p.dir + "/state", "--run", p.dir + "/run", "--storage", p.dir + "/storage", "--listen", "127.0.0.1:0",
+		"--config", config(t, ""), "--state", p.dir + "/state", "--run", p.dir + "/run", "--storage", p.dir + "/storage",
+		"--listen", "127.0.0.1:0",
 	}, more...)...)
 	p.cmd.Env = append(os.Environ(), asNoded+"=1")
 	out, in, err := os.Pipe()

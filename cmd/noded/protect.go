@@ -26,7 +26,8 @@ func protect(realtime bool, log *zap.Logger) {
 		log.Info("cannot exempt noded from the kernel's out-of-memory killer", zap.Error(err))
 	}
 	if is, err := unix.PrctlRetInt(unix.PR_GET_IO_FLUSHER, 0, 0, 0, 0); err != nil || is != 1 {
-		log.Info("noded may deadlock when memory is short: it cannot become an I/O flusher, which needs Linux 5.6 and CAP_SYS_RESOURCE", zap.Error(err))
+		log.Info("noded may deadlock when memory is short: it cannot become an I/O flusher, which needs Linux 5.6 and CAP_SYS_RESOURCE",
+			zap.Error(err))
 	}
 	raise := func(tid int) error {
 		if !realtime {

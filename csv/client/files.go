@@ -69,7 +69,9 @@ func (c *Client) Allocate(ino uint64, mode uint32, off, n int64) error {
 	if mode == punchHole && c.isHole(ino, off, n) {
 		return nil
 	}
-	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_Allocate{Allocate: &csvpb.Allocate{Ino: ino, Mode: mode, Off: off, Len: n}}, Origin: c.origin}, nil, nil)
+	_, err := c.do(&csvpb.Request{
+		Op: &csvpb.Request_Allocate{Allocate: &csvpb.Allocate{Ino: ino, Mode: mode, Off: off, Len: n}}, Origin: c.origin,
+	}, nil, nil)
 	return err
 }
 
@@ -108,10 +110,11 @@ func (c *Client) ReleaseLocks(ino, owner uint64) error {
 	if !any {
 		return nil
 	}
-	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_ReleaseLocks{ReleaseLocks: &csvpb.ReleaseLocks{Ino: ino, Owner: owner}}}, func(*csvpb.Response) {
-		c.locks.Release(ino, o)
-		c.o.Keep.Unlocked(ino, owner)
-	}, nil)
+	_, err := c.do(&csvpb.Request{Op: &csvpb.Request_ReleaseLocks{ReleaseLocks: &csvpb.ReleaseLocks{Ino: ino, Owner: owner}}},
+		func(*csvpb.Response) {
+			c.locks.Release(ino, o)
+			c.o.Keep.Unlocked(ino, owner)
+		}, nil)
 	return err
 }
 

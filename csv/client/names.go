@@ -181,7 +181,9 @@ func (c *Client) Link(ino, dir uint64, name string) (*csvpb.Inode, error) {
 
 // Remove removes a name. If directory is set, the name must refer to a directory.
 func (c *Client) Remove(dir uint64, name string, directory bool) error {
-	req := &csvpb.Request{Op: &csvpb.Request_Remove{Remove: &csvpb.Remove{Dir: dir, Name: []byte(name), Directory: directory}}, Origin: c.origin}
+	req := &csvpb.Request{
+		Op: &csvpb.Request_Remove{Remove: &csvpb.Remove{Dir: dir, Name: []byte(name), Directory: directory}}, Origin: c.origin,
+	}
 	_, err := c.do(req, func(r *csvpb.Response) {
 		if r.Errno == 0 {
 			c.markStale(dir)

@@ -12,7 +12,8 @@ import (
 func (c *Client) Start(ino uint64, t disk.Transfer, done func(error)) bool {
 	device, ok := c.o.Device.(disk.Starter)
 	n := len(t.Data)
-	if !ok || n == 0 || n > maxUnsplit || checkRange(ino, t.Offset, n) != nil || !c.isAligned(t.Offset, n) || c.accessState().Turn(false) != csv.TurnDirect {
+	if !ok || n == 0 || n > maxUnsplit || checkRange(ino, t.Offset, n) != nil || !c.isAligned(t.Offset, n) ||
+		c.accessState().Turn(false) != csv.TurnDirect {
 		return false
 	}
 	s := span{t.Offset, t.Offset + int64(n)}

@@ -51,7 +51,9 @@ func (c *Client) SetXattr(ino uint64, name string, value []byte, flags uint32) e
 
 // RemoveXattr removes an extended attribute.
 func (c *Client) RemoveXattr(ino uint64, name string) error {
-	_, err := c.inodeOf(&csvpb.Request{Op: &csvpb.Request_RemoveXattr{RemoveXattr: &csvpb.RemoveXattr{Ino: ino, Name: []byte(name)}}, Origin: c.origin})
+	_, err := c.inodeOf(&csvpb.Request{
+		Op: &csvpb.Request_RemoveXattr{RemoveXattr: &csvpb.RemoveXattr{Ino: ino, Name: []byte(name)}}, Origin: c.origin,
+	})
 	return unsupported(err)
 }
 

@@ -14,7 +14,9 @@ import (
 func TestLatePreallocationIsFreed(t *testing.T) {
 	c := startCoordinator(t, formattedLUN(t), 1)
 	writer := connect(t, c, 1)
-	writer.ask(&csvpb.Request{Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}}})
+	writer.ask(&csvpb.Request{
+		Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}},
+	})
 	ino := writer.answer().Inode.Ino
 	for _, r := range []*csvpb.Request{
 		{Op: &csvpb.Request_Map{Map: &csvpb.Map{Ino: ino, Write: true, To: 1}}},

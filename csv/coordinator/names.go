@@ -71,7 +71,8 @@ func (r *request) create(m *csvpb.Create) (*csvpb.Response, error) {
 		}
 		return resp, nil
 	}
-	i, err := r.v.Create(m.Dir, string(m.Name), volume.New{Mode: m.Mode, UID: m.Uid, GID: m.Gid, Rdev: m.Rdev, Target: string(m.Target)}, r.now())
+	i, err := r.v.Create(m.Dir, string(m.Name), volume.New{Mode: m.Mode, UID: m.Uid, GID: m.Gid, Rdev: m.Rdev, Target: string(m.Target)},
+		r.now())
 	if errors.Is(err, syscall.EEXIST) && m.Open && !m.Exclusive {
 		// open(2) with O_CREAT for a file that another node has just created.
 		resp, err := r.lookup(&csvpb.Lookup{Dir: m.Dir, Name: m.Name})

@@ -51,7 +51,11 @@ func connect(t *testing.T, c *coordinator.Coordinator, node uint64, claims ...*c
 		}
 	}()
 	t.Cleanup(func() { _ = here.Close(); <-served })
-	p.send(&csvpb.ToCoordinator{Body: &csvpb.ToCoordinator_Hello{Hello: &csvpb.Hello{Volume: "Volume1", Node: node, NodeEpoch: epochOfPeers, Incarnation: node, Claims: claims}}})
+	p.send(&csvpb.ToCoordinator{
+		Body: &csvpb.ToCoordinator_Hello{
+			Hello: &csvpb.Hello{Volume: "Volume1", Node: node, NodeEpoch: epochOfPeers, Incarnation: node, Claims: claims},
+		},
+	})
 	if m := <-p.got; m.GetWelcome().GetErrno() != 0 {
 		t.Fatalf("hello of node %d got %v, want a welcome without an error", node, m)
 	}
@@ -110,7 +114,9 @@ func TestOwing(t *testing.T) {
 	mem := formattedLUN(t)
 	c := startCoordinator(t, mem, 1)
 	silent, other := connect(t, c, 1), connect(t, c, 2)
-	silent.ask(&csvpb.Request{Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}}})
+	silent.ask(&csvpb.Request{
+		Op: &csvpb.Request_Create{Create: &csvpb.Create{Dir: volume.RootIno, Name: []byte("x"), Mode: 0o100644, Open: true}},
+	})
 	ino := silent.answer().Inode.Ino
 	silent.ask(&csvpb.Request{Op: &csvpb.Request_Map{Map: &csvpb.Map{Ino: ino, Write: true, To: 1}}})
 	silent.ask(&csvpb.Request{Op: &csvpb.Request_Commit{Commit: &csvpb.Commit{Ino: ino, Size: 1, Written: silent.answer().Extents[:1]}}})

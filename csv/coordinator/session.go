@@ -151,7 +151,10 @@ func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, erro
 		c.forgetLocked(n)
 	}
 	if s == nil {
-		s = &session{node: n, epoch: h.NodeEpoch, incarnation: h.Incarnation, running: map[uint64]bool{}, written: map[uint64]bool{}, cancelled: map[uint64]bool{}}
+		s = &session{
+			node: n, epoch: h.NodeEpoch, incarnation: h.Incarnation, running: map[uint64]bool{}, written: map[uint64]bool{},
+			cancelled: map[uint64]bool{},
+		}
 		s.loadOrigins(c.v)
 		c.sessions[n] = s
 	}

@@ -70,7 +70,8 @@ func (d *Directory) Mark(ctx context.Context, id string) error {
 		}
 		err := writeFileSync(filepath.Join(d.path, metaDir, markName), id+"\n", os.O_EXCL)
 		if errors.Is(err, os.ErrExist) {
-			return fmt.Errorf("%s is already a volume of a cluster: remove it there, or delete %s if that cluster no longer exists", d.path, filepath.Join(d.path, metaDir, markName))
+			return fmt.Errorf("%s is already a volume of a cluster: remove it there, or delete %s if that cluster no longer exists",
+				d.path, filepath.Join(d.path, metaDir, markName))
 		}
 		return err
 	})
@@ -189,7 +190,8 @@ func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string
 		}
 		err = lock(f)
 		if err == nil {
-			err = fmt.Errorf("%s: locks do not work between nodes: this node got a lock that another node holds, so two QEMU processes could use the same disk (an NFS server treats nodes with the same host name as one client)", d.path)
+			err = fmt.Errorf("%s: locks do not work between nodes: this node got a lock that another node holds, so two QEMU processes could use "+
+				"the same disk (an NFS server treats nodes with the same host name as one client)", d.path)
 		} else if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
 			err = nil
 		}

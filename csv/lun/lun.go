@@ -163,7 +163,9 @@ func (f *File) Stat(ino uint64) (*csvpb.Inode, error) {
 	if err != nil {
 		info = f.dev.Info() // fall back to the last known size
 	}
-	return &csvpb.Inode{Ino: fileIno, Mode: syscall.S_IFREG | 0o600, Nlink: 1, Size: info.Size, Blocks: uint64(info.Size / inodeBlockSize)}, nil
+	return &csvpb.Inode{
+		Ino: fileIno, Mode: syscall.S_IFREG | 0o600, Nlink: 1, Size: info.Size, Blocks: uint64(info.Size / inodeBlockSize),
+	}, nil
 }
 
 // Lookup finds the file.

@@ -35,7 +35,8 @@ const handlesPerProcess = 1 << 40
 
 func newFileSystem(o Options, done *traffic) *fileSystem {
 	f := &fileSystem{
-		RawFileSystem: fuse.NewDefaultRawFileSystem(), c: o.Volume, from: o.From, keep: o.Keep, traffic: done, handles: map[uint64]*handle{}, next: 1,
+		RawFileSystem: fuse.NewDefaultRawFileSystem(), c: o.Volume, from: o.From, keep: o.Keep, traffic: done,
+		handles: map[uint64]*handle{}, next: 1,
 		inheritedHandles: map[uint64]uint64{}, gone: make(chan struct{}),
 	}
 	if in := o.Inherited; in != nil {

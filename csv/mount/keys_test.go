@@ -106,7 +106,8 @@ func newKeyed(t *testing.T) *keyed {
 }
 
 func (k *keyed) fence(own, victim disk.Key) error {
-	_, err := disk.Fence(context.Background(), k.gates["coordinator"].LUN(), disk.FenceRequest{Own: own, Victim: victim, Type: disk.WriteExclusiveRegistrantsOnly})
+	_, err := disk.Fence(context.Background(), k.gates["coordinator"].LUN(),
+		disk.FenceRequest{Own: own, Victim: victim, Type: disk.WriteExclusiveRegistrantsOnly})
 	return err
 }
 

@@ -117,7 +117,8 @@ func TestNothingLandsAfterForce(t *testing.T) {
 	if err != nil {
 		t.Fatalf("sync -f failed: %v: %s", err, out)
 	}
-	w := exec.Command("sh", "-c", "echo $$ > "+cgroup+"/cgroup.procs; for i in 0 1 2 3; do dd if="+late+" of="+f.Mount+"/$i bs=4096 count=1 seek=8 conv=notrunc oflag=direct & done; wait")
+	w := exec.Command("sh", "-c", "echo $$ > "+cgroup+"/cgroup.procs; for i in 0 1 2 3; do dd if="+late+" of="+f.Mount+"/$i bs=4096 count=1 "+
+		"seek=8 conv=notrunc oflag=direct & done; wait")
 	must(t, w.Start())
 	device := loopDevice(t, f)
 	wait.For(t, "the writes reach the loop device", func() bool { return writesInFlight(t, device) >= 4 })

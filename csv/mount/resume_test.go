@@ -95,7 +95,8 @@ func testResentRequests(t *testing.T, next func(*rig)) {
 	if err := b.From(22).Remove(1, "x", false); !errors.Is(err, syscall.ENOENT) {
 		t.Errorf("remove x: %v", err)
 	}
-	if err := other.SetLock(csv.Lock{Ino: ino, Type: csv.ReadLock, End: 0, Owner: csv.Owner{Owner: 6}}, false, nil); !errors.Is(err, syscall.EAGAIN) {
+	if err := other.SetLock(csv.Lock{Ino: ino, Type: csv.ReadLock, End: 0, Owner: csv.Owner{Owner: 6}}, false, nil); !errors.Is(err,
+		syscall.EAGAIN) {
 		t.Errorf("the lock is not held any more: %v", err)
 	}
 	must(t, other.ReleaseLocks(ino, 6))

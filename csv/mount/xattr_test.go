@@ -41,7 +41,9 @@ func TestXattrs(t *testing.T) {
 	a, b := r.mount(1), r.mount(2)
 	there, here := filepath.Join(a.dir, "x"), filepath.Join(b.dir, "x")
 	must(t, os.WriteFile(there, []byte("data"), 0o644))
-	for name, want := range map[string]error{"user.none": unix.ENODATA, "security.capability": unix.ENODATA, "system.posix_acl_access": unix.EOPNOTSUPP} {
+	for name, want := range map[string]error{
+		"user.none": unix.ENODATA, "security.capability": unix.ENODATA, "system.posix_acl_access": unix.EOPNOTSUPP,
+	} {
 		if _, err := attribute(t, here, name); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", name, err, want)
 		}

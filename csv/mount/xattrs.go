@@ -17,7 +17,8 @@ const trusted = "trusted."
 // isSupportedXattr reports whether extended attributes with this name are stored. Access control lists are
 // not stored, because they would not be enforced.
 func isSupportedXattr(name string) bool {
-	return name != capabilities && (strings.HasPrefix(name, "user.") || strings.HasPrefix(name, trusted) || strings.HasPrefix(name, "security."))
+	return name != capabilities &&
+		(strings.HasPrefix(name, "user.") || strings.HasPrefix(name, trusted) || strings.HasPrefix(name, "security."))
 }
 
 // xattrReply copies an attribute value or a list of names to dest for the kernel. If dest is empty, it

@@ -35,7 +35,8 @@ type AdoptOptions struct {
 // the old or the new name, and can be adopted again.
 func Adopt(ctx context.Context, dev disk.Device, o AdoptOptions) (Label, uint64, error) {
 	if o.Name == "" || len(o.Name) > maxText || len(o.Cluster) > maxText {
-		return Label{}, 0, fmt.Errorf("add the existing volume on %s: its name %q must be 1 to %d bytes long, and the cluster name must not exceed that limit", dev.Info().URL, o.Name, maxText)
+		return Label{}, 0, fmt.Errorf("add the existing volume on %s: its name %q must be 1 to %d bytes long, and the cluster name must not "+
+			"exceed that limit", dev.Info().URL, o.Name, maxText)
 	}
 	v, err := Inspect(ctx, dev)
 	if err != nil {

@@ -33,7 +33,9 @@ const maxFindings = 1000
 // checked too. The caller must make repairs durable (Sync), and prevent any other use of the volume
 // meanwhile.
 func (v *Volume) Check(ctx context.Context, repair bool) (Checked, error) {
-	c := &checker{v: v, repair: repair, inodes: map[uint64]Inode{}, names: map[uint64]uint32{}, blocks: map[uint64]uint64{}, xattrs: map[uint64]bool{}}
+	c := &checker{
+		v: v, repair: repair, inodes: map[uint64]Inode{}, names: map[uint64]uint32{}, blocks: map[uint64]uint64{}, xattrs: map[uint64]bool{},
+	}
 	c.collect()
 	c.compare()
 	v.endOp()

@@ -20,7 +20,8 @@ func TestFormatIsAsDocumented(t *testing.T) {
 		"smallest journal": minJournal, "largest journal": maxJournal, "share of the journal": journalShare,
 		"longest name": MaxName, "longest symbolic link": maxTarget, "longest name of a volume": maxText,
 		"content of a leaf": leafLimit, "index blocks": maxIndexBlocks, "leaves": maxLeaves,
-		"root directory": RootIno, "kept blocks": minKept, "kept share": keptShare, "longest value of an attribute": MaxXattr, "attributes of an inode": maxXattrs, "cost of an attribute": xattrCost,
+		"root directory": RootIno, "kept blocks": minKept, "kept share": keptShare, "longest value of an attribute": MaxXattr,
+		"attributes of an inode": maxXattrs, "cost of an attribute": xattrCost,
 	} {
 		if row := fmt.Sprintf("| %s | %d |", name, value); !strings.Contains(doc, row) {
 			t.Errorf("the documentation lacks the row %q", row)

@@ -23,7 +23,8 @@ func (v *Volume) Larger(ctx context.Context) (int64, error) {
 	case size < v.label.Size+reserve: // the two tails would overlap
 		return 0, fmt.Errorf("extend volume %q: %w: it has %d bytes, the volume %d", v.label.Name, ErrNotGrown, info.Size, v.label.Size)
 	case size > MaxSize:
-		return 0, fmt.Errorf("extend volume %q: the LUN has %d bytes, but a volume can have at most %d: make the LUN smaller", v.label.Name, info.Size, int64(MaxSize))
+		return 0, fmt.Errorf("extend volume %q: the LUN has %d bytes, but a volume can have at most %d: make the LUN smaller",
+			v.label.Name, info.Size, int64(MaxSize))
 	}
 	return size, nil
 }

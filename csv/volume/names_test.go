@@ -58,14 +58,16 @@ func TestNamesAreRefused(t *testing.T) {
 		create := func(dir uint64, name string, n New) error { _, err := v.Create(dir, name, n, 3); return err }
 		link := func(ino, dir uint64, name string) error { _, err := v.Link(ino, dir, name, 3); return err }
 		return map[string]refusal{
-			"create what is there":             {create(RootIno, "f", New{Mode: aFile}), syscall.EEXIST},
-			"create in a file":                 {create(file.Ino, "x", New{Mode: aFile}), syscall.ENOTDIR},
-			"create in what is gone":           {create(gone.Ino, "x", New{Mode: aFile}), syscall.ENOENT},
-			"create in what never was":         {create(999, "x", New{Mode: aFile}), syscall.ENOENT},
-			"create with no name":              {create(RootIno, "", New{Mode: aFile}), syscall.EINVAL},
-			"create with a slash":              {create(RootIno, "a/b", New{Mode: aFile}), syscall.EINVAL},
-			"create with too long a name":      {create(RootIno, tooLong, New{Mode: aFile}), syscall.ENAMETOOLONG},
-			"create too long a symbolic link":  {create(RootIno, "l", New{Mode: aLink, Target: strings.Repeat("t", maxTarget+1)}), syscall.ENAMETOOLONG},
+			"create what is there":        {create(RootIno, "f", New{Mode: aFile}), syscall.EEXIST},
+			"create in a file":            {create(file.Ino, "x", New{Mode: aFile}), syscall.ENOTDIR},
+			"create in what is gone":      {create(gone.Ino, "x", New{Mode: aFile}), syscall.ENOENT},
+			"create in what never was":    {create(999, "x", New{Mode: aFile}), syscall.ENOENT},
+			"create with no name":         {create(RootIno, "", New{Mode: aFile}), syscall.EINVAL},
+			"create with a slash":         {create(RootIno, "a/b", New{Mode: aFile}), syscall.EINVAL},
+			"create with too long a name": {create(RootIno, tooLong, New{Mode: aFile}), syscall.ENAMETOOLONG},
+			"create too long a symbolic link": {
+				create(RootIno, "l", New{Mode: aLink, Target: strings.Repeat("t", maxTarget+1)}), syscall.ENAMETOOLONG,
+			},
 			"link a directory":                 {link(dir.Ino, RootIno, "l"), syscall.EPERM},
 			"link over a name":                 {link(file.Ino, RootIno, "d"), syscall.EEXIST},
 			"link into a file":                 {link(file.Ino, file.Ino, "l"), syscall.ENOTDIR},
@@ -200,7 +202,8 @@ func TestNamesOfOneInode(t *testing.T) {
 		t.Fatal(err)
 	}
 	v = reopened(t, v, mem)
-	if i, err := v.Lookup(RootIno, "l"); err != nil || i.Ino != file.Ino || i.Mode != syscall.S_IFREG|0o600 || i.UID != 7 || i.GID != 7 || i.Mtime != 99 || i.Ctime != 6 {
+	if i, err := v.Lookup(RootIno, "l"); err != nil || i.Ino != file.Ino || i.Mode != syscall.S_IFREG|0o600 || i.UID != 7 || i.GID != 7 ||
+		i.Mtime != 99 || i.Ctime != 6 {
 		t.Errorf("the file: %+v, %v", i, err)
 	}
 	if i, err := v.Lookup(dir.Ino, "g"); err != nil || i.Target != "d/g" {

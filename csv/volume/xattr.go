@@ -27,7 +27,8 @@ func xattrKey(ino uint64, name string) string { return key(prefixXattr, ino) + n
 func checkXattr(name string, value []byte, flags uint32) error {
 	switch {
 	case len(name) > MaxName || len(value) > MaxXattr:
-		return fmt.Errorf("attribute with a name of %d bytes and a value of %d; the limits are %d and %d: %w", len(name), len(value), MaxName, MaxXattr, syscall.ERANGE)
+		return fmt.Errorf("attribute with a name of %d bytes and a value of %d; the limits are %d and %d: %w",
+			len(name), len(value), MaxName, MaxXattr, syscall.ERANGE)
 	case name == "" || strings.ContainsRune(name, 0) || flags&^(XattrCreate|XattrReplace) != 0:
 		return fmt.Errorf("attribute %q with flags %#x: %w", name, flags, syscall.EINVAL)
 	}

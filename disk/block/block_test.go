@@ -58,7 +58,9 @@ func TestNotADisk(t *testing.T) {
 // TestTransferFitsTheAdapter checks that no command has more segments than the adapter supports.
 func TestTransferFitsTheAdapter(t *testing.T) {
 	page := int64(os.Getpagesize())
-	for segments, want := range map[string]int64{"": safeTransfer, "32\n": min(safeTransfer, 31*page), "17\n": min(safeTransfer, 16*page), "256\n": safeTransfer} {
+	for segments, want := range map[string]int64{
+		"": safeTransfer, "32\n": min(safeTransfer, 31*page), "17\n": min(safeTransfer, 16*page), "256\n": safeTransfer,
+	} {
 		sys := t.TempDir()
 		if segments != "" {
 			must(t, os.MkdirAll(filepath.Join(sys, "queue"), 0o700))

@@ -174,7 +174,8 @@ func comesBack(t *testing.T, gb *disk.Guard) {
 // multipath checks that a node that loses one of two paths continues on the other path, and keeps its key.
 func multipath(t *testing.T, ga *disk.Guard) {
 	ctx := t.Context()
-	table := fmt.Sprintf("0 131072 multipath 1 queue_if_no_path 0 1 1 service-time 0 2 2 %s 1 1 %s 1 1", scsivm.Path(t, pathB), scsivm.Path(t, pathC))
+	table := fmt.Sprintf("0 131072 multipath 1 queue_if_no_path 0 1 1 service-time 0 2 2 %s 1 1 %s 1 1",
+		scsivm.Path(t, pathB), scsivm.Path(t, pathC))
 	out, err := exec.Command("dmsetup", "--noudevsync", "create", "m", "--uuid", "mpath-m", "--table", table).CombinedOutput()
 	if err != nil {
 		t.Fatalf("dmsetup create failed: %v: %s", err, out)

@@ -123,7 +123,8 @@ func (d *Device) WriteAt(ctx context.Context, p []byte, off int64) error {
 		return err
 	}
 	if d.failed.Load() {
-		return fmt.Errorf("write to %s: an earlier flush failed, so the contents on the disk are unknown; open it again and read it: %w", d.info.URL, disk.ErrPathLost)
+		return fmt.Errorf("write to %s: an earlier flush failed, so the contents on the disk are unknown; open it again and read it: %w",
+			d.info.URL, disk.ErrPathLost)
 	}
 	if _, err := d.f.WriteAt(p, off); err != nil {
 		return d.wrap("write to", err)

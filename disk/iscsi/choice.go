@@ -105,7 +105,8 @@ func best(all []*health, now time.Time, pass func(*health) bool) (found *health)
 		if !h.serves(now) || !pass(h) {
 			continue
 		}
-		if found == nil || cmp.Or(cmp.Compare(h.suspect(now), found.suspect(now)), h.rank()-found.rank(), cmp.Compare(h.latency(), found.latency())) < 0 {
+		if found == nil ||
+			cmp.Or(cmp.Compare(h.suspect(now), found.suspect(now)), h.rank()-found.rank(), cmp.Compare(h.latency(), found.latency())) < 0 {
 			found = h
 		}
 	}

@@ -102,7 +102,8 @@ func TestResponsivePathWithoutTheLUNIsAbandoned(t *testing.T) {
 
 func TestAlternatives(t *testing.T) {
 	two := []string{"10.0.0.1:3260", "10.0.1.1:3260"}
-	if got := Alternatives("192.0.2.1:3260", append([]string{"0.0.0.0:3260", "127.0.0.1:3260", "[fe80::1]:3260"}, two...)); !slices.Equal(got, two) {
+	if got := Alternatives("192.0.2.1:3260", append([]string{"0.0.0.0:3260", "127.0.0.1:3260", "[fe80::1]:3260"}, two...)); !slices.Equal(got,
+		two) {
 		t.Errorf("Alternatives = %v, want %v", got, two)
 	}
 	if got := Alternatives("192.0.2.1:3260", []string{"10.0.0.1:3260", "[::]:3260"}); got != nil {

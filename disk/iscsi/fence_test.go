@@ -195,7 +195,9 @@ func lateTrial(t *testing.T, o Options, slow *slowFile, mode string, restarts fu
 	}
 	must(t, err)
 	defer l.Close()
-	g, err := disk.NewGuard(l, disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }, Persist: tgttest.LIO()})
+	g, err := disk.NewGuard(l, disk.GuardOptions{
+		Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }, Persist: tgttest.LIO(),
+	})
 	must(t, err)
 	must(t, g.Admit(ctx, 0xa))
 	urls := []string{URL(o.Portal, o.Target, o.LUN)}

@@ -37,7 +37,8 @@ func TestDiscoverAndList(t *testing.T) {
 		t.Fatalf("List = %+v, want 2 LUNs", infos)
 	}
 	q := infos[0]
-	if q.Serial != "A0001" || q.Size != 64<<20 || q.BlockSize != 512 || q.URL != URL(o.Portal, testIQN, 1) || q.ID == "" || q.ID == infos[1].ID {
+	if q.Serial != "A0001" || q.Size != 64<<20 || q.BlockSize != 512 || q.URL != URL(o.Portal, testIQN, 1) || q.ID == "" ||
+		q.ID == infos[1].ID {
 		t.Fatalf("List = %+v, want LUN 1 first, with serial A0001, 64 MiB and its own ID", infos)
 	}
 	t.Logf("%+v", infos)
@@ -51,7 +52,9 @@ func TestLUNNumbersFrom256(t *testing.T) {
 	_, o := startTarget(t, func(o *tgt.Options) {
 		o.LUNs = nil
 		for n, size := range sizes {
-			o.LUNs = append(o.LUNs, tgt.LUN{Number: n, Name: fmt.Sprint("L", n), Size: size, ID: fmt.Sprint(51000000 + n), Serial: fmt.Sprint(7000 + n)})
+			o.LUNs = append(o.LUNs, tgt.LUN{
+				Number: n, Name: fmt.Sprint("L", n), Size: size, ID: fmt.Sprint(51000000 + n), Serial: fmt.Sprint(7000 + n),
+			})
 		}
 	})
 	for n, size := range sizes {
@@ -367,10 +370,12 @@ func TestReservationsOnTgt(t *testing.T) {
 	if err := a.Flush(ctx); !errors.As(err, &ua) || !ua.Reservation() {
 		t.Errorf("first command after the reset: %v", err)
 	}
-	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.Register, Key: 0xa, ServiceKey: 0xa, Persist: true}); errors.Is(err, disk.ErrUnsupported) == tgttest.LIO() {
+	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.Register, Key: 0xa, ServiceKey: 0xa, Persist: true}); errors.Is(err,
+		disk.ErrUnsupported) == tgttest.LIO() {
 		t.Errorf("APTPL, which LIO alone has: %v", err)
 	}
-	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.ReserveAction, Key: 0xbad, Type: 5}); errors.Is(err, disk.ErrConflict) != tgttest.LIO() {
+	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.ReserveAction, Key: 0xbad, Type: 5}); errors.Is(err,
+		disk.ErrConflict) != tgttest.LIO() {
 		t.Errorf("RESERVE with a wrong key, which LIO alone refuses: %v", err)
 	}
 }
@@ -411,13 +416,16 @@ func TestRubbish(t *testing.T) {
 			}
 		})
 	}
-	if _, err := Open(ctx, Options{URL: "iscsi://127.0.0.1:1/" + testIQN + "/1", InitiatorName: testName + "r"}); !errors.Is(err, disk.ErrPathLost) {
+	if _, err := Open(ctx, Options{URL: "iscsi://127.0.0.1:1/" + testIQN + "/1", InitiatorName: testName + "r"}); !errors.Is(err,
+		disk.ErrPathLost) {
 		t.Errorf("Open without a listener = %v, want ErrPathLost", err)
 	}
 }
 
 func TestOptions(t *testing.T) {
-	for _, bad := range []string{"", "iscsi://h/x/1", "iscsi://h/iqn.x", "iscsi://h/iqn.x/-1", "iscsi://u:p@h/iqn.x/1", "http://h/iqn.x/1", "iscsi:///iqn.x/1"} {
+	for _, bad := range []string{
+		"", "iscsi://h/x/1", "iscsi://h/iqn.x", "iscsi://h/iqn.x/-1", "iscsi://u:p@h/iqn.x/1", "http://h/iqn.x/1", "iscsi:///iqn.x/1",
+	} {
 		if _, _, _, err := ParseURL(bad); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
@@ -438,7 +446,8 @@ func TestOptions(t *testing.T) {
 
 // TestPortalGroups checks that otherGroups returns one portal per group, except the caller's group.
 func TestPortalGroups(t *testing.T) {
-	found := parseTargets("iqn.2026-11.x:other\t10.0.0.9:3260,7\niqn.2026-11.x:y\t10.0.0.1:3260,1\t10.0.1.1:3260,1\t10.0.2.1:3260,2\t10.0.3.1:3260,2\t10.0.4.1,3\n")
+	found := parseTargets("iqn.2026-11.x:other\t10.0.0.9:3260,7\n" +
+		"iqn.2026-11.x:y\t10.0.0.1:3260,1\t10.0.1.1:3260,1\t10.0.2.1:3260,2\t10.0.3.1:3260,2\t10.0.4.1,3\n")
 	if got := otherGroups(found, "iqn.2026-11.x:y", "10.0.1.1:3260"); !slices.Equal(got, []string{"10.0.2.1:3260", "10.0.4.1:3260"}) {
 		t.Errorf("otherGroups = %v, want the first portals of groups 2 and 3", got)
 	}

@@ -182,7 +182,8 @@ func (s *session) established(l *link) {
 		}
 		return
 	}
-	s.o.Log.Info("restored the session with the target", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal), zap.Uint64("session", s.number))
+	s.o.Log.Info("restored the session with the target", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal),
+		zap.Uint64("session", s.number))
 	s.fresh = len(waits) == 0
 	for _, r := range waits {
 		r.failWithAttention()
@@ -191,7 +192,8 @@ func (s *session) established(l *link) {
 
 // lose abandons the session, and fails its outstanding requests.
 func (s *session) lose(why string) {
-	s.o.Log.Warn("session with the target was lost", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal), zap.String("reason", why))
+	s.o.Log.Warn("session with the target was lost", zap.String("target", s.o.Target), zap.String("portal", s.o.Portal),
+		zap.String("reason", why))
 	s.hangUp(fmt.Errorf("%s: %w", why, disk.ErrPathLost))
 	s.wake()
 }

@@ -32,7 +32,9 @@ func admitted(t *testing.T, o Options, key disk.Key) *disk.Guard {
 	ctx := testContext(t)
 	l, err := Open(ctx, o)
 	must(t, err)
-	g, err := disk.NewGuard(l, disk.GuardOptions{Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }, Persist: tgttest.LIO()})
+	g, err := disk.NewGuard(l, disk.GuardOptions{
+		Type: disk.WriteExclusiveRegistrantsOnly, Permit: func() error { return nil }, Persist: tgttest.LIO(),
+	})
 	must(t, err)
 	t.Cleanup(func() { g.Close() })
 	must(t, g.Admit(ctx, key))

@@ -73,7 +73,8 @@ func reinstate(ctx context.Context, o Options) error {
 	if err != nil {
 		return fmt.Errorf("close the session of %s: %w", o.InitiatorName, err)
 	}
-	o.Log.Info("terminated another node's session", zap.String("initiator", o.InitiatorName), zap.String("target", o.Target), zap.String("portal", o.Portal))
+	o.Log.Info("terminated another node's session", zap.String("initiator", o.InitiatorName), zap.String("target", o.Target),
+		zap.String("portal", o.Portal))
 	return s.Close()
 }
 

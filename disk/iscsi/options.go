@@ -146,7 +146,9 @@ func (o *Options) Validate() error {
 	if o.ResetTimeout < o.Timeout {
 		fault("reset timeout %v must not be shorter than the timeout %v", o.ResetTimeout, o.Timeout)
 	}
-	for name, v := range map[string]string{"user": o.CHAP.User, "password": o.CHAP.Password, "peer user": o.CHAP.PeerUser, "peer password": o.CHAP.PeerPassword} {
+	for name, v := range map[string]string{
+		"user": o.CHAP.User, "password": o.CHAP.Password, "peer user": o.CHAP.PeerUser, "peer password": o.CHAP.PeerPassword,
+	} {
 		if len(v) > 255 || strings.ContainsRune(v, 0) {
 			fault("CHAP %s is longer than 255 bytes or contains a zero byte", name)
 		}

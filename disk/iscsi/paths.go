@@ -297,7 +297,8 @@ func (r *router) wants(portal string) bool {
 
 // use records a path switch. The caller holds mu.
 func (r *router) use(m move, now time.Time) {
-	r.o.Log.Info("switching to another path to the LUN", zap.String("lun", r.name), zap.String("from", r.used.portal), zap.String("to", m.to.portal), zap.String("reason", m.why))
+	r.o.Log.Info("switching to another path to the LUN", zap.String("lun", r.name), zap.String("from", r.used.portal),
+		zap.String("to", m.to.portal), zap.String("reason", m.why))
 	r.used, r.planned, r.moved = m.to, true, now
 }
 

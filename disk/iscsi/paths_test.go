@@ -139,7 +139,8 @@ func TestPortalOfTheURLIsDead(t *testing.T) {
 	must(t, g.WriteAt(ctx, make([]byte, 4096), 0))
 	cables[other].Break()
 	named.Break()
-	if _, err := Open(ctx, node(o, "b")); !errors.Is(err, disk.ErrPathLost) || errors.Is(err, disk.ErrNoUnit) || !strings.Contains(err.Error(), other) {
+	if _, err := Open(ctx, node(o, "b")); !errors.Is(err, disk.ErrPathLost) || errors.Is(err, disk.ErrNoUnit) ||
+		!strings.Contains(err.Error(), other) {
 		t.Errorf("without any portal: %v", err)
 	}
 }
@@ -156,7 +157,9 @@ func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	must(t, o.Portals.Add(testIQN, twin.Portal))
 	g := admitted(t, o, 0xa)
 	wait.For(t, "the LUN is remembered", func() bool { return o.Portals.read(testIQN).Units[1] != "" })
-	wait.For(t, "the other portal is refused", func() bool { return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "the path leads to the LUN") })
+	wait.For(t, "the other portal is refused", func() bool {
+		return strings.Contains(disk.PathsOf(g.LUN())[1].Reason, "the path leads to the LUN")
+	})
 	cable.Break()
 	wait.For(t, "no path is left", func() bool { return !g.LUN().(disk.Multipath).Reachable() })
 	if err := g.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, disk.ErrPathLost) {
@@ -192,7 +195,8 @@ func TestPathsFollowALUA(t *testing.T) {
 	target, o := startTarget(t, tgttest.SecondPortal(t, &second))
 	ctx := testContext(t)
 	set := func(first, second int) {
-		must(t, target.(*lio.Target).Do(ctx, fmt.Sprintf("g=$t/core/iblock_0/Q/alua; echo %d > $g/default_tg_pt_gp/alua_access_state; echo %d > $g/second/alua_access_state", first, second)))
+		must(t, target.(*lio.Target).Do(ctx, fmt.Sprintf("g=$t/core/iblock_0/Q/alua; echo %d > $g/default_tg_pt_gp/alua_access_state; "+
+			"echo %d > $g/second/alua_access_state", first, second)))
 	}
 	const optimized, nonOptimized, standby = 0, 1, 2
 	set(standby, nonOptimized)

@@ -19,7 +19,8 @@ var (
 // length or a portal group, and brackets around an IPv6 address.
 func ReadPortal(text string) (string, error) {
 	bad := func(why string) (string, error) {
-		return "", fmt.Errorf("%.100q is not a portal of a SAN: %s; write it as in 192.168.0.1:%s or [2001:db8::1]:%s", text, why, DefaultPort, DefaultPort)
+		return "", fmt.Errorf("%.100q is not a portal of a SAN: %s; write it as in 192.168.0.1:%s or [2001:db8::1]:%s",
+			text, why, DefaultPort, DefaultPort)
 	}
 	portal := strings.TrimSpace(text)
 	if scheme, rest, is := strings.Cut(portal, "://"); is {

@@ -12,9 +12,11 @@ import (
 func TestPortalsAsPeopleWriteThem(t *testing.T) {
 	for text, want := range map[string]string{
 		"192.168.1.5": "192.168.1.5:3260", "192.168.1.5:3261": "192.168.1.5:3261", " 192.168.1.5: ": "192.168.1.5:3260",
-		"iscsi://192.168.1.5": "192.168.1.5:3260", "ISCSI://192.168.1.5:3261/": "192.168.1.5:3261", "192.168.1.5/24": "192.168.1.5:3260", "192.168.1.5/24:3261": "192.168.1.5:3261", "192.168.1.5:3261/24": "192.168.1.5:3261",
+		"iscsi://192.168.1.5": "192.168.1.5:3260", "ISCSI://192.168.1.5:3261/": "192.168.1.5:3261", "192.168.1.5/24": "192.168.1.5:3260",
+		"192.168.1.5/24:3261": "192.168.1.5:3261", "192.168.1.5:3261/24": "192.168.1.5:3261",
 		"192.168.1.5:3260,1": "192.168.1.5:3260", // as iscsiadm prints it
-		"2001:db8::5":        "[2001:db8::5]:3260", "2001:DB8::5/64": "[2001:db8::5]:3260", "[2001:db8::5]": "[2001:db8::5]:3260", "[2001:db8::5]:3261": "[2001:db8::5]:3261", "iscsi://[2001:db8::5]": "[2001:db8::5]:3260",
+		"2001:db8::5":        "[2001:db8::5]:3260", "2001:DB8::5/64": "[2001:db8::5]:3260", "[2001:db8::5]": "[2001:db8::5]:3260",
+		"[2001:db8::5]:3261": "[2001:db8::5]:3261", "iscsi://[2001:db8::5]": "[2001:db8::5]:3260",
 		"fe80::1%eth0": "[fe80::1%eth0]:3260", "san": "san:3260", "san.example.com:3260": "san.example.com:3260", "san_1": "san_1:3260",
 	} {
 		if got, err := ReadPortal(text); err != nil || got != want {
@@ -25,10 +27,13 @@ func TestPortalsAsPeopleWriteThem(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"": "no host", "http://san": "begins with http", "san:0": "not a port", "san:70000": "not a port", "san:iscsi": "not a port", "san 3260": "no host", ":3260": "no host", "user@san": "no host",
-		"2001:db8::5:3260": "could be either the port", "2001:db8:::5": "not an IPv6 address", "san/iqn.2011-08.example:san/1": "no path", "192.168.1.5,192.168.1.6": "no host", "\x1b[31m": "no host",
+		"": "no host", "http://san": "begins with http", "san:0": "not a port", "san:70000": "not a port", "san:iscsi": "not a port",
+		"san 3260": "no host", ":3260": "no host", "user@san": "no host",
+		"2001:db8::5:3260": "could be either the port", "2001:db8:::5": "not an IPv6 address", "san/iqn.2011-08.example:san/1": "no path",
+		"192.168.1.5,192.168.1.6": "no host", "\x1b[31m": "no host",
 	} {
-		if got, err := ReadPortal(text); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "192.168.0.1:3260") {
+		if got, err := ReadPortal(text); err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.Contains(err.Error(), "192.168.0.1:3260") {
 			t.Errorf("%q is %q, %v, want an error with %q", text, got, err, want)
 		}
 	}
@@ -36,8 +41,9 @@ func TestPortalsAsPeopleWriteThem(t *testing.T) {
 
 func TestNamesAreCaseInsensitive(t *testing.T) {
 	for text, want := range map[string]string{
-		"IQN.2011-08.Example:SAN": "iqn.2011-08.example:san", "EUI.02004567A425678D": "eui.02004567a425678d", " iqn.2011-08.example:san\n": "iqn.2011-08.example:san",
-		"iqn.2011-08.example:SAN": "iqn.2011-08.example:SAN", // some targets compare names case-sensitively
+		"IQN.2011-08.Example:SAN": "iqn.2011-08.example:san", "EUI.02004567A425678D": "eui.02004567a425678d",
+		" iqn.2011-08.example:san\n": "iqn.2011-08.example:san",
+		"iqn.2011-08.example:SAN":    "iqn.2011-08.example:SAN", // some targets compare names case-sensitively
 	} {
 		if got, err := ReadName(text); err != nil || got != want {
 			t.Errorf("%q is %q, %v, want %q", text, got, err, want)
@@ -65,7 +71,8 @@ func TestEveryAddressIsAPortal(t *testing.T) {
 		}
 		port := uint16(rapid.IntRange(1, 65535).Draw(t, "port"))
 		want := netip.AddrPortFrom(ip, port).String()
-		typed := rapid.SampledFrom([]string{"", " ", "iscsi://", "ISCSI://"}).Draw(t, "before") + want + rapid.SampledFrom([]string{"", " ", "/24", ",1"}).Draw(t, "behind")
+		typed := rapid.SampledFrom([]string{"", " ", "iscsi://", "ISCSI://"}).Draw(t, "before") + want +
+			rapid.SampledFrom([]string{"", " ", "/24", ",1"}).Draw(t, "behind")
 		if got, err := ReadPortal(typed); err != nil || got != want {
 			t.Fatalf("%q is %q, %v, want %q", typed, got, err, want)
 		}

@@ -147,7 +147,8 @@ func (s *session) transmit(r *request) {
 		C.q_abort(conn, id, C.uint64_t(r.aborts))
 	default:
 		s.silent.Sent(r.id, time.Now())
-		C.q_submit(conn, id, C.int(r.unit), (*C.uchar)(unsafe.Pointer(&r.cdb[0])), C.int(r.cdbN), C.int(r.dir), (*C.uchar)(unsafe.SliceData(r.data)), C.int(len(r.data)))
+		C.q_submit(conn, id, C.int(r.unit), (*C.uchar)(unsafe.Pointer(&r.cdb[0])), C.int(r.cdbN), C.int(r.dir),
+			(*C.uchar)(unsafe.SliceData(r.data)), C.int(len(r.data)))
 	}
 	if !r.batched {
 		s.sendQueued()

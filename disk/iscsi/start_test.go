@@ -65,7 +65,8 @@ func TestTransfersOfABatchEnd(t *testing.T) {
 	defer l.Close()
 	var b disk.Batch
 	write := func(i int) <-chan error {
-		return start(t, ctx, l.(disk.Starter), disk.Transfer{Write: true, Data: bytes.Repeat([]byte{byte(i)}, 4096), Offset: int64(i) * 4096, Batch: &b})
+		return start(t, ctx, l.(disk.Starter),
+			disk.Transfer{Write: true, Data: bytes.Repeat([]byte{byte(i)}, 4096), Offset: int64(i) * 4096, Batch: &b})
 	}
 	first, second := write(1), write(2)
 	b.Send()

@@ -9,7 +9,8 @@ import (
 	"quorate/disk"
 )
 
-var errNoCgo = errors.New("this program was built without cgo and has no iSCSI initiator: build it with CGO_ENABLED=1 and libiscsi-dev, or log in with the kernel's initiator and use the LUN's path in /dev/disk/by-id")
+var errNoCgo = errors.New("this program was built without cgo and has no iSCSI initiator: build it with CGO_ENABLED=1 and libiscsi-dev, " +
+	"or log in with the kernel's initiator and use the LUN's path in /dev/disk/by-id")
 
 // Open returns an error: there is no initiator without cgo.
 func Open(context.Context, Options) (disk.LUN, error) { return nil, errNoCgo }

@@ -109,7 +109,8 @@ func TestOnlyLUNsOfASANAreListed(t *testing.T) {
 	m.partition("sdd", "sdd1")
 	for device, names := range map[string][]string{
 		"sda": {"wwn-1"}, "sdb": {"wwn-2"}, "sdc": {"wwn-3"}, "sdd": {"scsi-34", "wwn-4"}, "sdd1": {"wwn-0-part1"}, "sde": {"scsi-35"},
-		"dm-0": {"dm-name-mpatha", "dm-uuid-mpath-36", "wwn-6"}, "sdg": {"scsi-36"}, "sdh": {"wwn-7"}, "sdi": {"scsi-37"}, "dm-1": {"dm-uuid-mpath-38"},
+		"dm-0": {"dm-name-mpatha", "dm-uuid-mpath-36", "wwn-6"}, "sdg": {"scsi-36"}, "sdh": {"wwn-7"}, "sdi": {"scsi-37"},
+		"dm-1":    {"dm-uuid-mpath-38"},
 		"nvme0n1": {"nvme-eui.9"}, "nvme1n1": {"nvme-Model_S_1", "nvme-uuid.a"}, "gone": {"wwn-b"},
 	} {
 		m.named(device, names...)
@@ -203,7 +204,9 @@ func TestPartsAreRefused(t *testing.T) {
 	m.mapper("dm-0", "LVM-x", "sda")
 	m.block("nvme0n1", "nsid", "1")
 	m.mapper("dm-1", "mpath-uuid.1", "nvme0n1")
-	for name, says := range map[string]string{"sda1": "a partition", "dm-0": "not of dm-multipath", "dm-1": "not supported for NVMe", "nvme0n1": "not supported for NVMe"} {
+	for name, says := range map[string]string{
+		"sda1": "a partition", "dm-0": "not of dm-multipath", "dm-1": "not supported for NVMe", "nvme0n1": "not supported for NVMe",
+	} {
 		if err := (Device{m.Tree, name}).Unclaimed(); !strings.Contains(fmt.Sprint(err), says) {
 			t.Errorf("Unclaimed(%s) = %v, want an error with %q", name, err, says)
 		}

@@ -49,7 +49,9 @@ func (d Device) Controllers() (out []Controller) {
 // identifier of the namespace itself: UUID, NGUID or EUI-64. All namespaces of a subsystem have one
 // serial number, so the number of the namespace is added, as udev does.
 func (d Device) Namespace() disk.Info {
-	info := d.sized(disk.Info{Vendor: "NVMe", Product: d.Attribute("device/model"), Serial: fmt.Sprintf("%s_%d", d.Attribute("device/serial"), d.Number("nsid"))})
+	info := d.sized(disk.Info{
+		Vendor: "NVMe", Product: d.Attribute("device/model"), Serial: fmt.Sprintf("%s_%d", d.Attribute("device/serial"), d.Number("nsid")),
+	})
 	if id := d.Attribute("wwid"); strings.HasPrefix(id, "uuid.") || strings.HasPrefix(id, "eui.") {
 		info.ID = id
 	}

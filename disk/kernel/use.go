@@ -24,7 +24,8 @@ func (d Device) checkWholeLUN() error {
 	case d.has("dm") && !d.multipath():
 		return errors.New("it is a device of the device mapper, but not of dm-multipath: name the whole LUN")
 	case d.multipath() && slices.ContainsFunc(d.paths(), Device.IsNVMe):
-		return errors.New("dm-multipath is not supported for NVMe: exclude the namespace in /etc/multipath.conf, and use the kernel's own multipathing (nvme_core.multipath=Y)")
+		return errors.New("dm-multipath is not supported for NVMe: exclude the namespace in /etc/multipath.conf, and use the kernel's own " +
+			"multipathing (nvme_core.multipath=Y)")
 	}
 	return nil
 }

@@ -74,7 +74,8 @@ func parseNamespace(b *[identifySize]byte) (format, error) {
 	case shift != 9 && shift != 12:
 		return format{}, fmt.Errorf("the namespace has blocks of 2^%d bytes; only 512 and 4096 are supported: %w", shift, disk.ErrUnsupported)
 	case metadata != 0:
-		return format{}, fmt.Errorf("the namespace has %d bytes of metadata with each block; format it without: %w", metadata, disk.ErrUnsupported)
+		return format{}, fmt.Errorf("the namespace has %d bytes of metadata with each block; format it without: %w",
+			metadata, disk.ErrUnsupported)
 	case blocks >= 1<<62>>shift:
 		return format{}, fmt.Errorf("the namespace reports the impossible number of %d blocks", blocks)
 	}

@@ -76,9 +76,11 @@ func attach(info disk.Info, controllers []kernel.Controller) (attachment, error)
 		case c.HostID == "" || c.HostID == "00000000-0000-0000-0000-000000000000":
 			return a, errors.New("it is connected without a host ID, to which reservations belong: write one to /etc/nvme/hostid, and connect again")
 		case a.host != "" && c.HostID != a.host:
-			return a, fmt.Errorf("its paths have different host IDs, %s and %s, so a key would be valid on only some paths: connect all paths with the ID in /etc/nvme/hostid", a.host, c.HostID)
+			return a, fmt.Errorf("its paths have different host IDs, %s and %s, so a key would be valid on only some paths: "+
+				"connect all paths with the ID in /etc/nvme/hostid", a.host, c.HostID)
 		case c.KeepAlive == 0:
-			return a, errors.New("it is connected without a keep alive timeout, so an abandoned write could take effect at any time: connect with --keep-alive-tmo 5, on Linux 5.13 or later")
+			return a, errors.New("it is connected without a keep alive timeout, so an abandoned write could take effect at any time: " +
+				"connect with --keep-alive-tmo 5, on Linux 5.13 or later")
 		}
 		a.host, a.keepAlive = c.HostID, max(a.keepAlive, c.KeepAlive)
 	}

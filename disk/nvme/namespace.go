@@ -95,7 +95,9 @@ func (s server) open(ctx context.Context, path string, timeout time.Duration) (*
 	at.info.URL = path
 	ask := func(of uint32) (*[identifySize]byte, error) {
 		// The ledger depends on the response, so these first commands run without one.
-		first := &namespace{path: path, timeout: timeout, connect: s.connect, at: at, conn: conn, session: 1, ledger: &ledger{}, slots: make(chan struct{}, 1)}
+		first := &namespace{
+			path: path, timeout: timeout, connect: s.connect, at: at, conn: conn, session: 1, ledger: &ledger{}, slots: make(chan struct{}, 1),
+		}
 		c := identify(of)
 		return (*[identifySize]byte)(c.data), first.run(ctx, c)
 	}

@@ -63,7 +63,8 @@ func TestFormatsAreReadAsTheyWereMade(t *testing.T) {
 		binary.LittleEndian.PutUint64(b[:], blocks)
 		b[25], b[26], b[128+4*index], b[130+4*index] = byte(index), byte(index&0xf|index>>4<<5), byte(metadata), byte(shift)
 		f, err := parseNamespace(&b)
-		if usable := metadata == 0 && (shift == 9 || shift == 12); usable != (err == nil) || usable && (f.size != int64(blocks<<shift) || f.blockSize != 1<<shift) {
+		if usable := metadata == 0 && (shift == 9 || shift == 12); usable != (err == nil) ||
+			usable && (f.size != int64(blocks<<shift) || f.blockSize != 1<<shift) {
 			t.Fatalf("%d blocks of 2^%d with %d bytes of metadata, in format %d: %+v, %v", blocks, shift, metadata, index, f, err)
 		}
 	}
@@ -117,7 +118,9 @@ func TestOnlyACompletionFinishesAWrite(t *testing.T) {
 
 func TestLayoutOfTheIoctl(t *testing.T) {
 	var p passthrough
-	if got := [...]uintptr{unsafe.Offsetof(p.data), unsafe.Offsetof(p.dwords), unsafe.Offsetof(p.timeout), unsafe.Sizeof(p)}; got != [...]uintptr{24, 40, 64, 72} {
+	if got := [...]uintptr{
+		unsafe.Offsetof(p.data), unsafe.Offsetof(p.dwords), unsafe.Offsetof(p.timeout), unsafe.Sizeof(p),
+	}; got != [...]uintptr{24, 40, 64, 72} {
 		t.Errorf("offsets and size of passthrough = %v, want [24 40 64 72]", got)
 	}
 }

@@ -60,14 +60,17 @@ func acquire(action uint32, own, victim disk.Key, rtype uint32) command {
 }
 
 func release(action uint32, own disk.Key, rtype uint32) command {
-	return command{name: "Reservation Release", opcode: opRelease, dwords: [3]uint32{action | rtype<<8}, data: keys(own), effect: reserving, patient: true}
+	return command{
+		name: "Reservation Release", opcode: opRelease, dwords: [3]uint32{action | rtype<<8}, data: keys(own), effect: reserving, patient: true,
+	}
 }
 
 // reservable refuses a namespace without the two types of reservation that a cluster needs.
 func (n *namespace) reservable() error {
 	const needed = 1<<writeExclusive | 1<<allRegistrants
 	if !n.controller.reservations || n.abilities&needed != needed {
-		return fmt.Errorf("%s has no reservations of the types Write Exclusive and Write Exclusive - All Registrants: %w", n.path, disk.ErrUnsupported)
+		return fmt.Errorf("%s has no reservations of the types Write Exclusive and Write Exclusive - All Registrants: %w",
+			n.path, disk.ErrUnsupported)
 	}
 	return nil
 }
@@ -107,7 +110,9 @@ func (n *namespace) report(ctx context.Context) (r disk.Reservations, err error)
 	n.mu.Unlock()
 	if n.reservable() == nil {
 		b := make([]byte, min(entrySize*(1+maxEntries), n.at.transfer))
-		if err = n.run(ctx, command{name: "Reservation Report", opcode: opReport, dwords: [3]uint32{uint32(len(b)/4 - 1), 1}, data: b}); err == nil {
+		if err = n.run(ctx, command{
+			name: "Reservation Report", opcode: opReport, dwords: [3]uint32{uint32(len(b)/4 - 1), 1}, data: b,
+		}); err == nil {
 			r, err = parseReport(b)
 		}
 	} else {
@@ -133,7 +138,8 @@ func parseReport(b []byte) (disk.Reservations, error) {
 	}
 	rtype, count := int(b[4]), int(binary.LittleEndian.Uint16(b[5:]))
 	if room := len(b)/entrySize - 1; count > room || rtype >= len(types) {
-		return disk.Reservations{}, fmt.Errorf("the report of reservations has %d registrants and the type %d; at most %d and %d are understood", count, rtype, room, len(types)-1)
+		return disk.Reservations{}, fmt.Errorf("the report of reservations has %d registrants and the type %d; at most %d and %d are understood",
+			count, rtype, room, len(types)-1)
 	}
 	r := disk.Reservations{Generation: binary.LittleEndian.Uint32(b), Type: types[rtype]}
 	seen := map[[24]byte]bool{}
@@ -189,7 +195,9 @@ func (n *namespace) register(ctx context.Context, r disk.ReserveOut) (err error)
 		if n.persistent() {
 			action |= persist
 		}
-		return n.run(ctx, command{name: "Reservation Register", opcode: opRegister, dwords: [3]uint32{action}, data: keys(own, r.ServiceKey), effect: registration})
+		return n.run(ctx, command{
+			name: "Reservation Register", opcode: opRegister, dwords: [3]uint32{action}, data: keys(own, r.ServiceKey), effect: registration,
+		})
 	}
 	switch ignore := r.Action == disk.RegisterIgnore; {
 	case ignore && r.ServiceKey == 0:

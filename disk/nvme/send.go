@@ -198,7 +198,8 @@ func (n *namespace) connection() (connection, error) {
 	}
 	if a.info.ID != n.at.info.ID || a.host != n.at.host {
 		conn.close()
-		return nil, fmt.Errorf("%w: it is now the namespace %s for the host %s, not %s for %s", disk.ErrNotReady, a.info.ID, a.host, n.at.info.ID, n.at.host)
+		return nil, fmt.Errorf("%w: it is now the namespace %s for the host %s, not %s for %s",
+			disk.ErrNotReady, a.info.ID, a.host, n.at.info.ID, n.at.host)
 	}
 	n.ledger.extend(n.controller.afterlife(a.keepAlive))
 	return n.keep(conn)

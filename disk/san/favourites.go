@@ -109,7 +109,8 @@ func readFavourites(path string) ([]favourite, error) {
 		o := iscsi.Options{Portal: k.Portal, Target: k.Target, InitiatorName: "iqn.check", CHAP: k.CHAP.chap()}
 		err := o.EnsureDefaults()
 		if err = errors.Join(err, o.Validate()); err != nil || k.Target == "" {
-			return nil, fmt.Errorf("read the list of targets: %s: target %q: %w; correct the file, or remove it and log in again", path, k.Target, err)
+			return nil, fmt.Errorf("read the list of targets: %s: target %q: %w; correct the file, or remove it and log in again",
+				path, k.Target, err)
 		}
 	}
 	return f.Favourites, nil

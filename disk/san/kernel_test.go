@@ -25,7 +25,9 @@ func madeUp(t *testing.T, namespaces int) kernel.Tree {
 	for n := 1; n <= namespaces; n++ {
 		name := fmt.Sprint("nvme0n", n)
 		files["dev/"+name] = ""
-		for attribute, text := range map[string]string{"nsid": fmt.Sprint(n), "dev": fmt.Sprint("259:", n), "wwid": fmt.Sprint("uuid.", n), "device/transport": "tcp"} {
+		for attribute, text := range map[string]string{
+			"nsid": fmt.Sprint(n), "dev": fmt.Sprint("259:", n), "wwid": fmt.Sprint("uuid.", n), "device/transport": "tcp",
+		} {
 			files["sys/class/block/"+name+"/"+attribute] = text
 		}
 		err = errors.Join(err, os.Symlink("../../"+name, fmt.Sprint(root, "/dev/disk/by-id/nvme-uuid.", n)))
@@ -72,7 +74,8 @@ func TestLUNsOfTheKernel(t *testing.T) {
 	if want := []string{"uuid.1: ", "uuid.2: the witness", "uuid.4: " + Reserved}; !slices.Equal(got, want) {
 		t.Errorf("offered: %q, want %q", got, want)
 	}
-	if w := list[1].Withheld; len(w) != 2 || !strings.Contains(w[0], "nvme0n3 is mounted at /srv") || !strings.Contains(w[1], `now the LUN "uuid.7"`) {
+	if w := list[1].Withheld; len(w) != 2 || !strings.Contains(w[0], "nvme0n3 is mounted at /srv") ||
+		!strings.Contains(w[1], `now the LUN "uuid.7"`) {
 		t.Errorf("withheld: %q", w)
 	}
 	if slices.Sort(opened); !slices.Equal(opened, []string{"uuid.1", "uuid.4", "uuid.6"}) {

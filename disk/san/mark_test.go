@@ -101,7 +101,8 @@ func TestProbeTakesOver(t *testing.T) {
 	} {
 		c.r.URL, c.r.Session = seen[0].LUNs[0].URL, "v"
 		res, err := c.on.Probe(ctx, c.r)
-		if err != nil || res.Conflict != c.conflict || res.Spared || (res.Error != "") != (c.fault != "") || !strings.Contains(res.Error, c.fault) {
+		if err != nil || res.Conflict != c.conflict || res.Spared || (res.Error != "") != (c.fault != "") ||
+			!strings.Contains(res.Error, c.fault) {
 			t.Fatalf("%s: %+v, %v; conflict %v expected", c.r.Step, res, err, c.conflict)
 		}
 	}

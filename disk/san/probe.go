@@ -153,7 +153,8 @@ func (s *San) probe(session string) (*probe, error) {
 	p := s.mu.probes[session]
 	if p == nil {
 		if len(s.mu.probes) >= maxProbes {
-			return nil, fmt.Errorf("probe a LUN: %d probes are in progress, at most %d are allowed; try again in %v", len(s.mu.probes), maxProbes, s.idle)
+			return nil, fmt.Errorf("probe a LUN: %d probes are in progress, at most %d are allowed; try again in %v",
+				len(s.mu.probes), maxProbes, s.idle)
 		}
 		p = &probe{log: s.opt.Log}
 		p.timer = time.AfterFunc(s.idle, func() {

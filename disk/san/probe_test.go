@@ -38,7 +38,8 @@ func TestProbe(t *testing.T) {
 		}
 		return res
 	}
-	if c := step(a, ProbeRequest{Step: "capabilities"}, false); !c.Reservations || c.Persist != tgttest.LIO() || c.PreemptAbort != tgttest.LIO() {
+	if c := step(a, ProbeRequest{Step: "capabilities"}, false); !c.Reservations || c.Persist != tgttest.LIO() ||
+		c.PreemptAbort != tgttest.LIO() {
 		t.Errorf("capabilities: %+v", c)
 	}
 	step(a, ProbeRequest{Step: "register", Key: ka}, false)

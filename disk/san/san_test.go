@@ -56,7 +56,8 @@ func TestFavourites(t *testing.T) {
 	if kept, _ := s.List(ctx); len(kept) != 0 {
 		t.Fatalf("kept without login: %+v", kept)
 	}
-	if _, err := s.Login(ctx, portal, "iqn.2026-11.test:none", iscsi.CHAP{}); !errors.Is(err, ErrNotFound) || !strings.Contains(err.Error(), testIQN) {
+	if _, err := s.Login(ctx, portal, "iqn.2026-11.test:none", iscsi.CHAP{}); !errors.Is(err, ErrNotFound) ||
+		!strings.Contains(err.Error(), testIQN) {
 		t.Fatalf("login to a target that is not there: %v", err)
 	}
 	if _, err := s.Login(ctx, portal, "", iscsi.CHAP{}); err != nil {
@@ -189,7 +190,8 @@ func TestInitiatorName(t *testing.T) {
 	for text, want := range map[string]string{
 		"# comment\n\nInitiatorName=iqn.1993-08.org.debian:x\n": "iqn.1993-08.org.debian:x",
 		"\ufeffiqn.2026-11.test:y":                              "iqn.2026-11.test:y", "nonsense": "", "": "",
-		"initiatorname = IQN.1993-08.org.debian:X\r\n": "iqn.1993-08.org.debian:x", `InitiatorName="iqn.1993-08.org.debian:x"`: "iqn.1993-08.org.debian:x",
+		"initiatorname = IQN.1993-08.org.debian:X\r\n":  "iqn.1993-08.org.debian:x",
+		`InitiatorName="iqn.1993-08.org.debian:x"`:      "iqn.1993-08.org.debian:x",
 		"\xff\xfei\x00q\x00n\x00.\x00a\x00\r\x00\n\x00": "iqn.a", "iqn.2026-11.test:Y": "iqn.2026-11.test:Y",
 	} {
 		if err := os.WriteFile(filepath.Join(etc, nameFile), []byte(text), 0o644); err != nil {

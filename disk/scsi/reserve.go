@@ -40,7 +40,8 @@ func Reservations(ctx context.Context, t Transport) (disk.Reservations, error) {
 		}
 		return r, nil
 	}
-	return disk.Reservations{}, fmt.Errorf("PERSISTENT RESERVE IN: keys and reservation changed during each attempt to read them; try again when no other node is registering")
+	return disk.Reservations{}, fmt.Errorf("PERSISTENT RESERVE IN: keys and reservation changed during each attempt to read them; " +
+		"try again when no other node is registering")
 }
 
 // Names is PERSISTENT RESERVE IN, READ FULL STATUS (SPC-4 6.15.5): the iSCSI names of the
@@ -162,7 +163,9 @@ func Capabilities(ctx context.Context, t Transport) (disk.Capabilities, error) {
 	case fatal(err):
 		return c, err
 	}
-	err = Reserve(ctx, t, disk.ReserveOut{Action: disk.PreemptAbort, Key: probeKey, ServiceKey: probeKey + 1, Type: disk.WriteExclusiveRegistrantsOnly})
+	err = Reserve(ctx, t, disk.ReserveOut{
+		Action: disk.PreemptAbort, Key: probeKey, ServiceKey: probeKey + 1, Type: disk.WriteExclusiveRegistrantsOnly,
+	})
 	switch {
 	case errors.Is(err, disk.ErrConflict):
 		c.PreemptAbort = true

@@ -57,10 +57,16 @@ func TestRunDistinguishesErrors(t *testing.T) {
 	}
 	// ABORTED COMMAND for a reset is a unit attention too. Other aborts are retried, as are a controller
 	// takeover and a unit that is becoming ready.
-	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 0xb, ASC: 0x29, ASCQ: 3}}}, "x", Command{}); !errors.As(err, &ua) || !ua.Reservation() {
+	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 0xb, ASC: 0x29, ASCQ: 3}}}, "x", Command{}); !errors.As(err, &ua) ||
+		!ua.Reservation() {
 		t.Errorf("0b/29/03: %v", err)
 	}
-	for _, r := range []Result{{Status: 2, Key: 0xb, ASC: 0x47}, {Status: 2, Key: 2, ASC: 4, ASCQ: 0xa}, {Status: 2, Key: 2, ASC: 4, ASCQ: 1}, {Status: 2, Key: 2, ASC: 4, ASCQ: 0x14}} {
+	for _, r := range []Result{
+		{Status: 2, Key: 0xb, ASC: 0x47},
+		{Status: 2, Key: 2, ASC: 4, ASCQ: 0xa},
+		{Status: 2, Key: 2, ASC: 4, ASCQ: 1},
+		{Status: 2, Key: 2, ASC: 4, ASCQ: 0x14},
+	} {
 		s := &script{results: []Result{r, r, r, {}}}
 		if _, err := Run(ctx, s, "x", Command{}); err != nil || s.n != 4 {
 			t.Errorf("%+v: %v after %d", r, err, s.n)
@@ -68,15 +74,18 @@ func TestRunDistinguishesErrors(t *testing.T) {
 	}
 	// A standby path is a lost path, not a sense error that would be reported to the writer.
 	var sense *disk.SenseError
-	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 2, ASC: 4, ASCQ: 0xb}}}, "x", Command{}); !errors.Is(err, disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
+	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 2, ASC: 4, ASCQ: 0xb}}}, "x", Command{}); !errors.Is(err,
+		disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
 		t.Errorf("02/04/0b: %v", err)
 	}
 	// A thin LUN that gets no space is full, like any other disk.
-	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 7, ASC: 0x27, ASCQ: 7}}}, "x", Command{}); !errors.Is(err, disk.ErrNoSpace) || !errors.Is(err, syscall.ENOSPC) || disk.Uncertain(err) {
+	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 7, ASC: 0x27, ASCQ: 7}}}, "x", Command{}); !errors.Is(err,
+		disk.ErrNoSpace) || !errors.Is(err, syscall.ENOSPC) || disk.Uncertain(err) {
 		t.Errorf("Run with sense 07/27/07 = %v, want a certain ErrNoSpace", err)
 	}
 	// A deleted LUN is a lost path too, but distinguishable by ErrNoUnit.
-	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 5, ASC: 0x25}}}, "x", Command{}); !errors.Is(err, disk.ErrNoUnit) || !errors.Is(err, disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
+	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 5, ASC: 0x25}}}, "x", Command{}); !errors.Is(err, disk.ErrNoUnit) ||
+		!errors.Is(err, disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
 		t.Errorf("Run with sense 05/25/00 = %v, want a certain ErrNoUnit without a SenseError", err)
 	}
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 3, ASC: 0x11}}}, "x", Command{}); !errors.As(err, &sense) {
@@ -170,7 +179,8 @@ func TestForcedWrite(t *testing.T) {
 	s := &cdbs{}
 	u := &Unit{t: s, info: disk.Info{BlockSize: 512}, chunk: 512}
 	u.size.Store(4096)
-	if err := errors.Join(u.WriteForced(context.Background(), make([]byte, 1024), 0), u.WriteAt(context.Background(), make([]byte, 512), 0)); err != nil {
+	if err := errors.Join(u.WriteForced(context.Background(), make([]byte, 1024), 0),
+		u.WriteAt(context.Background(), make([]byte, 512), 0)); err != nil {
 		t.Fatal(err)
 	}
 	if len(s.sent) != 3 || s.sent[0][0] != 0x8a || s.sent[0][1] != 8 || s.sent[1][1] != 8 || s.sent[2][1] != 0 {
@@ -183,7 +193,10 @@ func TestForcedWrite(t *testing.T) {
 // capabilities.
 func TestUnitInUseHasReservations(t *testing.T) {
 	keys := make([]byte, 8)
-	s := &script{results: []Result{{Status: statusConflict}, {Status: statusConflict}, {Moved: 8}, {Moved: 8}, {Status: statusConflict}}, data: [][]byte{nil, nil, keys, keys, nil}}
+	s := &script{
+		results: []Result{{Status: statusConflict}, {Status: statusConflict}, {Moved: 8}, {Moved: 8}, {Status: statusConflict}},
+		data:    [][]byte{nil, nil, keys, keys, nil},
+	}
 	if c, err := Capabilities(context.Background(), s); err != nil || !c.Reservations || !c.WriteCache {
 		t.Errorf("reserved by another: %+v, %v", c, err)
 	}

@@ -34,7 +34,12 @@ func TestConnections(t *testing.T) {
 		{"the oldest of a source goes", nil, []string{"10.0.0.2", "10.0.0.1", "10.0.0.1", "10.0.0.1"}, []int{1}},
 		{"the source with the most gives way", nil, []string{"10.0.0.1", "10.0.0.2", "10.0.0.2", "10.0.0.3", "10.0.0.4"}, []int{1}},
 		{"all have the same", nil, []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"}, []int{0}},
-		{"members have places of their own", []string{"10.0.0.9"}, []string{"10.0.0.9", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"}, []int{1}},
+		{
+			"members have places of their own",
+			[]string{"10.0.0.9"},
+			[]string{"10.0.0.9", "10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5", "10.0.0.6"},
+			[]int{1},
+		},
 		{"an IPv6 network is one source", nil, []string{"fd00::1", "fd00::2", "fd00::3", "fd00:0:0:1::1"}, []int{0}},
 		{"members in it are not", []string{"fd00::1", "fd00::2", "fd00::3"}, []string{"fd00::1", "fd00::2", "fd00::3"}, nil},
 	} {

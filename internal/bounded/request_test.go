@@ -30,10 +30,11 @@ func gzipZeros(t *testing.T, size int) []byte {
 func TestRequests(t *testing.T) {
 	const most = 100 << 10
 	asked := 0
-	h := connect.NewUnaryHandler("/test", func(_ context.Context, r *connect.Request[wrapperspb.BytesValue]) (*connect.Response[wrapperspb.Int64Value], error) {
-		asked++
-		return connect.NewResponse(wrapperspb.Int64(int64(len(r.Msg.Value)))), nil
-	}, Requests(most))
+	h := connect.NewUnaryHandler("/test",
+		func(_ context.Context, r *connect.Request[wrapperspb.BytesValue]) (*connect.Response[wrapperspb.Int64Value], error) {
+			asked++
+			return connect.NewResponse(wrapperspb.Int64(int64(len(r.Msg.Value)))), nil
+		}, Requests(most))
 	s := httptest.NewServer(h)
 	defer s.Close()
 	for _, option := range []connect.ClientOption{connect.WithSendGzip(), connect.WithCompressMinBytes(1 << 30)} {

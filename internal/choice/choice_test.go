@@ -9,7 +9,8 @@ var modes = []string{"node-majority", "node-and-disk-majority", "node-and-share-
 
 func TestMatchIgnoresCaseAndSeparators(t *testing.T) {
 	for text, want := range map[string]string{
-		"node-majority": "node-majority", "Node-And-Disk-Majority": "node-and-disk-majority", "node_majority": "node-majority", " DISK ONLY ": "disk-only", "diskOnly": "disk-only",
+		"node-majority": "node-majority", "Node-And-Disk-Majority": "node-and-disk-majority", "node_majority": "node-majority",
+		" DISK ONLY ": "disk-only", "diskOnly": "disk-only",
 		"": "", "disk": "", "majority": "",
 	} {
 		if got, is := Among(text, modes); got != want || is != (want != "") {
@@ -20,8 +21,9 @@ func TestMatchIgnoresCaseAndSeparators(t *testing.T) {
 
 func TestErrorNamesTheNearestWord(t *testing.T) {
 	for text, want := range map[string]string{
-		"disk-olny": `"disk-olny" is not one of node-majority, node-and-disk-majority, node-and-share-majority, disk-only: did you mean disk-only?`,
-		"quorum":    `"quorum" is not one of node-majority, node-and-disk-majority, node-and-share-majority, disk-only`,
+		"disk-olny": `"disk-olny" is not one of node-majority, node-and-disk-majority, node-and-share-majority, disk-only: did you mean ` +
+			`disk-only?`,
+		"quorum": `"quorum" is not one of node-majority, node-and-disk-majority, node-and-share-majority, disk-only`,
 	} {
 		if _, err := Of(text, modes); err == nil || err.Error() != want {
 			t.Errorf("%s: %v, want %s", text, err, want)
@@ -37,7 +39,8 @@ func TestErrorNamesTheNearestWord(t *testing.T) {
 
 func TestNearestWord(t *testing.T) {
 	for text, want := range map[string]string{
-		"node-mayority": "node-majority", "node-majorty": "node-majority", "disk-olny": "disk-only", "disk": "disk-only", "Node-And-Disk": "node-and-disk-majority", "quorum": "", "": "", "x": "",
+		"node-mayority": "node-majority", "node-majorty": "node-majority", "disk-olny": "disk-only", "disk": "disk-only",
+		"Node-And-Disk": "node-and-disk-majority", "quorum": "", "": "", "x": "",
 	} {
 		if got := Nearest(text, modes); got != want {
 			t.Errorf("%q is nearest to %q, want %q", text, got, want)

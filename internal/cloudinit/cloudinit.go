@@ -93,7 +93,9 @@ func (c Config) Check(cards int) error {
 
 // userDataPrefixes are the prefixes of user data that cloud-init recognizes ("User-data formats" in its
 // documentation).
-var userDataPrefixes = []string{"#!", "#include", "#cloud-config-archive", "#cloud-boothook", "#part-handler", "## template: jinja", "Content-Type:", "MIME-Version:"}
+var userDataPrefixes = []string{
+	"#!", "#include", "#cloud-config-archive", "#cloud-boothook", "#part-handler", "## template: jinja", "Content-Type:", "MIME-Version:",
+}
 
 const cloudConfig = "#cloud-config"
 
@@ -111,7 +113,8 @@ func (c Config) userData() ([]byte, error) {
 		return text, nil
 	}
 	if strings.TrimRight(first, " \t") != cloudConfig {
-		return nil, fmt.Errorf("the cloud-init file begins with %.40q, which cloud-init ignores: the first line of a configuration must be %s", first, cloudConfig)
+		return nil, fmt.Errorf("the cloud-init file begins with %.40q, which cloud-init ignores: the first line of a configuration must be %s",
+			first, cloudConfig)
 	}
 	var keys map[string]any
 	if err := yaml.Unmarshal(text, &keys); err != nil {

@@ -114,7 +114,9 @@ func TestInvalidConfigIsRejected(t *testing.T) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
-	for _, text := range []string{"", "\n", "#!/bin/sh\r\nexit\r\n", "#cloud-config\n{}", "#cloud-config  \nusers: []", "Content-Type: multipart/mixed"} {
+	for _, text := range []string{
+		"", "\n", "#!/bin/sh\r\nexit\r\n", "#cloud-config\n{}", "#cloud-config  \nusers: []", "Content-Type: multipart/mixed",
+	} {
 		if err := (Config{UserData: []byte(text)}).Check(0); err != nil {
 			t.Errorf("Check of user data %q = %v, want nil", text, err)
 		}

@@ -81,7 +81,8 @@ func document(file []byte, shape any, strict bool) (*yaml.Node, error) {
 			return doc, nil
 		}
 	} else if _, bad := parse(text); bad != nil {
-		return nil, fmt.Errorf("line %d is indented with a tab, but others with spaces: use only spaces", bytes.Count(text[:at[0]], []byte("\n"))+1)
+		return nil, fmt.Errorf("line %d is indented with a tab, but others with spaces: use only spaces",
+			bytes.Count(text[:at[0]], []byte("\n"))+1)
 	}
 	return nil, err
 }
@@ -207,7 +208,10 @@ func checkValueType(value *yaml.Node, t reflect.Type) error {
 	if value.Decode(reflect.New(t).Interface()) == nil {
 		return nil
 	}
-	is := map[reflect.Kind]string{reflect.Bool: "true or false", reflect.Int: "a whole number", reflect.Int64: "a whole number", reflect.Slice: "a list", reflect.Map: "a list of names and values"}[t.Kind()]
+	is := map[reflect.Kind]string{
+		reflect.Bool: "true or false", reflect.Int: "a whole number", reflect.Int64: "a whole number", reflect.Slice: "a list",
+		reflect.Map: "a list of names and values",
+	}[t.Kind()]
 	if is == "" {
 		is = "one value"
 	}

@@ -99,7 +99,8 @@ func TestLenientLeavesUnknownKeysAlone(t *testing.T) {
 	if err := Lenient([]byte("NAME: s1\nlater: [1]\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err == nil {
 		t.Errorf("a key that is there twice is read: %+v", got)
 	}
-	if err := Lenient([]byte("NAME: s1\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err != nil || got.Name != "s1" || got.Disks[0].Path != "a" {
+	if err := Lenient([]byte("NAME: s1\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err != nil || got.Name != "s1" ||
+		got.Disks[0].Path != "a" {
 		t.Errorf("Lenient with unknown keys = %+v, %v, want name s1 and disk a", got, err)
 	}
 }
@@ -133,7 +134,10 @@ func TestWhitespaceInValuesIsPreserved(t *testing.T) {
 func TestRoundTripWithAnySpelling(t *testing.T) {
 	word := rapid.StringMatching(`[ -~а-я"':#]{0,12}`)
 	rapid.Check(t, func(t *rapid.T) {
-		want := sample{Name: word.Draw(t, "name"), KeeperPort: rapid.Int().Draw(t, "port"), Realtime: rapid.Bool().Draw(t, "realtime"), Networks: map[string]string{}}
+		want := sample{
+			Name: word.Draw(t, "name"), KeeperPort: rapid.Int().Draw(t, "port"), Realtime: rapid.Bool().Draw(t, "realtime"),
+			Networks: map[string]string{},
+		}
 		for range rapid.IntRange(1, 3).Draw(t, "disks") {
 			want.Disks = append(want.Disks, part{word.Draw(t, "path"), rapid.Int64().Draw(t, "size")})
 		}
@@ -164,7 +168,10 @@ func TestRoundTripWithAnySpelling(t *testing.T) {
 // FuzzStrict checks that Strict never panics, and that it agrees with the YAML library on files that the
 // library accepts.
 func FuzzStrict(f *testing.F) {
-	for _, text := range []string{"name: s1\nkeeper_port: 7401\n", "disks:\n\t- path: a\n", "\ufeffname: s1", utf16le("name: s1"), "a: &a {b: *a}", "<<: {name: a}", "? [a]\n: b", "name: !!binary aGk="} {
+	for _, text := range []string{
+		"name: s1\nkeeper_port: 7401\n", "disks:\n\t- path: a\n", "\ufeffname: s1", utf16le("name: s1"), "a: &a {b: *a}", "<<: {name: a}",
+		"? [a]\n: b", "name: !!binary aGk=",
+	} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
@@ -179,7 +186,9 @@ func FuzzStrict(f *testing.F) {
 }
 
 func TestText(t *testing.T) {
-	for file, want := range map[string]string{"\ufeffа": "а", utf16le("пароль\r\n"): "пароль\r\n", "\xfe\xff\x00a": "a", "\x00\x01\xff": "\x00\x01\xff", "": ""} {
+	for file, want := range map[string]string{
+		"\ufeffа": "а", utf16le("пароль\r\n"): "пароль\r\n", "\xfe\xff\x00a": "a", "\x00\x01\xff": "\x00\x01\xff", "": "",
+	} {
 		if got := string(Text([]byte(file))); got != want {
 			t.Errorf("%q is %q, want %q", file, got, want)
 		}

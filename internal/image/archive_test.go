@@ -64,7 +64,8 @@ func TestMemberNameCannotInjectOption(t *testing.T) {
 		if err := to.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if got := Unpack(bytes.NewReader(b.Bytes()), int64(b.Len()), "tar", "m.ova"); got != "tar -xOf m.ova MEMBER | clusterctl media add - --name MEMBER" {
+		if got := Unpack(bytes.NewReader(b.Bytes()), int64(b.Len()), "tar", "m.ova"); got != "tar -xOf m.ova MEMBER | clusterctl media add - "+
+			"--name MEMBER" {
 			t.Errorf("Unpack = %q, want a command with the placeholder MEMBER", got)
 		}
 	}

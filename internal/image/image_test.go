@@ -28,8 +28,10 @@ func TestKinds(t *testing.T) {
 	for want, data := range map[Kind][]byte{
 		ISO: hybrid(), Empty: {}, Raw: with(510, "\x55\xaa", 1<<20),
 		"qcow": []byte("QFI\xfb\x00\x00\x00\x01"), "qcow2": []byte("QFI\xfb\x00\x00\x00\x03"), "qed": []byte("QED\x00"),
-		"vmdk": []byte("# a comment\n\n# Disk DescriptorFile\r\nversion=1"), "vhdx": []byte("vhdxfile"), "vhd": with(4096-512, "conectix", 4096-1), "vdi": with(64, "\x7f\x10\xda\xbe", 512),
-		"dmg": with(4096-512, "koly", 4096), "gzip": []byte("\x1f\x8b\x08"), "xz": []byte("\xfd7zXZ\x00\x00"), "tar": with(257, "ustar\x0000", 1024),
+		"vmdk": []byte("# a comment\n\n# Disk DescriptorFile\r\nversion=1"), "vhdx": []byte("vhdxfile"),
+		"vhd": with(4096-512, "conectix", 4096-1), "vdi": with(64, "\x7f\x10\xda\xbe", 512),
+		"dmg": with(4096-512, "koly", 4096), "gzip": []byte("\x1f\x8b\x08"), "xz": []byte("\xfd7zXZ\x00\x00"),
+		"tar": with(257, "ustar\x0000", 1024),
 	} {
 		if got, err := Of(bytes.NewReader(data), int64(len(data))); got != want || err != nil {
 			t.Errorf("%s is taken for %s, %v", want, got, err)
@@ -65,7 +67,8 @@ func archives(t *testing.T) (ova, zipped []byte) {
 // TestErrorsSuggestCommand checks that the error for an unusable file names the command that makes it usable.
 func TestErrorsSuggestCommand(t *testing.T) {
 	ova, zipped := archives(t)
-	child := join([]byte("KDMV"), with(8, "\x01", 508), []byte("# Disk DescriptorFile\nparentCID=12345678\nparentFileNameHint=\"base.vmdk\"\n"))
+	child := join([]byte("KDMV"), with(8, "\x01", 508),
+		[]byte("# Disk DescriptorFile\nparentCID=12345678\nparentFileNameHint=\"base.vmdk\"\n"))
 	child[28] = 1
 	for _, c := range []struct {
 		name       string
@@ -81,7 +84,10 @@ func TestErrorsSuggestCommand(t *testing.T) {
 		{"d.gz", []byte("\x1f\x8b\x08"), "`gzip -dc d.gz | clusterctl media add - --name d`", "gzip"},
 		{"m.ova", ova, "`tar -xOf m.ova 'it'\\''s a disk.vmdk' | clusterctl media add - --name 'it'\\''s a disk.vmdk'`", "tar"},
 		{"m.zip", zipped, "`unzip -p m.zip 'folder/it'\\''s a disk.vmdk' | clusterctl media add - --name 'it'", "unzip"},
-		{"/srv/child.vmdk", child, `it needs "base.vmdk". Combine them where all files are available, with ` + "`qemu-img convert -O qcow2 /srv/child.vmdk /srv/child-whole.qcow2`", "--image"},
+		{
+			"/srv/child.vmdk", child, `it needs "base.vmdk". Combine them where all files are available, with ` +
+				"`qemu-img convert -O qcow2 /srv/child.vmdk /srv/child-whole.qcow2`", "--image",
+		},
 		{"diff.vhd", with(60, "\x00\x00\x00\x04", 512), "", ""},
 	} {
 		if c.name == "diff.vhd" {

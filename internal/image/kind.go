@@ -43,11 +43,13 @@ var signatures = []signature{
 	{ISO, "", sectorOfISO + 1, "BEA01"},
 	{"qcow", "qcow", 0, "QFI\xfb\x00\x00\x00\x01"}, // docs/interop/qcow2.txt of QEMU, "Header"
 	{"qcow2", "qcow2", 0, "QFI\xfb"},
-	{"qed", "qed", 0, "QED\x00"},                          // docs/interop/qed_spec.txt of QEMU, "Header"
-	{"vmdk", "vmdk", 0, "KDMV"},                           // Virtual Disk Format 5.0 of VMware, "Hosted Sparse Extents"
-	{"vmdk", "vmdk", 0, "COWD"},                           // Virtual Disk Format 5.0, "ESX Server Sparse Extents"
-	{"vhdx", "vhdx", 0, "vhdxfile"},                       // [MS-VHDX], 2.2.1
-	{"vhd", "vpc", 0, vhdCookie},                          // Virtual Hard Disk Image Format Specification, "Hard Disk Footer Format"; a dynamic disk starts with a copy of the footer
+	{"qed", "qed", 0, "QED\x00"},    // docs/interop/qed_spec.txt of QEMU, "Header"
+	{"vmdk", "vmdk", 0, "KDMV"},     // Virtual Disk Format 5.0 of VMware, "Hosted Sparse Extents"
+	{"vmdk", "vmdk", 0, "COWD"},     // Virtual Disk Format 5.0, "ESX Server Sparse Extents"
+	{"vhdx", "vhdx", 0, "vhdxfile"}, // [MS-VHDX], 2.2.1
+	// Virtual Hard Disk Image Format Specification, "Hard Disk Footer Format"; a dynamic disk starts with a
+	// copy of the footer
+	{"vhd", "vpc", 0, vhdCookie},
 	{"vdi", "vdi", 64, "\x7f\x10\xda\xbe"},                // VDICore.h of VirtualBox, VDI_IMAGE_SIGNATURE
 	{"parallels", "parallels", 0, "WithoutFreeSpace"},     // docs/interop/parallels.txt of QEMU
 	{"parallels", "parallels", 0, "WithouFreSpacExt"},     // docs/interop/parallels.txt of QEMU

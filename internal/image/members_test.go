@@ -28,7 +28,8 @@ func TestMemberOffsets(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := errors.Join(to.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "link", Linkname: "/etc/shadow"}), to.Close()); err != nil {
+		if err := errors.Join(to.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: "link", Linkname: "/etc/shadow"}),
+			to.Close()); err != nil {
 			t.Fatal(err)
 		}
 		got, err := Members(bytes.NewReader(b.Bytes()), int64(b.Len()))

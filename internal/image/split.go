@@ -33,7 +33,8 @@ type Part struct {
 }
 
 var (
-	vmdkLine     = regexp.MustCompile(`(?m)^[ \t]*(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"\r\n]+)"(?:[ \t]+([0-9]+))?)?[ \t]*\r?$`)
+	vmdkLine = regexp.MustCompile(
+		`(?m)^[ \t]*(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"\r\n]+)"(?:[ \t]+([0-9]+))?)?[ \t]*\r?$`)
 	vmdkEncoding = regexp.MustCompile(`(?m)^encoding[ \t]*=[ \t]*"([^"\r\n]+)"`)
 )
 

@@ -19,7 +19,8 @@ func split(t *testing.T, text string) ([]Part, error) {
 
 // TestSplitDiskDescriptor checks that descriptors written by ESXi and Workstation are parsed.
 func TestSplitDiskDescriptor(t *testing.T) {
-	text, err := charmap.Windows1251.NewEncoder().String("# Disk DescriptorFile\r\nversion=1\r\nencoding=\"windows-1251\"\r\nparentCID=ffffffff\r\ncreateType=\"vmfs\"\r\n\r\n" +
+	text, err := charmap.Windows1251.NewEncoder().String("# Disk DescriptorFile\r\nversion=1\r\nencoding=\"windows-1251\"\r\n" +
+		"parentCID=ffffffff\r\ncreateType=\"vmfs\"\r\n\r\n" +
 		"RW 4194304 VMFS \"Диск 1-flat.vmdk\"\r\nRW 100 SPARSE \"a-s002.vmdk\"\r\nRW 8 FLAT \"b.vmdk\" 16\r\nRW 7 ZERO\r\n")
 	if err != nil {
 		t.Fatal(err)
@@ -30,11 +31,13 @@ func TestSplitDiskDescriptor(t *testing.T) {
 		t.Errorf("Split returned error %v and diff (-want +got):\n%s", err, d)
 	}
 	joined := Joined(got, func(i int) string { return fmt.Sprint("/part", i) })
-	if !strings.Contains(joined, "RW 4194304 FLAT \"/part0\" 0\nRW 100 SPARSE \"/part1\"\nRW 8 FLAT \"/part2\" 16\nRW 7 ZERO\n") || strings.Contains(joined, "Диск") {
+	if !strings.Contains(joined, "RW 4194304 FLAT \"/part0\" 0\nRW 100 SPARSE \"/part1\"\nRW 8 FLAT \"/part2\" 16\nRW 7 ZERO\n") ||
+		strings.Contains(joined, "Диск") {
 		t.Errorf("Joined = %q, want the four extents with their new paths only", joined)
 	}
 	for what, text := range map[string]string{
-		"a raw disk": "RW 1 FLAT \"a\"", "a snapshot": "# Disk DescriptorFile\nparentCID=12345678\nRW 1 SPARSE \"a\"\n", "of ESXi": "# Disk DescriptorFile\nRW 1 VMFSSPARSE \"a\"\n",
+		"a raw disk": "RW 1 FLAT \"a\"", "a snapshot": "# Disk DescriptorFile\nparentCID=12345678\nRW 1 SPARSE \"a\"\n",
+		"of ESXi": "# Disk DescriptorFile\nRW 1 VMFSSPARSE \"a\"\n",
 	} {
 		if parts, err := split(t, text); len(parts) != 0 || err != nil {
 			t.Errorf("Split of %s = %v, %v, want no parts", what, parts, err)

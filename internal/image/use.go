@@ -36,7 +36,8 @@ func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 	case s.kind == Empty:
 		return "", refuse("%s is empty", name)
 	case s.kind == ISO:
-		return "", refuse("%s is an installation medium (ISO) and not a disk: use it with --iso, and set the size of an empty disk with --disk-size", name)
+		return "", refuse("%s is an installation medium (ISO) and not a disk: use it with --iso, and set the size of an empty disk with "+
+			"--disk-size", name)
 	case s.driver == "":
 		return "", refuse("%s is compressed (%s): unpack it first with `%s`", name, s.kind, Unpack(f, size, s.kind, name))
 	}
@@ -45,7 +46,8 @@ func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 		return "", err
 	}
 	if needs != "" {
-		return "", refuse("%s (%s) is incomplete: it needs %s. Combine them where all files are available, with `qemu-img convert -O qcow2 %s %s`, and use the result",
+		return "", refuse("%s (%s) is incomplete: it needs %s. Combine them where all files are available, "+
+			"with `qemu-img convert -O qcow2 %s %s`, and use the result",
 			name, s.kind, needs, Quote(name), Quote(path.Join(path.Dir(name), stem(name)+"-whole.qcow2")))
 	}
 	if s.kind == "vdi" {
@@ -71,7 +73,8 @@ func CheckMedium(f io.ReaderAt, size int64, name string) error {
 		}
 		fallthrough
 	case s.driver != "":
-		return refuse("%s is a disk image (%s), but a CD drive needs an ISO file: create a VM from the image with `clusterctl vm create NAME --image %s`", name, s.kind, Quote(name))
+		return refuse("%s is a disk image (%s), but a CD drive needs an ISO file: "+
+			"create a VM from the image with `clusterctl vm create NAME --image %s`", name, s.kind, Quote(name))
 	}
 	return refuse("%s is compressed (%s), but a CD drive needs an ISO file: unpack it with `%s`", name, s.kind, Unpack(f, size, s.kind, name))
 }

@@ -81,7 +81,8 @@ func check(stateDir, dir string, expected []Record, configured string, mounts fu
 			"or run `rm %s` if it was replaced on purpose", dir, was.Source, was.MountPoint, shell.Quote(path))
 	case mount.Type == "autofs": // nothing can be written there
 		return Record{}, nil
-	case now.ID == "", mountedOver && now.ID == was.ID: // in the second case the marker was copied to the share, and the bare mount point still has it
+	// in the second case the marker was copied to the share, and the bare mount point still has it
+	case now.ID == "", mountedOver && now.ID == was.ID:
 		// A directory that is missing or read-only gets no marker, and is then known only by its file system.
 		if now.ID = rand.Text(); durable.Write(marker, []byte(now.ID+"\n"), 0o644) != nil && sameMount {
 			now.ID = cmp.Or(was.ID, now.ID)

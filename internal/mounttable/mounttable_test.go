@@ -56,7 +56,8 @@ func TestEveryEntryIsReadAndUnescaped(t *testing.T) {
 			for range r.IntN(8) {
 				names[i] += []string{" ", "\t", "\n", "#", `\`, "040", "-", "é"}[r.IntN(8)]
 			}
-			fmt.Fprintf(&table, "%d 1 8:%[1]d %[2]s %[2]s rw%s - xfs %[2]s rw\n", i, escape.Replace(names[i]), strings.Repeat(" shared:1", r.IntN(3)))
+			fmt.Fprintf(&table, "%d 1 8:%[1]d %[2]s %[2]s rw%s - xfs %[2]s rw\n",
+				i, escape.Replace(names[i]), strings.Repeat(" shared:1", r.IntN(3)))
 		}
 		mounts := readTable(t, table.String())
 		if len(mounts) != len(names) {

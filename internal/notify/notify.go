@@ -91,7 +91,8 @@ func (m Manager) report(ctx context.Context, log *zap.Logger, works func(context
 			err = m.send(daemon.SdNotifyWatchdog)
 		}
 		if err != nil && ctx.Err() == nil {
-			log.Error("health check failed; systemd will restart this daemon unless it recovers in time", zap.Duration("limit", limit), zap.Error(err))
+			log.Error("health check failed; systemd will restart this daemon unless it recovers in time", zap.Duration("limit", limit),
+				zap.Error(err))
 		}
 		select {
 		case <-ctx.Done():

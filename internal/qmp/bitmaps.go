@@ -68,12 +68,18 @@ func (m *Monitor) Transaction(ctx context.Context, actions ...Action) error {
 
 // AddBitmap returns the action that adds an empty bitmap to a node.
 func AddBitmap(node string, b Bitmap) Action {
-	return Action{"block-dirty-bitmap-add", map[string]any{"node": node, "name": b.Name, "granularity": b.Granularity, "disabled": !b.Recording}}
+	return Action{
+		"block-dirty-bitmap-add", map[string]any{"node": node, "name": b.Name, "granularity": b.Granularity, "disabled": !b.Recording},
+	}
 }
 
 // MergeBitmap returns the action that merges one bitmap into another.
 func MergeBitmap(node, name, fromNode, fromName string) Action {
-	return Action{"block-dirty-bitmap-merge", map[string]any{"node": node, "target": name, "bitmaps": []any{map[string]string{"node": fromNode, "name": fromName}}}}
+	return Action{
+		"block-dirty-bitmap-merge", map[string]any{
+			"node": node, "target": name, "bitmaps": []any{map[string]string{"node": fromNode, "name": fromName}},
+		},
+	}
 }
 
 // RemoveBitmap removes a bitmap that is not busy.

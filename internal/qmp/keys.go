@@ -33,7 +33,8 @@ func ParseKeys(text string) (keys []string, err error) {
 			key = word
 		}
 		if key == "" {
-			return nil, fmt.Errorf("%w: %q in %q. Keys are letters, digits, f1 to f12, and %s", ErrKey, word, text, strings.Join(slices.Sorted(maps.Keys(namedKeys)), ", "))
+			return nil, fmt.Errorf("%w: %q in %q. Keys are letters, digits, f1 to f12, and %s",
+				ErrKey, word, text, strings.Join(slices.Sorted(maps.Keys(namedKeys)), ", "))
 		}
 		keys = append(keys, key)
 	}

@@ -9,7 +9,8 @@ import (
 
 func TestParseKeys(t *testing.T) {
 	for text, want := range map[string]string{
-		"ctrl-alt-delete": "ctrl alt delete", "Ctrl+Alt+Del": "ctrl alt delete", "F12": "f12", "Control + Alt + F2": "ctrl alt f2", "7": "7", "enter": "ret", "WIN-R": "meta_l r",
+		"ctrl-alt-delete": "ctrl alt delete", "Ctrl+Alt+Del": "ctrl alt delete", "F12": "f12", "Control + Alt + F2": "ctrl alt f2", "7": "7",
+		"enter": "ret", "WIN-R": "meta_l r",
 	} {
 		if got, err := ParseKeys(text); err != nil || !slices.Equal(got, strings.Fields(want)) {
 			t.Errorf("ParseKeys(%q) = %v, %v, want %s", text, got, err, want)

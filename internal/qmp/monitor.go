@@ -90,7 +90,8 @@ func attach(ctx context.Context, conn *net.UnixConn, timeout time.Duration) (*Mo
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	first, err := dec.next()
 	if !stop() || err != nil {
-		return nil, fmt.Errorf("%w: no greeting; another client may hold this monitor, or QEMU hangs: %w", ErrTimeout, errors.Join(err, ctx.Err()))
+		return nil, fmt.Errorf("%w: no greeting; another client may hold this monitor, or QEMU hangs: %w",
+			ErrTimeout, errors.Join(err, ctx.Err()))
 	}
 	if first.Greeting == nil {
 		return nil, errors.New("qmp: the first message was not a greeting")

@@ -73,7 +73,8 @@ func TestRealQEMU(t *testing.T) {
 	if err := errors.Join(err, f.Close()); err != nil {
 		t.Error(err)
 	}
-	if sets, err := m.QueryDescriptorSets(t.Context()); err != nil || len(sets) != 1 || sets[0].ID != set || sets[0].Descriptors[0].Note != "a note" {
+	if sets, err := m.QueryDescriptorSets(t.Context()); err != nil || len(sets) != 1 || sets[0].ID != set ||
+		sets[0].Descriptors[0].Note != "a note" {
 		t.Errorf("sets %+v, %v", sets, err)
 	}
 	if err := m.RemoveDescriptorSet(t.Context(), set); err != nil {

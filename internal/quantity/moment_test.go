@@ -20,7 +20,8 @@ func TestMomentsAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		"2026-12-25": "in the future", "25:00": "write it as in 17:30", "2026-13-01": "write it as in 17:30", "2": "write 2s, 2m or 2h, or 17:30", "": "is not a time", "soon": `"soon" is not a time`,
+		"2026-12-25": "in the future", "25:00": "write it as in 17:30", "2026-13-01": "write it as in 17:30",
+		"2": "write 2s, 2m or 2h, or 17:30", "": "is not a time", "soon": `"soon" is not a time`,
 	} {
 		if at, err := Moment(text, now); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is %v, %v, want an error with %q", text, at, err, want)

@@ -46,7 +46,8 @@ func TestEntriesAreListedAsTheyWerePut(t *testing.T) {
 	got, err := b.List()
 	must(t, err)
 	same := func(x, y Entry) bool {
-		return x.ID == y.ID && x.Bytes == y.Bytes && x.Time.Equal(y.Time) && x.Machine == y.Machine && x.Disk == y.Disk && x.Checkpoint == y.Checkpoint
+		return x.ID == y.ID && x.Bytes == y.Bytes && x.Time.Equal(y.Time) && x.Machine == y.Machine && x.Disk == y.Disk &&
+			x.Checkpoint == y.Checkpoint
 	}
 	if !slices.EqualFunc(got, want, same) {
 		t.Errorf("listed %#v, want %#v", got, want)

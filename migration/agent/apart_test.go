@@ -56,7 +56,9 @@ func TestAgentApart(t *testing.T) {
 		return
 	}
 	hang := func() { _ = syscall.Kill(os.Getpid(), syscall.SIGSTOP) }
-	r := l.trying(phaseNamed(t, p.HangsAt), func(*agent.SourceConfig) {}, hang, func(s *agent.Source, _ *vm.Machine) agent.Result { return s.Run(t.Context()) })
+	r := l.trying(phaseNamed(t, p.HangsAt), func(*agent.SourceConfig) {}, hang, func(s *agent.Source, _ *vm.Machine) agent.Result {
+		return s.Run(t.Context())
+	})
 	fmt.Printf("%s%d %s\n", answer, r.Outcome, r.Reason)
 }
 

@@ -53,7 +53,8 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 		must(target.Restore(t.Context(), store.Reading{Machine: machine, ID: p.ID}, map[string]string{p.Disks[0].Name: raw}))
 		has, err := guest.Verify(raw)
 		if must(err); p.Disks[0].Method != want || p.Disks[1].Method != want || has.Last < least || len(has.Faults) > 0 {
-			t.Fatalf("restore point %d is %+v, want %s; it has the numbers up to %d, want %d; faults: %v", points, p.Disks, want, has.Last, least, has.Faults)
+			t.Fatalf("restore point %d is %+v, want %s; it has the numbers up to %d, want %d; faults: %v",
+				points, p.Disks, want, has.Last, least, has.Faults)
 		}
 	}
 	move := func() {
@@ -81,7 +82,8 @@ func TestBackupsStayIncrementalThroughMoves(t *testing.T) {
 	// As many bits as 16 large disks have.
 	q, err := m.Monitor(t.Context())
 	must(err)
-	must(q.Transaction(t.Context(), qmp.AddBitmap(fmt.Sprint("disk", l.settings.DiskNumber(1)), qmp.Bitmap{Name: qmp.OwnBitmap + "more", Granularity: 64 << 10, Recording: true})))
+	must(q.Transaction(t.Context(), qmp.AddBitmap(fmt.Sprint("disk", l.settings.DiskNumber(1)),
+		qmp.Bitmap{Name: qmp.OwnBitmap + "more", Granularity: 64 << 10, Recording: true})))
 	must(m.Close())
 	move()
 	backUp(protection.Bitmap)

@@ -21,7 +21,8 @@ type held struct {
 }
 
 func (h held) String() string {
-	return fmt.Sprintf("%d files, %d goroutines, %d KiB of heap, %d processes, in the run folders %v", h.files, h.goroutines, h.heap>>10, h.children, h.left)
+	return fmt.Sprintf("%d files, %d goroutines, %d KiB of heap, %d processes, in the run folders %v",
+		h.files, h.goroutines, h.heap>>10, h.children, h.left)
 }
 
 // slack is the tolerated growth, for connections that are closing and memory that is not collected yet.

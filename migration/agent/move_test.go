@@ -21,7 +21,8 @@ func TestThereAndBackTenTimes(t *testing.T) {
 	var worst time.Duration
 	for range 10 {
 		r := l.move(on, migration.Moved, nil)
-		t.Logf("total %v, pause %v (QEMU says %v), %d KiB in %d rounds, phases %v", r.Total, r.Pause, r.QEMUPause, r.Bytes>>10, r.Rounds, r.Phases)
+		t.Logf("total %v, pause %v (QEMU says %v), %d KiB in %d rounds, phases %v",
+			r.Total, r.Pause, r.QEMUPause, r.Bytes>>10, r.Rounds, r.Phases)
 		if r.Pause <= 0 || r.Bytes <= 0 || r.Rounds <= 0 {
 			t.Errorf("nothing was measured: %+v", r)
 		}

@@ -195,7 +195,11 @@ var breakages = []breakage{
 	{name: "cancelled", do: func(m *moving) { m.source.Cancel("the operator") }},
 	{name: "source QEMU hangs", do: (*moving).hangQEMU, often: []string{"copy"}},
 	{name: "source's agent hangs", sender: true, often: []string{"switch"}},
-	{name: "target's agent dies", do: func(m *moving) { m.peer.signal(syscall.SIGKILL) }, apart: true, killed: true, often: []string{"copy", "announce"}},
+	{
+		name: "target's agent dies", do: func(m *moving) {
+			m.peer.signal(syscall.SIGKILL)
+		}, apart: true, killed: true, often: []string{"copy", "announce"},
+	},
 	{name: "target's agent hangs", do: func(m *moving) { m.peer.signal(syscall.SIGSTOP) }, apart: true, often: []string{"announce"}},
 	{name: "target's disk full", do: (*moving).fill, fills: true, often: []string{"prepare", "copy"}},
 }

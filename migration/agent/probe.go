@@ -69,7 +69,8 @@ func probe(ctx context.Context, dial func(context.Context) (net.Conn, error), n 
 		return 0, 0, err
 	}
 	if answer.GetOpened() == nil {
-		return 0, 0, fmt.Errorf("the target's clusterd cannot measure the connection; install the version of this node there: %s", answer.GetFailed().GetReason())
+		return 0, 0, fmt.Errorf("the target's clusterd cannot measure the connection; install the version of this node there: %s",
+			answer.GetFailed().GetReason())
 	}
 	began := time.Now()
 	buf := make([]byte, relayBuffer)

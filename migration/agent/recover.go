@@ -56,7 +56,9 @@ func Recover(ctx context.Context, q QEMU, incoming bool, owner func(context.Cont
 
 // decide makes one recovery attempt. An unknown owner is not an error. An unresponsive process that does not
 // belong to this node is killed.
-func decide(ctx context.Context, w *watcher, q QEMU, incoming bool, owner func(context.Context) (migration.Owner, error)) (migration.Action, error) {
+func decide(
+	ctx context.Context, w *watcher, q QEMU, incoming bool, owner func(context.Context) (migration.Owner, error),
+) (migration.Action, error) {
 	who, err := owner(ctx)
 	if err != nil {
 		who = migration.OwnerUnknown

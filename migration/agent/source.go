@@ -231,7 +231,8 @@ func (s *Source) pauseFirst(ctx context.Context) bool {
 	}
 	kvm, err := mon.QueryKVM(ctx)
 	if err != nil || mon.Version().LosesChanges(kvm) {
-		s.log.Warn("the VM is paused while its memory is copied, because a QEMU before 9.0 loses changes without KVM; use KVM or a newer QEMU to avoid the pause",
+		s.log.Warn("the VM is paused while its memory is copied, because a QEMU before 9.0 loses changes without KVM; "+
+			"use KVM or a newer QEMU to avoid the pause",
 			zap.Stringer("qemu", mon.Version()), zap.Error(err))
 		return true
 	}

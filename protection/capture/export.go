@@ -113,7 +113,9 @@ func startServer(ctx context.Context, q *qmp.Monitor, disks []*disk) error {
 	if err := errors.Join(os.Remove(path), q.NameDescriptor(ctx, serverSocket, f)); err != nil {
 		return err
 	}
-	return q.Execute(ctx, "nbd-server-start", map[string]any{"addr": map[string]any{"type": "fd", "data": map[string]string{"str": serverSocket}}}, nil)
+	return q.Execute(ctx, "nbd-server-start", map[string]any{
+		"addr": map[string]any{"type": "fd", "data": map[string]string{"str": serverSocket}},
+	}, nil)
 }
 
 // export makes the disks readable. hangUp must follow, even after an error.

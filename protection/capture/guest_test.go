@@ -124,7 +124,8 @@ func TestRealGuest(t *testing.T) {
 		events.Cancel()
 		t.Logf("%s: paused for %v", p.ID, resumed.At.Sub(stopped.At))
 		dir := l.restore(p)
-		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")), newest(t, filepath.Join(dir, "sata.qcow2"))
+		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")),
+			newest(t, filepath.Join(dir, "sata.qcow2"))
 		if min(b, c) < least || a > most || a < max(b, c) || a > min(b, c)+1 {
 			t.Fatalf("%s has the numbers %d, %d and %d; its moment was between %d and %d", p.ID, a, b, c, least, most)
 		}
@@ -132,7 +133,8 @@ func TestRealGuest(t *testing.T) {
 			t.Fatalf("%s is %s (%s); the guest is frozen: %v", p.ID, p.Consistency, p.Warning, l.frozen())
 		}
 		if files := filepath.Join(dir, "files.raw"); !o.NoFreeze {
-			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") || !strings.Contains(has, "only in the cache") {
+			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") ||
+				!strings.Contains(has, "only in the cache") {
 				t.Fatalf("the file system of %s is not clean, or lacks its file:\n%s", p.ID, has)
 			}
 		}

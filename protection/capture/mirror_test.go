@@ -50,7 +50,8 @@ func TestBackupRunsBesideAStorageMove(t *testing.T) {
 		l.equal(l.backUp(then(l.source(), l.scribble), method), moment)
 	}
 	if got := fmt.Sprint(l.roots()); got != roots || !strings.Contains(got, "#block") || l.inside() != inside {
-		t.Fatalf("after the backups the devices write to %s, want the mirrors' filters %s; QEMU has\n%s, want\n%s", got, roots, l.inside(), inside)
+		t.Fatalf("after the backups the devices write to %s, want the mirrors' filters %s; QEMU has\n%s, want\n%s",
+			got, roots, l.inside(), inside)
 	}
 	l.scribble()
 	want := l.now()

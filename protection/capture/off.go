@@ -181,7 +181,9 @@ func (s *off) start(ctx context.Context) error {
 		"-chardev", "socket,id=qmp,fd=3,server=on,wait=off", "-mon", "chardev=qmp,mode=control")
 	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
 	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor}, said
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: unix.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: unix.SIGKILL,
+	}
 	started := make(chan error)
 	s.ended = make(chan struct{})
 	go func() {

@@ -26,7 +26,9 @@ func TestHolesBelowAnOverlayAreNotRead(t *testing.T) {
 		defer f.Close()
 		set, err := q.AddDescriptor(t.Context(), f, "overlay")
 		must(t, err)
-		base, file := fmt.Sprint("disk", l.settings.DiskNumber(0)), map[string]string{"driver": "file", "filename": fmt.Sprint("/dev/fdset/", set)}
+		base, file := fmt.Sprint("disk", l.settings.DiskNumber(0)), map[string]string{
+			"driver": "file", "filename": fmt.Sprint("/dev/fdset/", set),
+		}
 		must(t, q.BlockdevAdd(t.Context(), map[string]any{
 			"driver": "qcow2", "node-name": base + "-c1", "backing": nil, "discard": "unmap", "file": file,
 		}))

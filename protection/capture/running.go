@@ -114,7 +114,9 @@ func (s *running) take(ctx context.Context, base protection.Base) error {
 	}
 	for i, d := range s.disks {
 		if err == nil && !s.usesJobs {
-			err = q.BlockdevAdd(ctx, map[string]any{"driver": "snapshot-access", "node-name": d.node, "file": filterPrefix + s.tops[i].Name, "discard": "unmap"})
+			err = q.BlockdevAdd(ctx, map[string]any{
+				"driver": "snapshot-access", "node-name": d.node, "file": filterPrefix + s.tops[i].Name, "discard": "unmap",
+			})
 		}
 	}
 	if err != nil {
@@ -153,7 +155,9 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 			return fmt.Errorf("the guest does not have the disk %s", of.Name)
 		}
 		top := nodes[at]
-		d := &disk{name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), scratch: fmt.Sprint(scratchPrefix, i), check: s.explain}
+		d := &disk{
+			name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), scratch: fmt.Sprint(scratchPrefix, i), check: s.explain,
+		}
 		d.top = top.Name
 		if base.Sizes[d.name] == d.size && slices.ContainsFunc(top.Bitmaps, func(b qmp.Bitmap) bool { return b.Name == since && b.Sound() }) {
 			d.changesOn = top.Name
@@ -229,7 +233,8 @@ func (s *running) filter(ctx context.Context, q *qmp.Monitor, runs bool, since s
 	for i, d := range s.disks {
 		for _, b := range s.tops[i].Bitmaps {
 			if d.changesOn != "" && b.Name == since {
-				copies = append(copies, qmp.AddBitmap(d.changesOn, qmp.Bitmap{Name: changesBitmap, Granularity: b.Granularity}), qmp.MergeBitmap(d.changesOn, changesBitmap, d.changesOn, since))
+				copies = append(copies, qmp.AddBitmap(d.changesOn, qmp.Bitmap{Name: changesBitmap, Granularity: b.Granularity}),
+					qmp.MergeBitmap(d.changesOn, changesBitmap, d.changesOn, since))
 			}
 		}
 	}
@@ -315,5 +320,6 @@ func (s *running) Close(ctx context.Context, stored bool) error {
 	s.closed = true
 	cleanErr := Clean(ctx, s.machine)
 	own := bitmapName(s.o.Series, s.moment.Mark)
-	return errors.Join(cleanErr, forget(ctx, s.machine, func(name string) bool { return inSeries(name, s.o.Series) && (name == own) != stored }))
+	return errors.Join(cleanErr,
+		forget(ctx, s.machine, func(name string) bool { return inSeries(name, s.o.Series) && (name == own) != stored }))
 }

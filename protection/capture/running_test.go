@@ -151,7 +151,10 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 	set, err := q.AddDescriptor(t.Context(), f, "overlay")
 	must(t, err)
 	top := "disk" + fmt.Sprint(l.settings.DiskNumber(0)) + "-m1"
-	must(t, q.BlockdevAdd(t.Context(), map[string]any{"driver": "qcow2", "node-name": top + "-c1", "backing": nil, "file": map[string]string{"driver": "file", "filename": "/dev/fdset/" + fmt.Sprint(set)}}))
+	must(t, q.BlockdevAdd(t.Context(), map[string]any{
+		"driver": "qcow2", "node-name": top + "-c1", "backing": nil,
+		"file": map[string]string{"driver": "file", "filename": "/dev/fdset/" + fmt.Sprint(set)},
+	}))
 	must(t, q.Execute(t.Context(), "blockdev-snapshot", map[string]string{"node": top, "overlay": top + "-c1"}, nil))
 	l.scribble()
 	p, err := l.write(l.source())

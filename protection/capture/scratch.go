@@ -36,7 +36,8 @@ const (
 )
 
 // ErrNoSpace means that a snapshot was aborted to leave the volume's remaining space to the guest.
-var ErrNoSpace = errors.New("the VM's volume is almost full, and a backup needs space there for the blocks that the guest overwrites meanwhile")
+var ErrNoSpace = errors.New("the VM's volume is almost full, and a backup needs space there for the blocks that the guest " +
+	"overwrites meanwhile")
 
 func scratchPath(folder string, i int) string {
 	return filepath.Join(folder, fmt.Sprint(scratchFile, i))

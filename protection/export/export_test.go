@@ -55,7 +55,10 @@ func images() (all []protection.Image, content []byte) {
 		}
 	}
 	return []protection.Image{
-		{Name: "disk0", Disk: "диск.raw", Size: int64(len(content)), Content: bytes.NewReader(content), Data: data, Changed: map[string][]protection.Extent{"p1": {{Offset: 2 * block, Length: 3 * block}}}},
+		{
+			Name: "disk0", Disk: "диск.raw", Size: int64(len(content)), Content: bytes.NewReader(content), Data: data,
+			Changed: map[string][]protection.Extent{"p1": {{Offset: 2 * block, Length: 3 * block}}},
+		},
 		{Name: "disk1", Size: block, Content: damaged{}, Data: []protection.Extent{{Length: block}}},
 	}, content
 }
@@ -94,11 +97,13 @@ func TestNBD(t *testing.T) {
 			t.Errorf("%s: %v, want %s", context, got, want)
 		}
 	}
-	if list := run(t, "qemu-nbd", "--list", "-k", socket); !strings.Contains(list, "диск.raw") || !strings.Contains(list, "qemu:dirty-bitmap:p1") || !strings.Contains(list, "readonly") {
+	if list := run(t, "qemu-nbd", "--list", "-k", socket); !strings.Contains(list, "диск.raw") ||
+		!strings.Contains(list, "qemu:dirty-bitmap:p1") || !strings.Contains(list, "readonly") {
 		t.Errorf("the list is:\n%s", list)
 	}
 	for name, want := range map[string]string{"disk1": "Input/output error", "disk2": "not available"} {
-		if out, err := exec.Command("qemu-img", "convert", "-f", "raw", url(name), raw).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+		if out, err := exec.Command("qemu-img", "convert", "-f", "raw", url(name), raw).CombinedOutput(); err == nil ||
+			!strings.Contains(string(out), want) {
 			t.Errorf("converting %s = %v: %s, want a failure with %q", name, err, out, want)
 		}
 	}
@@ -155,7 +160,8 @@ func TestFolder(t *testing.T) {
 		t.Errorf("its data is at %s", parts)
 	}
 	must(t, store.Overlay(overlay, disk, all[0].Size))
-	run(t, "qemu-io", "-t", "none", "-c", "write -P 9 65536 4k", "-c", "read -P 9 65536 4k", "-c", fmt.Sprintf("read -P %d 70000 1", 70000%251), overlay)
+	run(t, "qemu-io", "-t", "none", "-c", "write -P 9 65536 4k", "-c", "read -P 9 65536 4k",
+		"-c", fmt.Sprintf("read -P %d 70000 1", 70000%251), overlay)
 }
 
 func TestSingleFileIsTakenOut(t *testing.T) {
@@ -165,7 +171,9 @@ func TestSingleFileIsTakenOut(t *testing.T) {
 	content, err := os.ReadFile(image)
 	must(t, err)
 	size := int64(len(content))
-	folder := mount(t, []protection.Image{{Name: "disk0", Size: size, Content: bytes.NewReader(content), Data: []protection.Extent{{Length: size}}}})
+	folder := mount(t, []protection.Image{
+		{Name: "disk0", Size: size, Content: bytes.NewReader(content), Data: []protection.Extent{{Length: size}}},
+	})
 	if out, err := exec.Command("mount", "-o", "ro,loop,noload", filepath.Join(folder, "disk0.raw"), inside).CombinedOutput(); err != nil {
 		if _, noLoop := os.Stat("/dev/loop-control"); noLoop != nil {
 			t.Skip("there are no loop devices")

@@ -210,7 +210,8 @@ func (c *client) optionOfExport(option uint32, data []byte) uint32 {
 	}
 	const infoExport, infoBlockSize = 0, 3
 	c.reply(option, repInfo, be.AppendUint16(be.AppendUint64(be.AppendUint16(nil, infoExport), uint64(image.Size)), exportFlags))
-	c.reply(option, repInfo, be.AppendUint32(be.AppendUint32(be.AppendUint32(be.AppendUint16(nil, infoBlockSize), 1), protection.BlockSize), maxRead))
+	c.reply(option, repInfo,
+		be.AppendUint32(be.AppendUint32(be.AppendUint32(be.AppendUint16(nil, infoBlockSize), 1), protection.BlockSize), maxRead))
 	if option == optGo {
 		c.image = image
 	}
@@ -234,7 +235,8 @@ func (c *client) chooseContexts(option uint32, image *protection.Image, data []b
 		all = append(all, bitmapPrefix+since)
 	}
 	all = slices.DeleteFunc(all, func(name string) bool {
-		listed := len(queries) == 0 || slices.ContainsFunc(queries, func(q string) bool { return strings.HasSuffix(q, ":") && strings.HasPrefix(name, q) })
+		listed := len(queries) == 0 ||
+			slices.ContainsFunc(queries, func(q string) bool { return strings.HasSuffix(q, ":") && strings.HasPrefix(name, q) })
 		return !slices.Contains(queries, name) && (option == optSetContext || !listed)
 	})
 	for i, name := range all {

@@ -73,14 +73,16 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 		return err
 	}
 	at := address.FindStringSubmatch(strings.TrimSpace(r.URL))
-	args = append(args, "--config", os.DevNull, "--quiet", "--contimeout", "30s", "--timeout", "2m", "--retries", "1", "--low-level-retries", "3")
+	args = append(args, "--config", os.DevNull, "--quiet", "--contimeout", "30s", "--timeout", "2m", "--retries", "1",
+		"--low-level-retries", "3")
 	if r.Rate > 0 {
 		args = append(args, "--bwlimit", fmt.Sprint(r.Rate, "B"))
 	}
 	cmd := exec.CommandContext(ctx, "rclone", append(args, ":s3:"+at[1]+path.Join("/", at[2], name))...)
 	provider := map[bool]string{true: "AWS", false: "Other"}[r.Endpoint == ""]
 	cmd.Env = []string{
-		"RCLONE_S3_PROVIDER=" + provider, "RCLONE_S3_ENDPOINT=" + strings.TrimSpace(r.Endpoint), "RCLONE_S3_REGION=" + cmp.Or(r.Region, "us-east-1"),
+		"RCLONE_S3_PROVIDER=" + provider, "RCLONE_S3_ENDPOINT=" + strings.TrimSpace(r.Endpoint),
+		"RCLONE_S3_REGION=" + cmp.Or(r.Region, "us-east-1"),
 		"RCLONE_S3_ACCESS_KEY_ID=" + strings.TrimSpace(r.AccessKey), "RCLONE_S3_SECRET_ACCESS_KEY=" + strings.TrimSpace(r.SecretKey),
 		"RCLONE_S3_NO_CHECK_BUCKET=true", "HOME=/nonexistent",
 	}
@@ -106,7 +108,8 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 // Indexes returns the subdirectories of folder that contain an index.json.
 func (r Remote) Indexes(ctx context.Context, folder string) (names []string, err error) {
 	var out bytes.Buffer
-	if err := r.run(ctx, folder, nil, &out, "lsjson", "--recursive", "--files-only", "--no-modtime", "--no-mimetype", "--include", "/*/index.json"); err != nil {
+	if err := r.run(ctx, folder, nil, &out, "lsjson", "--recursive", "--files-only", "--no-modtime", "--no-mimetype", "--include",
+		"/*/index.json"); err != nil {
 		return nil, err
 	}
 	var files []struct{ Path string }

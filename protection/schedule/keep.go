@@ -38,7 +38,11 @@ func (k *Keep) rules() []rule {
 			y, w := t.ISOWeek() // weeks start on Monday
 			return [3]int{y, w}
 		}},
-		{&k.Months, "m mo mon month months monthly м мес месяц месяца месяцев", func(t time.Time) [3]int { return [3]int{t.Year(), int(t.Month())} }},
+		{
+			&k.Months, "m mo mon month months monthly м мес месяц месяца месяцев", func(t time.Time) [3]int {
+				return [3]int{t.Year(), int(t.Month())}
+			},
+		},
 		{&k.Years, "y yr year years yearly г год года лет", func(t time.Time) [3]int { return [3]int{t.Year()} }},
 	}
 }
@@ -82,7 +86,8 @@ func ParseKeep(text string) (Keep, error) {
 		})
 		// A number without a unit before another number may be a fraction, or have lost its unit.
 		if i < 0 || m[2] == "" && m[0] == m[1]+" " {
-			return Keep{}, fmt.Errorf("%q is not a retention policy: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, m for months and y for years", text)
+			return Keep{}, fmt.Errorf("%q is not a retention policy: write it as in 7d,4w,12m, with h for hours, d for days, w for weeks, "+
+				"m for months and y for years", text)
 		}
 		n, err := strconv.Atoi(m[1])
 		switch {

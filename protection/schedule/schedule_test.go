@@ -61,7 +61,8 @@ func TestValuesAsPeopleTypeThem(t *testing.T) {
 		{"keep", strings.Repeat("7", 1<<20), "!too long"},
 	} {
 		got, err := read[c[0]](c[1])
-		if part, refused := strings.CutPrefix(c[2], "!"); refused && (err == nil || !strings.Contains(err.Error(), part)) || !refused && (err != nil || got != c[2]) {
+		if part, refused := strings.CutPrefix(c[2], "!"); refused && (err == nil || !strings.Contains(err.Error(), part)) ||
+			!refused && (err != nil || got != c[2]) {
 			t.Errorf("--%s %.40q: %q, %v; want %s", c[0], c[1], got, err, c[2])
 		}
 	}
@@ -150,7 +151,8 @@ func TestSlotsFollowEachOther(t *testing.T) {
 				t.Fatalf("seed %d: %v was not dealt with: %v for %v", seed, s, v, got)
 			}
 			_, _, next := p.Around(within)
-			if next.From.Before(s.Until) || next.From.Sub(s.From) > max(p.Every, day)+time.Hour || p.Every >= day && next.From.Sub(s.From) < p.Every-2*time.Hour {
+			if next.From.Before(s.Until) || next.From.Sub(s.From) > max(p.Every, day)+time.Hour ||
+				p.Every >= day && next.From.Sub(s.From) < p.Every-2*time.Hour {
 				t.Fatalf("seed %d: %+v: after %v comes %v", seed, p, s, next)
 			}
 			done, s = s.From, next

@@ -33,7 +33,8 @@ const usualPort = "2049"
 // Parse parses nfs://SERVER[:PORT]/PATH. It also accepts the fstab-like nfs://SERVER:/PATH.
 func Parse(text string) (Share, error) {
 	u, err := url.Parse(strings.TrimSpace(text))
-	if err != nil || u.Scheme != "nfs" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?#") || strings.ContainsRune(u.Path, 0) {
+	if err != nil || u.Scheme != "nfs" || u.Hostname() == "" || u.User != nil || strings.ContainsAny(text, "?#") ||
+		strings.ContainsRune(u.Path, 0) {
 		return Share{}, fmt.Errorf("%q is not the address of a share: write it as nfs://SERVER/PATH, with %%25 for a percent sign", text)
 	}
 	return Share{strings.ToLower(u.Hostname()), cmp.Or(u.Port(), usualPort), path.Clean("/" + u.Path)}, nil
@@ -115,7 +116,8 @@ func (s Share) mount(folder string, server, own net.IP) error {
 	var err error
 	for _, version := range []string{"4.2", "4.1", "4.0"} {
 		options := fmt.Sprintf("vers=%s,hard,proto=%s,port=%s,addr=%s,clientaddr=%s", version, protocol, s.Port, server, own) // nfs(5)
-		if err = unix.Mount(s.source(), folder, "nfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, options); !errors.Is(err, unix.EPROTONOSUPPORT) {
+		if err = unix.Mount(s.source(), folder, "nfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, options); !errors.Is(err,
+			unix.EPROTONOSUPPORT) {
 			break
 		}
 	}

@@ -20,7 +20,9 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 			t.Errorf("%q: %#v, and again %#v: %v", text, got, again, err)
 		}
 	}
-	for _, text := range []string{"", "nas:/srv", "nfs:///srv", "smb://nas/srv", "nfs://nas/srv?soft", "nfs://me@nas/srv", "nfs://nas:port/srv"} {
+	for _, text := range []string{
+		"", "nas:/srv", "nfs:///srv", "smb://nas/srv", "nfs://nas/srv?soft", "nfs://me@nas/srv", "nfs://nas:port/srv",
+	} {
 		if _, err := share.Parse(text); err == nil || !strings.Contains(err.Error(), "nfs://SERVER/PATH") {
 			t.Errorf("Parse(%q) = %v, want an error that shows the syntax", text, err)
 		}

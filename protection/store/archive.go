@@ -110,7 +110,8 @@ func (d dir) needed(j *job, p protection.Point) (all []protection.Point, err err
 	defer c.Close()
 	for _, disk := range p.Disks {
 		if disk.Increments >= maxChain {
-			return nil, fmt.Errorf("%s is increment %d of its disk %s, and an archive can restore only %d: make full backups more often", p.ID, disk.Increments, disk.Name, maxChain-1)
+			return nil, fmt.Errorf("%s is increment %d of its disk %s, and an archive can restore only %d: make full backups more often",
+				p.ID, disk.Increments, disk.Name, maxChain-1)
 		}
 		links, err := c.links(p, disk)
 		if err != nil {

@@ -75,7 +75,8 @@ func (c *chains) links(p protection.Point, disk protection.PointDisk) ([]link, e
 		}
 		var has bool
 		if at, has = parent.Disk(disk.Name); !has || at.File != disk.File || parent.Key != p.Key {
-			return nil, fmt.Errorf("%w: %s needs the disk %q of the restore point %s, which has no such disk", ErrDamaged, p.ID, disk.Name, parent.ID)
+			return nil, fmt.Errorf("%w: %s needs the disk %q of the restore point %s, which has no such disk",
+				ErrDamaged, p.ID, disk.Name, parent.ID)
 		}
 		if all = append(all, link{parent, at}); len(all) > maxChain {
 			return nil, damaged(p.ID, errLongChain)

@@ -53,7 +53,9 @@ func TestDamagedIndexConcernsOnlyThePointsThatNeedIt(t *testing.T) {
 func TestForeignDirectoriesAreIgnored(t *testing.T) {
 	g := newTarget(t)
 	g.chain()
-	foreign := []string{g.path("notes", "index.json"), g.path("20200101-000000", "readme"), filepath.Join(g.dir, "photos", "2020", "index.json")}
+	foreign := []string{
+		g.path("notes", "index.json"), g.path("20200101-000000", "readme"), filepath.Join(g.dir, "photos", "2020", "index.json"),
+	}
 	for _, file := range foreign {
 		must(t, os.MkdirAll(filepath.Dir(file), 0o700))
 		must(t, os.WriteFile(file, []byte("[]"), 0o600))

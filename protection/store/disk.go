@@ -74,7 +74,8 @@ func (d *disk) readBlock(m *blockMap, block int64, b []byte) (zero bool, err err
 		got = sumOf(d.key, b)
 	}
 	if got != m.sums.of(block) {
-		return false, fmt.Errorf("%w: %s: the block at byte %d of the disk %s does not match its checksum (in %s)", ErrDamaged, d.point, block*blockSize, d.Name, l.name)
+		return false, fmt.Errorf("%w: %s: the block at byte %d of the disk %s does not match its checksum (in %s)",
+			ErrDamaged, d.point, block*blockSize, d.Name, l.name)
 	}
 	return got == zeroSum, nil
 }

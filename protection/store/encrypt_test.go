@@ -86,7 +86,8 @@ func TestEncryptedChainsEndAndFreeTheirSpace(t *testing.T) {
 
 func TestPrivateKeyIsRefusedAndNotShown(t *testing.T) {
 	key, _ := age.GenerateX25519Identity()
-	if err := store.CheckRecipients([]string{key.String()}); err == nil || strings.Contains(strings.ToUpper(err.Error()), key.String()[20:30]) {
+	if err := store.CheckRecipients([]string{key.String()}); err == nil ||
+		strings.Contains(strings.ToUpper(err.Error()), key.String()[20:30]) {
 		t.Errorf("CheckRecipients with a private key = %v, want an error that does not show the key", err)
 	}
 	if err := store.CheckRecipients([]string{"age1wrong"}); err == nil || !strings.Contains(err.Error(), "age1wrong") {

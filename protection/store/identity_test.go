@@ -71,7 +71,8 @@ func TestPointsFollowTheUUID(t *testing.T) {
 	g.backUpAs(store.Identity{UUID: "one", Name: "older"}, "3", "db", true)
 	g.backUpAs(store.Identity{UUID: "two", Name: "db"}, "4", "db~two", true)
 	g.wantOwners("db@2=two", "db@4=two", "older@1=one", "older@3=one")
-	if _, err := g.Write(t.Context(), store.Request{Machine: "db", UUID: "one", ID: "5"}, g.sourceOf("two", "5")); !errors.Is(err, store.ErrOtherMachine) {
+	if _, err := g.Write(t.Context(), store.Request{Machine: "db", UUID: "one", ID: "5"}, g.sourceOf("two", "5")); !errors.Is(err,
+		store.ErrOtherMachine) {
 		t.Errorf("a snapshot of another VM: got %v, want ErrOtherMachine", err)
 	}
 }

@@ -67,7 +67,8 @@ func parseIndex(text []byte) (p protection.Point, err error) {
 		return p, fmt.Errorf("it has format %d instead of %d", p.Format, format)
 	}
 	for _, disk := range p.Disks {
-		if !diskFile.MatchString(disk.File) || disk.Size <= 0 || disk.Size > protection.MaxDiskSize || disk.Parent != "" && protection.CheckID(disk.Parent) != nil {
+		if !diskFile.MatchString(disk.File) || disk.Size <= 0 || disk.Size > protection.MaxDiskSize ||
+			disk.Parent != "" && protection.CheckID(disk.Parent) != nil {
 			return p, fmt.Errorf("its disk %q has an impossible file, size or parent", disk.Name)
 		}
 	}

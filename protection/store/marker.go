@@ -85,7 +85,8 @@ func (d dir) readMarker() (m marker, err error) {
 		return m, err
 	}
 	if err := json.Unmarshal(text, &m); err != nil || m.Format != format {
-		return marker{}, fmt.Errorf("%s/%s does not name format %d: it is damaged, or a later version of Quorate wrote it", d.Name(), markerFile, format)
+		return marker{}, fmt.Errorf("%s/%s does not name format %d: it is damaged, or a later version of Quorate wrote it",
+			d.Name(), markerFile, format)
 	}
 	return m, nil
 }

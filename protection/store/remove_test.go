@@ -186,10 +186,12 @@ func TestHeldPointIsNeitherRemovedNorChanged(t *testing.T) {
 	r.HoldUntil = time.Now().Add(time.Hour)
 	_, err := g.Write(t.Context(), r, g.source("b"))
 	must(t, err)
-	if err := store.New(store.Options{Dir: g.dir, AppendOnly: true}).Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) || len(g.ids()) != 2 {
+	if err := store.New(store.Options{Dir: g.dir, AppendOnly: true}).Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) ||
+		len(g.ids()) != 2 {
 		t.Errorf("append-only: %v", err)
 	}
-	if err := g.Remove(t.Context(), name, "a", "b"); !errors.Is(err, store.ErrHeld) || !slices.Equal(g.ids(), []string{"b"}) || len(g.folders()) != 2 {
+	if err := g.Remove(t.Context(), name, "a", "b"); !errors.Is(err, store.ErrHeld) || !slices.Equal(g.ids(), []string{"b"}) ||
+		len(g.folders()) != 2 {
 		t.Errorf("%v, and the target has %v", err, g.folders())
 	}
 	g.allRestore()

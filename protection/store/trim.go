@@ -26,7 +26,8 @@ func (d dir) trim(j *job, all []entry, p entry, noHoles bool) error {
 	for _, disk := range p.Disks {
 		err := d.trimDisk(j, all, link{p.Point, disk}, noHoles)
 		// The image is missing if it was already merged. In the other cases a later removal retries.
-		if err != nil && !slices.ContainsFunc([]error{fs.ErrNotExist, fs.ErrPermission, ErrInUse, ErrDamaged}, func(is error) bool { return errors.Is(err, is) }) {
+		if err != nil && !slices.ContainsFunc([]error{fs.ErrNotExist, fs.ErrPermission, ErrInUse, ErrDamaged},
+			func(is error) bool { return errors.Is(err, is) }) {
 			return err
 		}
 	}

@@ -62,7 +62,9 @@ func (d *draft) plan(disks []protection.Disk) (plans []diskPlan, err error) {
 
 func (d *draft) planDisk(disk protection.Disk) (diskPlan, error) {
 	before, _ := d.parent.Disk(disk.Name())
-	p := diskPlan{from: disk, PointDisk: protection.PointDisk{Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full}}
+	p := diskPlan{
+		from: disk, PointDisk: protection.PointDisk{Name: disk.Name(), Size: disk.Size(), File: before.File, Method: protection.Full},
+	}
 	// A disk never shrinks within a chain, so that no merge brings back truncated data.
 	if known := d.known[p.Name]; known != nil && p.Size >= before.Size {
 		p.Parent, p.Method, p.known, p.Increments = d.parent.ID, protection.Compare, known, before.Increments+1

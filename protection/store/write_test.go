@@ -170,7 +170,8 @@ func TestFullTargetKeepsItsPointsAndCanBeEmptied(t *testing.T) {
 	for n := range int64(64) {
 		g.write(0, 200+n)
 	}
-	if _, err := g.Write(t.Context(), g.request("two"), g.source("two")); !errors.Is(err, unix.ENOSPC) || !slices.Equal(g.folders(), []string{"one"}) {
+	if _, err := g.Write(t.Context(), g.request("two"), g.source("two")); !errors.Is(err, unix.ENOSPC) ||
+		!slices.Equal(g.folders(), []string{"one"}) {
 		t.Fatalf("%v, and the target has %v", err, g.folders())
 	}
 	g.allRestore()
@@ -222,7 +223,9 @@ func TestWriteUnderALowLimitIsCancelled(t *testing.T) {
 
 func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	g := newTarget(t)
-	for _, r := range []store.Request{{Machine: "..", ID: "a"}, {Machine: "a/b", ID: "a"}, {ID: "a"}, {Machine: "a", ID: "../a"}, {Machine: "a", ID: "12:00"}, {Machine: "a"}} {
+	for _, r := range []store.Request{
+		{Machine: "..", ID: "a"}, {Machine: "a/b", ID: "a"}, {ID: "a"}, {Machine: "a", ID: "../a"}, {Machine: "a", ID: "12:00"}, {Machine: "a"},
+	} {
 		if _, err := g.Write(t.Context(), r, g.source("a")); err == nil || !strings.Contains(err.Error(), "cannot name") {
 			t.Errorf("Write(%+v) = %v, want an invalid name error", r, err)
 		}
@@ -312,7 +315,8 @@ func TestOpenReportsChangedBlocks(t *testing.T) {
 	must(t, err)
 	defer o.Close()
 	image := o.Images[0]
-	if got, want := fmt.Sprint(image.Changed), "map[one:[{131072 131072} {6553600 65536} {32768000 65536}] two:[{6553600 65536}]]"; got != want {
+	if got, want := fmt.Sprint(image.Changed), "map[one:[{131072 131072} {6553600 65536} {32768000 65536}] two:[{6553600 "+
+		"65536}]]"; got != want {
 		t.Errorf("changed: %s, want %s", got, want)
 	}
 	must(t, g.Remove(t.Context(), name, "one", "two"))

@@ -50,7 +50,8 @@ func (m mountPoint) shares() error {
 	case m.Type == "nfs4", m.Type == "nfs" && strings.HasPrefix(m.Options["vers"], "4"):
 		return m.checkNFSOptions(refuse)
 	case m.Type == "nfs":
-		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed node; mount it with vers=4.1 or later", m.Options["vers"])
+		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed node; mount it with vers=4.1 or later",
+			m.Options["vers"])
 	case m.Type == "gfs2" && m.Options["lockproto"] == "lock_nolock":
 		return refuse("it is mounted with lock_nolock, which is for a single node")
 	case m.Type == "ocfs2" && (m.Has("localflocks") || m.Options["heartbeat"] == "none"):

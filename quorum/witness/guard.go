@@ -48,7 +48,8 @@ func lostLocksStayLost(dir string, refusal error) error {
 		return fmt.Errorf("%s: cannot find out whether its NFS client restores lost locks: %w", dir, err)
 	}
 	if on := strings.TrimSpace(string(knob)); on != "N" && on != "0" {
-		return fmt.Errorf("%s: %w: its NFS client restores locks that the server has broken (nfs.recover_lost_locks=%s): set this to 0", dir, refusal, on)
+		return fmt.Errorf("%s: %w: its NFS client restores locks that the server has broken (nfs.recover_lost_locks=%s): set this to 0",
+			dir, refusal, on)
 	}
 	return nil
 }
@@ -75,9 +76,11 @@ func (m mountPoint) guards() error {
 	case m.Type == "nfs4", m.Type == "nfs" && strings.HasPrefix(m.Options["vers"], "4"):
 		return m.checkNFSOptions(refuse)
 	case m.Type == "nfs":
-		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed host and accepts its late writes; mount it with vers=4.1 or later", m.Options["vers"])
+		return refuse("NFS version %s has no leases: its server permanently keeps the lock of a failed host and accepts its late writes; "+
+			"mount it with vers=4.1 or later", m.Options["vers"])
 	case m.Type == "fuse.quorate":
-		return refuse("a cluster shared volume needs the quorum for which the witness is needed; use an NFSv4 export of a server outside the cluster")
+		return refuse("a cluster shared volume needs the quorum for which the witness is needed; " +
+			"use an NFSv4 export of a server outside the cluster")
 	case strings.HasPrefix(m.Type, "fuse"):
 		return refuse("%s runs in user space and does not guarantee what happens to the locks of a failed host; use NFSv4", m.Type)
 	case m.Type == "cifs" || m.Type == "smb3":

@@ -314,7 +314,9 @@ func take(ctx context.Context, place Place, opt Options, seen quorum.Beat, d quo
 		return nil, err
 	}
 	if old { // from now on, no node of an earlier incarnation takes the witness back
-		if err := retryOnAttention(func() error { return held.WriteHead(ctx, encodeLabel(opt.ClusterID, opt.Incarnation), labelOffset) }); err != nil {
+		if err := retryOnAttention(func() error {
+			return held.WriteHead(ctx, encodeLabel(opt.ClusterID, opt.Incarnation), labelOffset)
+		}); err != nil {
 			return nil, fmt.Errorf("write a new label: %w", err)
 		}
 	}

@@ -58,7 +58,8 @@ var errCable = errors.New("cable cut")
 func (r *rig) node(id uint64) *Host {
 	name := string(rune('a' + id))
 	return StartHost(Options{
-		ClusterID: cluster, Incarnation: r.incarnation, Voter: r.voter, Node: id, Every: 200 * time.Millisecond, Timing: timing, Log: zap.NewNop(),
+		ClusterID: cluster, Incarnation: r.incarnation, Voter: r.voter, Node: id, Every: 200 * time.Millisecond, Timing: timing,
+		Log: zap.NewNop(),
 		Open: func(context.Context) (Place, error) {
 			return OnLUN(disk.NewFaulty(r.mem.Nexus(name), func(disk.Op) error {
 				if r.broken[id].Load() {
@@ -277,7 +278,8 @@ func TestHangingHostWakes(t *testing.T) {
 		t.Fatal(err)
 	}
 	for off := int64(0); off < int64(len(before)); off += 64 << 10 {
-		if err := retryOnAttention(func() error { return hung.log.Device.WriteAt(ctx, make([]byte, blockSize), off) }); !errors.Is(err, disk.ErrConflict) {
+		if err := retryOnAttention(func() error { return hung.log.Device.WriteAt(ctx, make([]byte, blockSize), off) }); !errors.Is(err,
+			disk.ErrConflict) {
 			t.Fatalf("a write at %d: %v", off, err)
 		}
 	}
@@ -299,7 +301,8 @@ func TestHangingHostWakes(t *testing.T) {
 func TestHostThatWroteSinceWasNotSilent(t *testing.T) {
 	ctx := context.Background()
 	r := newRig(t)
-	first, err := take(ctx, OnLUN(r.mem.Nexus("one"), cluster), Options{ClusterID: cluster, Node: 1, Clock: realClock{}}, quorum.Beat{}, quorum.Decision{})
+	first, err := take(ctx, OnLUN(r.mem.Nexus("one"), cluster), Options{ClusterID: cluster, Node: 1, Clock: realClock{}}, quorum.Beat{},
+		quorum.Decision{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -307,7 +310,8 @@ func TestHostThatWroteSinceWasNotSilent(t *testing.T) {
 	if err := first.confirm(ctx, time.Second); err != nil {
 		t.Fatal(err)
 	}
-	second, err := take(ctx, OnLUN(r.mem.Nexus("two"), cluster), Options{ClusterID: cluster, Node: 2, Clock: realClock{}}, seen, quorum.Decision{Challenged: true})
+	second, err := take(ctx, OnLUN(r.mem.Nexus("two"), cluster), Options{ClusterID: cluster, Node: 2, Clock: realClock{}}, seen,
+		quorum.Decision{Challenged: true})
 	if err != nil {
 		t.Fatal(err)
 	}

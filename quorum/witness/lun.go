@@ -78,7 +78,8 @@ func (p lunPlace) Take(ctx context.Context, next quorum.Beat) (Held, error) {
 	}
 	for _, k := range r.Keys {
 		if k != key { // of earlier hosts; harmless, but they would accumulate
-			if err := out(disk.ReserveOut{Action: disk.Preempt, Key: key, ServiceKey: k, Type: disk.WriteExclusive}); err != nil && !errors.Is(err, disk.ErrConflict) {
+			if err := out(disk.ReserveOut{Action: disk.Preempt, Key: key, ServiceKey: k, Type: disk.WriteExclusive}); err != nil &&
+				!errors.Is(err, disk.ErrConflict) {
 				return nil, fmt.Errorf("remove the old key %v: %w", k, err)
 			}
 		}

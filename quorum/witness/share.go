@@ -100,7 +100,8 @@ func (s *Share) Probe(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
-	return errors.Join(fmt.Errorf("%s: %w: this node got the lock that another node holds, so its locks do not work between nodes (for an NFS server, nodes with the same host name are one client)", s.folder, ErrUnguarded), held.Release(ctx))
+	return errors.Join(fmt.Errorf("%s: %w: this node got the lock that another node holds, so its locks do not work between nodes (for an "+
+		"NFS server, nodes with the same host name are one client)", s.folder, ErrUnguarded), held.Release(ctx))
 }
 
 // Open opens the share for one session.
@@ -137,7 +138,8 @@ func (p *sharePlace) Take(ctx context.Context, _ quorum.Beat) (Held, error) {
 	}
 	err := p.head.Lock(ctx)
 	if errors.Is(err, disk.ErrConflict) {
-		return nil, fmt.Errorf("%w: its host has the lock on %s, and the file server has not broken it yet: that happens when the host has not answered for its lease time", err, p.s.folder)
+		return nil, fmt.Errorf("%w: its host has the lock on %s, and the file server has not broken it yet: "+
+			"that happens when the host has not answered for its lease time", err, p.s.folder)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("lock %s: %w", p.s.head(), err)

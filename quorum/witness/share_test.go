@@ -130,7 +130,9 @@ func (n *clientNode) Open(ctx context.Context, flags uint32) (fs.FileHandle, uin
 	return n.handle(n.LoopbackNode.Open(ctx, flags&^syscall.O_DIRECT))
 }
 
-func (n *clientNode) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
+func (n *clientNode) Create(
+	ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut,
+) (*fs.Inode, fs.FileHandle, uint32, syscall.Errno) {
 	n.c.reach()
 	inode, fh, more, errno := n.LoopbackNode.Create(ctx, name, flags&^syscall.O_DIRECT, mode, out)
 	h, more, errno := n.handle(fh, more, errno)

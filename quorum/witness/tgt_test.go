@@ -18,7 +18,8 @@ const iqn = "iqn.2026-11.test.quorate:witness"
 func login(t *testing.T, portal, node string) disk.LUN {
 	t.Helper()
 	l, err := iscsi.Open(t.Context(), iscsi.Options{
-		URL: "iscsi://" + portal + "/" + iqn + "/1", InitiatorName: "iqn.2026-11.test.quorate:" + node, Purpose: "witness", Timeout: 3 * time.Second,
+		URL: "iscsi://" + portal + "/" + iqn + "/1", InitiatorName: "iqn.2026-11.test.quorate:" + node, Purpose: "witness",
+		Timeout: 3 * time.Second,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +31,9 @@ func login(t *testing.T, portal, node string) disk.LUN {
 // TestWokenHostOnTgt checks on a real target that a host that resumes after a hang cannot write any block,
 // although its session is valid.
 func TestWokenHostOnTgt(t *testing.T) {
-	_, portal := tgttest.Start(t, tgt.Options{IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "Q", Size: 128 << 20, ID: "51000001", Serial: "A0001"}}})
+	_, portal := tgttest.Start(t, tgt.Options{
+		IQN: iqn, LUNs: []tgt.LUN{{Number: 1, Name: "Q", Size: 128 << 20, ID: "51000001", Serial: "A0001"}},
+	})
 	ctx := t.Context()
 	one, two := login(t, portal, "s1"), login(t, portal, "s2")
 	if err := Format(ctx, one, cluster, 0, false); err != nil {
@@ -40,7 +43,8 @@ func TestWokenHostOnTgt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	now, err := take(ctx, OnLUN(two, cluster), Options{ClusterID: cluster, Node: 2, Clock: realClock{}}, woken.beat, quorum.Decision{Challenged: true})
+	now, err := take(ctx, OnLUN(two, cluster), Options{ClusterID: cluster, Node: 2, Clock: realClock{}}, woken.beat,
+		quorum.Decision{Challenged: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +60,8 @@ func TestWokenHostOnTgt(t *testing.T) {
 		t.Fatal("the former host's voter may speak")
 	}
 	for off := 0; off < size; off += 16 * blockSize {
-		if err := retryOnAttention(func() error { return one.WriteAt(ctx, make([]byte, blockSize), int64(off)) }); !errors.Is(err, disk.ErrConflict) {
+		if err := retryOnAttention(func() error { return one.WriteAt(ctx, make([]byte, blockSize), int64(off)) }); !errors.Is(err,
+			disk.ErrConflict) {
 			t.Fatalf("a write at %d: %v", off, err)
 		}
 	}

@@ -100,9 +100,11 @@ func Free(ctx context.Context, lun disk.LUN, clusterID string) (was bool, err er
 	case labelled && owner == clusterID:
 		return true, nil
 	case labelled:
-		return false, fmt.Errorf("cannot use %s as the witness: %w: it is the witness of cluster %s; remove it there, or use --force if that cluster no longer exists", lun.Info().URL, ErrForeign, owner)
+		return false, fmt.Errorf("cannot use %s as the witness: %w: it is the witness of cluster %s; "+
+			"remove it there, or use --force if that cluster no longer exists", lun.Info().URL, ErrForeign, owner)
 	case len(bytes.Trim(head, "\x00")) != 0:
-		return false, fmt.Errorf("cannot use %s as the witness: %w: its first megabyte is not empty; use --force to overwrite it", lun.Info().URL, ErrForeign)
+		return false, fmt.Errorf("cannot use %s as the witness: %w: its first megabyte is not empty; use --force to overwrite it",
+			lun.Info().URL, ErrForeign)
 	}
 	return false, nil
 }

@@ -40,7 +40,8 @@ func (e *ConflictError) Error() string {
 	if len(e.MAC) == 0 {
 		return fmt.Sprintf("%s is used by another host: choose a free address for the cluster", e.Address)
 	}
-	return fmt.Sprintf("%s is used by the host with the MAC address %s: choose a free address for the cluster, or remove it from that host", e.Address, e.MAC)
+	return fmt.Sprintf("%s is used by the host with the MAC address %s: choose a free address for the cluster, or remove it from that host",
+		e.Address, e.MAC)
 }
 
 // Intervals between probes.

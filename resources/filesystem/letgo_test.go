@@ -34,7 +34,9 @@ func TestOnlyClientsWithOpenFilesAreExpired(t *testing.T) {
 	if b, err := os.ReadFile(flush); err != nil || string(b) != "1800000001\n" {
 		t.Errorf("the caches were not emptied again: %q, %v", b, err)
 	}
-	for name, want := range map[string]string{"unlock_filesystem": "/srv/files\n", "clients/3/ctl": "expire\n", "clients/4/ctl": "", "clients/5/ctl": ""} {
+	for name, want := range map[string]string{
+		"unlock_filesystem": "/srv/files\n", "clients/3/ctl": "expire\n", "clients/4/ctl": "", "clients/5/ctl": "",
+	} {
 		if told, err := os.ReadFile(filepath.Join(nfsd, name)); err != nil || string(told) != want {
 			t.Errorf("%s contains %q, %v; want %q", name, told, err, want)
 		}

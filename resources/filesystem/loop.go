@@ -52,7 +52,9 @@ func loop(image *os.File) (*os.File, error) {
 		if device, err = os.OpenFile(fmt.Sprintf("/dev/loop%d", n), os.O_RDWR, 0); err != nil {
 			return nil, err
 		}
-		c := unix.LoopConfig{Fd: uint32(image.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_DIRECT_IO}} //nolint:gosec // descriptors are small
+		c := unix.LoopConfig{
+			Fd: uint32(image.Fd()), Info: unix.LoopInfo64{Flags: unix.LO_FLAGS_AUTOCLEAR | unix.LO_FLAGS_DIRECT_IO},
+		} //nolint:gosec // descriptors are small
 		copy(c.Info.File_name[:unix.LO_NAME_SIZE-1], image.Name())
 		if err = unix.IoctlLoopConfigure(int(device.Fd()), &c); err == nil {
 			return device, nil
@@ -86,7 +88,8 @@ func drain(device *os.File) error {
 		return n
 	}
 	info.Offset, info.Sizelimit = number("offset"), number("sizelimit")
-	info.Flags = uint32(number("autoclear")*unix.LO_FLAGS_AUTOCLEAR | number("partscan")*unix.LO_FLAGS_PARTSCAN) //nolint:gosec // each is 0 or 1
+	info.Flags = uint32(
+		number("autoclear")*unix.LO_FLAGS_AUTOCLEAR | number("partscan")*unix.LO_FLAGS_PARTSCAN) //nolint:gosec // each is 0 or 1
 	if err == nil {
 		err = unix.IoctlLoopSetStatus64(int(device.Fd()), &info)
 	}

@@ -53,7 +53,8 @@ func TestNamesAsPeopleHaveThem(t *testing.T) {
 // directory.
 func TestNameStaysInItsDirectory(t *testing.T) {
 	dir := t.TempDir()
-	part := rapid.OneOf(rapid.String(), rapid.SampledFrom([]string{"..", ".", "/", `\`, " ", "\x00", "\r\n", "a", "Б", "\u202e", "%", "~", "*"}))
+	part := rapid.OneOf(rapid.String(),
+		rapid.SampledFrom([]string{"..", ".", "/", `\`, " ", "\x00", "\r\n", "a", "Б", "\u202e", "%", "~", "*"}))
 	rapid.Check(t, func(t *rapid.T) {
 		given := strings.Join(rapid.SliceOfN(part, 0, 6).Draw(t, "parts"), "")
 		name, err := NameOf(given)

@@ -73,7 +73,10 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	z, server := serve(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	n := Name{Host: "shop.example.com", Server: server, Key: "cluster:" + secret, Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.5"), netip.MustParseAddr("2001:db8::5")}}
+	n := Name{
+		Host: "shop.example.com", Server: server, Key: "cluster:" + secret,
+		Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.5"), netip.MustParseAddr("2001:db8::5")},
+	}
 	is := func(want bool) {
 		t.Helper()
 		if got, err := n.Check(ctx, true); got != want || err != nil {

@@ -42,7 +42,8 @@ func (c Command) Start(ctx context.Context) error {
 	case status != 0:
 		return exitError("the start command", status, out)
 	case c.CheckWith == "" && !c.cell().populated():
-		return fmt.Errorf("the start command returned and left no process running; if that is intended, set a check command: %s", cmp.Or(outputTail(out), "it printed nothing"))
+		return fmt.Errorf("the start command returned and left no process running; if that is intended, set a check command: %s",
+			cmp.Or(outputTail(out), "it printed nothing"))
 	}
 	return c.Host.note(c.Group, c.Resource, true)
 }

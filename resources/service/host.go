@@ -23,7 +23,8 @@ import (
 const cgroupName = "quorate"
 
 // ErrNoCgroups means that services cannot run on this node.
-var ErrNoCgroups = errors.New("this node has no writable cgroups of version 2, which are needed to kill all processes that a service starts")
+var ErrNoCgroups = errors.New("this node has no writable cgroups of version 2, which are needed to kill all processes that a " +
+	"service starts")
 
 // Host is the node on which services run.
 type Host struct {

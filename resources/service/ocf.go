@@ -54,7 +54,8 @@ const ocfLightest = "0"
 
 // ocfMeans describes the other exit codes.
 var ocfMeans = map[int]string{
-	2: "its parameters are wrong", 3: "it does not support the action", 4: "it has insufficient permissions", 5: "the software that it controls is not installed on this node",
+	2: "its parameters are wrong", 3: "it does not support the action", 4: "it has insufficient permissions",
+	5: "the software that it controls is not installed on this node",
 	6: "its configuration is wrong", 8: "it runs as promoted, which this cluster does not support", 9: "it failed while promoted",
 	191: "it runs as promoted, which this cluster does not support",
 }
@@ -74,7 +75,8 @@ func (a Agent) env(ctx context.Context, action, level string) []string {
 	}
 	provider, name, _ := strings.Cut(strings.TrimPrefix(a.Name, "ocf:"), ":")
 	out := []string{
-		"OCF_ROOT=" + ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=1", "OCF_RESOURCE_PROVIDER=" + provider, "OCF_RESOURCE_TYPE=" + name,
+		"OCF_ROOT=" + ocfRoot, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=1", "OCF_RESOURCE_PROVIDER=" + provider,
+		"OCF_RESOURCE_TYPE=" + name,
 		"OCF_RESOURCE_INSTANCE=" + a.Group + "_" + a.Resource, CheckLevelSetting + "=" + level, "OCF_RESKEY_CRM_meta_name=" + action,
 		"OCF_RESKEY_CRM_meta_interval=" + strconv.FormatInt(interval.Milliseconds(), 10),
 	}
@@ -90,7 +92,8 @@ func (a Agent) env(ctx context.Context, action, level string) []string {
 // act runs an action of the agent, and returns its exit status with its output.
 func (a Agent) act(ctx context.Context, in cgroup, action, level string, out *os.File) (int, error) {
 	if _, err := os.Stat(a.path()); err != nil {
-		return -1, fmt.Errorf("the agent %s is not installed on this node: %s is missing, which is usually in the package resource-agents", a.Name, a.path())
+		return -1, fmt.Errorf("the agent %s is not installed on this node: %s is missing, which is usually in the package resource-agents",
+			a.Name, a.path())
 	}
 	if err := os.MkdirAll(ocfScratch, 0o755); err != nil {
 		return -1, err

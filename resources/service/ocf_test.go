@@ -53,7 +53,8 @@ func TestAgentErrorsAreReported(t *testing.T) {
 	defer cancel()
 	a := agentOf(t, h, "heartbeat:anything", map[string]string{"binfil": "/bin/sleep"})
 	err := a.Validate(ctx)
-	if err == nil || !strings.Contains(err.Error(), "requires the parameter binfile=") || !strings.Contains(err.Error(), "no parameter binfil; it has binfile") {
+	if err == nil || !strings.Contains(err.Error(), "requires the parameter binfile=") ||
+		!strings.Contains(err.Error(), "no parameter binfil; it has binfile") {
 		t.Errorf("Validate = %v, want the missing and the unknown parameter", err)
 	}
 	a.Name, a.Parameters = "heartbeat:pgsql", map[string]string{"pgctl": "/no/such/program"}

@@ -116,7 +116,8 @@ func (h Host) sweep() error {
 		if !e.IsDir() {
 			continue
 		}
-		if _, err := os.Stat(h.permitOf(strings.TrimPrefix(e.Name(), "_"))); errors.Is(err, fs.ErrNotExist) && populated(filepath.Join(h.Slice, e.Name())) {
+		if _, err := os.Stat(h.permitOf(strings.TrimPrefix(e.Name(), "_"))); errors.Is(err, fs.ErrNotExist) &&
+			populated(filepath.Join(h.Slice, e.Name())) {
 			if err := kill(filepath.Join(h.Slice, e.Name())); !errors.Is(err, fs.ErrNotExist) {
 				errs = append(errs, err)
 			}

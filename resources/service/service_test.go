@@ -109,7 +109,10 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	h := newHost(t)
 	ctx, cancel := within()
 	defer cancel()
-	c := Command{Host: h, Group: "shop", Resource: "web", StartWith: "trap '' TERM; touch " + h.Logs + "/up; while :; do sleep 0.01; done & while ! test -e " + h.Logs + "/up; do :; done"}
+	c := Command{
+		Host: h, Group: "shop", Resource: "web", StartWith: "trap '' TERM; touch " + h.Logs + "/up; while :; do sleep 0.01; " +
+			"done & while ! test -e " + h.Logs + "/up; do :; done",
+	}
 	must(t, c.Start(ctx))
 	short, end := context.WithTimeout(ctx, 100*time.Millisecond)
 	defer end()

@@ -115,7 +115,8 @@ var elsewhere = []string{"ctr", "docker", "docker-compose", "machinectl", "nerdc
 
 // Validate returns why a group cannot have this unit on this node yet.
 func (u Unit) Validate(ctx context.Context) error {
-	p, err := u.Host.Systemd.show(ctx, u.Name, append([]string{"Id", "LoadState", "LoadError", "ActiveState", "UnitFileState"}, wrapperProperties...)...)
+	p, err := u.Host.Systemd.show(ctx, u.Name,
+		append([]string{"Id", "LoadState", "LoadError", "ActiveState", "UnitFileState"}, wrapperProperties...)...)
 	if err == nil {
 		err = loaded(u.Name, p)
 	}
@@ -142,11 +143,14 @@ func (u Unit) Validate(ctx context.Context) error {
 	_, err = os.Stat(u.Host.permitOf(u.Name))
 	switch ours := err == nil; {
 	case p["Type"] == "oneshot" && p["RemainAfterExit"] != "yes":
-		return fmt.Errorf("%s exits immediately after its start (Type=oneshot) and so is not a service, unless it has RemainAfterExit=yes", u.Name)
+		return fmt.Errorf("%s exits immediately after its start (Type=oneshot) and so is not a service, unless it has RemainAfterExit=yes",
+			u.Name)
 	case away >= 0:
-		return fmt.Errorf("%s lets another daemon run the service, with %s: when the node loses its lease, the service could not be killed in time", u.Name, programs(p["ExecStart"])[away])
+		return fmt.Errorf("%s lets another daemon run the service, with %s: when the node loses its lease, the service could not be "+
+			"killed in time", u.Name, programs(p["ExecStart"])[away])
 	case len(does) > 0 && !ours:
-		return fmt.Errorf("%s %s, but only the cluster may start it: run `systemctl disable --now %s`", u.Name, strings.Join(does, " and "), u.Name)
+		return fmt.Errorf("%s %s, but only the cluster may start it: run `systemctl disable --now %s`",
+			u.Name, strings.Join(does, " and "), u.Name)
 	}
 	return nil
 }

@@ -34,7 +34,9 @@ func newSystemd(h *Host, t *testing.T) *systemd {
 
 // install adds a unit, as a package does.
 func (s *systemd) install(name string, properties ...string) {
-	p := map[string]string{"Id": name, "LoadState": "loaded", "ActiveState": "inactive", "Slice": "system.slice", "Type": "simple", "UnitFileState": "disabled"}
+	p := map[string]string{
+		"Id": name, "LoadState": "loaded", "ActiveState": "inactive", "Slice": "system.slice", "Type": "simple", "UnitFileState": "disabled",
+	}
 	for _, text := range properties {
 		key, value, _ := strings.Cut(text, "=")
 		p[key] = value
@@ -149,7 +151,9 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	s.install("nginx.service")
 	ctx, cancel := within()
 	defer cancel()
-	u := Unit{Host: h, Group: "shop", Resource: "web", Name: "nginx.service", CheckWith: "test -e " + h.Logs + "/works || { echo broken; exit 3; }"}
+	u := Unit{
+		Host: h, Group: "shop", Resource: "web", Name: "nginx.service", CheckWith: "test -e " + h.Logs + "/works || { echo broken; exit 3; }",
+	}
 	must(t, s.byHand("start", u.Name)) // this node has not been notified yet
 	must(t, h.Guard(ctx, []string{u.Name}))
 	refused := func(when string) {
@@ -253,20 +257,24 @@ func TestUnitsThatGroupsCannotHave(t *testing.T) {
 	defer cancel()
 	for want, properties := range map[string]string{
 		"": "Type=notify",
-		"is masked: run `systemctl unmask x.service`":              "LoadState=masked",
-		"cannot load x.service (bad-setting): it has no ExecStart": `LoadState=bad-setting LoadError=org.freedesktop.systemd1.BadUnitSetting_"it_has_no_ExecStart"`,
-		"is an alias of y.service: use unit=y.service":             "Id=y.service",
+		"is masked: run `systemctl unmask x.service`": "LoadState=masked",
+		"cannot load x.service (bad-setting): " +
+			"it has no ExecStart": `LoadState=bad-setting LoadError=org.freedesktop.systemd1.BadUnitSetting_"it_has_no_ExecStart"`,
+		"is an alias of y.service: use unit=y.service": "Id=y.service",
 		"Type=oneshot": "Type=oneshot RemainAfterExit=no",
-		"lets another daemon run the service, with /usr/bin/docker":                                           "ExecStart={_path=/usr/bin/docker_;_argv[]=docker_run",
-		"starts at boot, but only the cluster":                                                                "UnitFileState=enabled",
-		"runs and starts at boot, but only the cluster may start it: run `systemctl disable --now x.service`": "UnitFileState=enabled ActiveState=activating",
+		"lets another daemon run the service, " +
+			"with /usr/bin/docker": "ExecStart={_path=/usr/bin/docker_;_argv[]=docker_run",
+		"starts at boot, but only the cluster": "UnitFileState=enabled",
+		"runs and starts at boot, but only the cluster may start it: run `systemctl disable --now x.service`": "UnitFileState=enabled " +
+			"ActiveState=activating",
 	} {
 		var all []string
 		for word := range strings.FieldsSeq(properties) {
 			all = append(all, strings.ReplaceAll(word, "_", " "))
 		}
 		s.install("x.service", all...)
-		if err := (Unit{Host: h, Name: "x.service"}).Validate(ctx); want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if err := (Unit{Host: h, Name: "x.service"}).Validate(ctx); want == "" && err != nil ||
+			want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("Validate with %s = %v, want %q", properties, err, want)
 		}
 	}

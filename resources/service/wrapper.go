@@ -66,11 +66,13 @@ func (s Systemd) refuseWrapper(ctx context.Context, unit string, p map[string]st
 		instead = "use unit= with one of " + strings.Join(parts, ", ")
 	case strings.Contains(unit, "@"):
 	default:
-		if found, err := s.Run(ctx, "systemctl", "list-unit-files", "--full", "--no-legend", "--", template); err == nil && strings.Contains(found, template) {
+		if found, err := s.Run(ctx, "systemctl", "list-unit-files", "--full", "--no-legend", "--", template); err == nil &&
+			strings.Contains(found, template) {
 			instead = "name an instance of " + template + ", such as unit=" + strings.Replace(template, "@.", "@NAME.", 1)
 		}
 	}
-	return fmt.Errorf("%s does not run a service itself: it only makes systemd start and stop other units, and stays active when the service fails; %s", unit, instead)
+	return fmt.Errorf("%s does not run a service itself: it only makes systemd start and stop other units, and stays active when the "+
+		"service fails; %s", unit, instead)
 }
 
 // programs returns the programs of a property such as ExecStart, which has a line for each, such as

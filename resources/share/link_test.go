@@ -11,7 +11,8 @@ import (
 func TestShareDoesNotFollowOthersLinks(t *testing.T) {
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
-	if err := errors.Join(os.Mkdir(in("a"), 0o700), os.Symlink("a", in("roots")), os.Symlink("/etc", in("a/theirs")), os.Symlink("loop", in("loop")), os.Lchown(in("a/theirs"), 65534, 65534)); err != nil {
+	if err := errors.Join(os.Mkdir(in("a"), 0o700), os.Symlink("a", in("roots")), os.Symlink("/etc", in("a/theirs")),
+		os.Symlink("loop", in("loop")), os.Lchown(in("a/theirs"), 65534, 65534)); err != nil {
 		t.Skip("it takes root:", err)
 	}
 	for path, ok := range map[string]bool{

@@ -73,7 +73,9 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	defer cancel()
 	const others = "/srv/others  *(ro,fsid=7)\n"
 	must(t, os.WriteFile(filepath.Join(dir, "list"), []byte(others), 0o600))
-	s := Share{Server: srv, Path: filepath.Join(dir, "pub"), Clients: []string{"192.0.2.0/24", "2001:db8::/64", "*.example.com"}, Options: "rw"}
+	s := Share{
+		Server: srv, Path: filepath.Join(dir, "pub"), Clients: []string{"192.0.2.0/24", "2001:db8::/64", "*.example.com"}, Options: "rw",
+	}
 	is := func(want bool) {
 		t.Helper()
 		if got, err := s.Check(ctx, true); got != want || err != nil {

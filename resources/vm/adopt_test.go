@@ -24,8 +24,13 @@ func withFlash(s Settings) Settings {
 func TestImportedVMKeepsItsHardware(t *testing.T) {
 	const id = "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4"
 	m := appliance.Machine{
-		Name: "sql", UUID: id, MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: appliance.Windows, UEFI: true, SecureBoot: true, TPM: true, LocalClock: true, Description: strings.Repeat("ж", 3000),
-		Cards: []appliance.Card{{Network: "VM Network", MAC: "005056010203"}, {Network: "b", MAC: "00-50-56-01-02-03", VirtIO: true, VLAN: 42}, {Network: "c", MAC: "FFFFFFFFFFFF"}},
+		Name: "sql", UUID: id, MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: appliance.Windows, UEFI: true, SecureBoot: true, TPM: true,
+		LocalClock: true, Description: strings.Repeat("ж", 3000),
+		Cards: []appliance.Card{
+			{Network: "VM Network", MAC: "005056010203"},
+			{Network: "b", MAC: "00-50-56-01-02-03", VirtIO: true, VLAN: 42},
+			{Network: "c", MAC: "FFFFFFFFFFFF"},
+		},
 		Disks: []appliance.Disk{{File: "a", Size: 5000}, {File: "b", Bus: "virtio"}, {File: "c", Bus: "scsi"}, {}, {}, {}, {}},
 		Left:  []string{"a parallel port"},
 	}
@@ -38,13 +43,16 @@ func TestImportedVMKeepsItsHardware(t *testing.T) {
 			t.Errorf("disk %d is on %s, want %s", i, got, want)
 		}
 	}
-	if n := s.Networks; n[0].MAC != "00:50:56:01:02:03" || n[0].Model != E1000E || n[1].MAC == n[0].MAC || n[1].Model != VirtIO || n[1].VLAN != 42 || n[1].MAC+n[2].MAC != "" {
+	if n := s.Networks; n[0].MAC != "00:50:56:01:02:03" || n[0].Model != E1000E || n[1].MAC == n[0].MAC || n[1].Model != VirtIO ||
+		n[1].VLAN != 42 || n[1].MAC+n[2].MAC != "" {
 		t.Errorf("Adopt gave the NICs %+v, want their models and VLAN, and no duplicate or invalid MAC", n)
 	}
-	if d := cmp.Diff([]string{"a parallel port", "the controller of disk 7: it is on virtio SCSI, for which Windows needs a driver"}, left); d != "" {
+	if d := cmp.Diff([]string{"a parallel port", "the controller of disk 7: it is on virtio SCSI, for which Windows needs a driver"},
+		left); d != "" {
 		t.Errorf("items not imported (-want +got):\n%s", d)
 	}
-	if s.UUID != id || s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Sockets != 2 || s.Disks[0].Size != 8192 {
+	if s.UUID != id || s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Sockets != 2 ||
+		s.Disks[0].Size != 8192 {
 		t.Errorf("Adopt = %+v, want the UUID, firmware, TPM, clock, sockets and disk size of the description", s)
 	}
 }
@@ -56,7 +64,10 @@ func TestEveryDescriptionBecomesAMachine(t *testing.T) {
 	r := rand.New(rand.NewPCG(seed, seed))
 	buses := []string{"", "virtio", "scsi"}
 	for range 1000 {
-		m := appliance.Machine{Name: "m", UUID: "?", MemoryMiB: 16 + r.Int64N(1<<20), CPUs: r.IntN(64), System: []string{"", "linux", "windows", "other"}[r.IntN(4)], UEFI: r.IntN(2) == 0, SecureBoot: r.IntN(2) == 0}
+		m := appliance.Machine{
+			Name: "m", UUID: "?", MemoryMiB: 16 + r.Int64N(1<<20), CPUs: r.IntN(64), System: []string{"", "linux", "windows", "other"}[r.IntN(4)],
+			UEFI: r.IntN(2) == 0, SecureBoot: r.IntN(2) == 0,
+		}
 		for range 1 + r.IntN(maxDisks-1) { // plus one disk for the firmware's variables
 			m.Disks = append(m.Disks, appliance.Disk{Bus: buses[r.IntN(3)]})
 		}

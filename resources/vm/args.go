@@ -76,7 +76,8 @@ func (v invocation) args() ([]string, *passedFiles) {
 	}
 	if v.tpm != nil {
 		socket := files.add(func() (*os.File, error) { return v.tpm, nil })
-		a = append(a, "-chardev", fmt.Sprintf("socket,id=tpm,fd=%d", socket), "-tpmdev", "emulator,id=tpm0,chardev=tpm", "-device", "tpm-crb,tpmdev=tpm0")
+		a = append(a, "-chardev", fmt.Sprintf("socket,id=tpm,fd=%d", socket), "-tpmdev", "emulator,id=tpm0,chardev=tpm", "-device",
+			"tpm-crb,tpmdev=tpm0")
 	}
 	if s.GuestAgent { // last, so that existing devices of the guest keep their places
 		a = append(a, "-chardev", "socket,id="+agentPort+",server=on,wait=off,path="+escape(p.agent()),

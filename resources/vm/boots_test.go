@@ -23,7 +23,8 @@ func TestImportedMachineBoots(t *testing.T) {
 		t.Skipf("no guest; it needs Debian's %v and a network: %v", guest.Packages, err)
 	}
 	path := filepath.Join(t.TempDir(), "guest.vmdk")
-	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", img.Path, path).CombinedOutput(); err != nil {
+	if out, err := exec.Command("qemu-img", "convert", "-f", "raw", "-O", "vmdk", "-o", "subformat=streamOptimized", img.Path, path).
+		CombinedOutput(); err != nil {
 		t.Fatalf("qemu-img convert failed: %v: %s", err, out)
 	}
 	file, err := os.Open(path)

@@ -89,7 +89,8 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 		return old, nil, err
 	}
 	if beside := (Place{Settings: old, Folder: c.From}).DisksElsewhere(); len(beside) > 0 {
-		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first", old.Name, beside[0])
+		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first",
+			old.Name, beside[0])
 	}
 	if text, err = ReadSettings(c.From); err != nil {
 		return old, nil, err

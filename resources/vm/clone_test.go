@@ -26,7 +26,9 @@ func TestCloneHasAnIdentityOfItsOwn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, data := range map[string][]byte{"disk0.raw": content, "saved-1.state": nil, "notes.txt": nil, "web.yaml": append(text, "tags: [a] # mine\n"...)} {
+	for name, data := range map[string][]byte{
+		"disk0.raw": content, "saved-1.state": nil, "notes.txt": nil, "web.yaml": append(text, "tags: [a] # mine\n"...),
+	} {
 		if err := os.WriteFile(filepath.Join(from, name), data, 0o640); err != nil {
 			t.Fatal(err)
 		}

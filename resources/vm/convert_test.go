@@ -34,8 +34,10 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, to := range map[string][]string{
-		"raw": nil, "qcow": {"qcow"}, "qcow2": {"qcow2"}, "packed qcow2": {"qcow2", "-c"}, "qed": {"qed"}, "vdi": {"vdi"}, "fixed vdi": {"vdi", "-o", "static=on"}, "vhdx": {"vhdx"},
-		"vmdk": {"vmdk"}, "vmdk of an OVA": {"vmdk", "-o", "subformat=streamOptimized"}, "vhd": {"vpc"}, "fixed vhd": {"vpc", "-o", "subformat=fixed"},
+		"raw": nil, "qcow": {"qcow"}, "qcow2": {"qcow2"}, "packed qcow2": {"qcow2", "-c"}, "qed": {"qed"}, "vdi": {"vdi"},
+		"fixed vdi": {"vdi", "-o", "static=on"}, "vhdx": {"vhdx"},
+		"vmdk": {"vmdk"}, "vmdk of an OVA": {"vmdk", "-o", "subformat=streamOptimized"}, "vhd": {"vpc"},
+		"fixed vhd":                 {"vpc", "-o", "subformat=fixed"},
 		"fixed vhd of its own size": {"vpc", "-o", "subformat=fixed,force_size=on"}, "parallels": {"parallels"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -53,7 +55,8 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw"))
-			if err != nil || len(got) < len(content) || !bytes.Equal(got[:len(content)], content) || len(bytes.Trim(got[len(content):], "\x00")) > 0 {
+			if err != nil || len(got) < len(content) || !bytes.Equal(got[:len(content)], content) ||
+				len(bytes.Trim(got[len(content):], "\x00")) > 0 {
 				t.Fatalf("%d bytes, or others, %v", len(got), err)
 			}
 			if size := int64(len(got)); size%4096 != 0 || s.Disks[0].Size != size || size > int64(len(content))+1<<20 {
@@ -155,7 +158,8 @@ func TestImageLeadsToNoOtherFile(t *testing.T) {
 	qemuImg(t, "create", "-f", "qcow", "-b", secret, "-F", "raw", at("qcow"))
 	qemuImg(t, "create", "-f", "vmdk", at("base.vmdk"), "1M")
 	qemuImg(t, "create", "-f", "vmdk", "-F", "vmdk", "-b", at("base.vmdk"), at("child.vmdk"))
-	description := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n\n# Extent description\nRW 2048 FLAT \"" + secret + "\" 0\n"
+	description := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n\n" +
+		"# Extent description\nRW 2048 FLAT \"" + secret + "\" 0\n"
 	if err := os.WriteFile(at("flat.vmdk"), []byte(description), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +167,8 @@ func TestImageLeadsToNoOtherFile(t *testing.T) {
 		root, sp := t.TempDir(), spec("a")
 		sp.Image, sp.DiskSize = at(name), 0
 		_, err := Create(t.Context(), root, sp)
-		if !errors.Is(err, image.ErrUnfit) || !strings.Contains(err.Error(), "is incomplete") || !strings.Contains(err.Error(), "qemu-img convert -O qcow2 "+at(name)) {
+		if !errors.Is(err, image.ErrUnfit) || !strings.Contains(err.Error(), "is incomplete") ||
+			!strings.Contains(err.Error(), "qemu-img convert -O qcow2 "+at(name)) {
 			t.Errorf("Create from %s = %v, want ErrUnfit with a remedy", name, err)
 		}
 		if left := entries(t, root); len(left) != 0 {

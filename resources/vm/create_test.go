@@ -77,7 +77,8 @@ func TestCreateFromImages(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw"))
-		if err != nil || !bytes.HasPrefix(got, content) || int64(len(got)) != DiskSize(int64(len(content))) || s.Disks[0].Size != int64(len(got)) {
+		if err != nil || !bytes.HasPrefix(got, content) || int64(len(got)) != DiskSize(int64(len(content))) ||
+			s.Disks[0].Size != int64(len(got)) {
 			t.Errorf("%d bytes, settings say %d, %v", len(got), s.Disks[0].Size, err)
 		}
 		sp.Name, sp.DiskSize = "b", 8<<20

@@ -39,7 +39,8 @@ func (s Settings) cardNumber(card int) int {
 
 // slotted reports whether any device of the VM has a slot.
 func (s Settings) slotted() bool {
-	return slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Slot != 0 }) || slices.ContainsFunc(s.Networks, func(n Network) bool { return n.Slot != 0 })
+	return slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Slot != 0 }) ||
+		slices.ContainsFunc(s.Networks, func(n Network) bool { return n.Slot != 0 })
 }
 
 // busArgs returns the options for the buses: a SCSI controller, and a PCI Express root port per slot for
@@ -50,7 +51,8 @@ func (s Settings) busArgs() (a []string) {
 		return nil
 	}
 	for i := 0; s.slotted() && i < pciSlots; i++ {
-		a = append(a, "-device", fmt.Sprintf("pcie-root-port,id=port%d,chassis=%d,slot=%d,addr=0x%x.%d,multifunction=on,io-reserve=0", i+1, i+1, i+1, portPlace+i/8, i%8))
+		a = append(a, "-device", fmt.Sprintf("pcie-root-port,id=port%d,chassis=%d,slot=%d,addr=0x%x.%d,multifunction=on,io-reserve=0",
+			i+1, i+1, i+1, portPlace+i/8, i%8))
 	}
 	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
 	// differ.

@@ -45,7 +45,8 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 	const at, size = 56 << 20, 2 << 20 // an area that the guest does not use
 	do := func(what string) int64 {
 		var said string
-		err := q.Execute(t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s \"%s %d %d\"", device, what, at, size)}, &said)
+		err := q.Execute(t.Context(),
+			"human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s \"%s %d %d\"", device, what, at, size)}, &said)
 		if err != nil || said != "" {
 			t.Fatalf("qemu-io %s = %q, %v; want no output", what, said, err)
 		}

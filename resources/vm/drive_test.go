@@ -93,7 +93,8 @@ func TestISOIsChangedWhileTheVMRuns(t *testing.T) {
 	d.has("ejected twice", "")
 	d.change(d.second)
 	d.has("inserted", d.second)
-	if err := d.m.ChangeMedium(t.Context(), filepath.Join(t.TempDir(), "none.iso"), false); err == nil || !strings.Contains(err.Error(), "none.iso") {
+	if err := d.m.ChangeMedium(t.Context(), filepath.Join(t.TempDir(), "none.iso"), false); err == nil ||
+		!strings.Contains(err.Error(), "none.iso") {
 		t.Errorf("a file that is not there: %v", err)
 	}
 	d.has("after one that is not there", d.second)
@@ -123,7 +124,8 @@ func TestInterruptedISOChange(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			return q.BlockdevAdd(t.Context(), map[string]any{"driver": "file", "node-name": "iso-2", "read-only": true, "filename": fmt.Sprintf("/dev/fdset/%d", set)})
+			return q.BlockdevAdd(t.Context(),
+				map[string]any{"driver": "file", "node-name": "iso-2", "read-only": true, "filename": fmt.Sprintf("/dev/fdset/%d", set)})
 		},
 		func() error { return q.OpenTray(t.Context(), id, false) },
 		func() error { return q.RemoveMedium(t.Context(), id) },

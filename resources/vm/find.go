@@ -85,7 +85,8 @@ func (h *Host) open(name string) (*Machine, error) {
 		err = p.seal(proc.PID) // the process that started the VM may have exited before this step
 	}
 	if err != nil {
-		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; kill the process by hand: %w", proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
+		return nil, fmt.Errorf("vm: process %d runs %s, but its record is unreadable; kill the process by hand: %w",
+			proc.PID, filepath.Base(string(p)), errors.Join(err, proc.Close()))
 	}
 	m := &Machine{host: h, paths: p, record: r, proc: proc, user: p.user()}
 	m.enterScope() // an earlier version may have started the VM

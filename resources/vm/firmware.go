@@ -30,7 +30,8 @@ func (v invocation) firmwareArgs(files *passedFiles) (machine string, a []string
 		return v.settings.MachineType, nil
 	}
 	code, set := files.set("firmware", v.firmware.Mapping.Executable.Filename, unix.O_RDONLY)
-	a = append(set, "-blockdev", "driver=file,node-name=firmware-file,read-only=on,filename="+code, "-blockdev", "driver=raw,node-name=firmware,read-only=on,file=firmware-file")
+	a = append(set, "-blockdev", "driver=file,node-name=firmware-file,read-only=on,filename="+code,
+		"-blockdev", "driver=raw,node-name=firmware,read-only=on,file=firmware-file")
 	machine = fmt.Sprintf("%s,pflash0=firmware,pflash1=%s", v.settings.MachineType, v.settings.topNode(i))
 	if v.settings.SecureBoot {
 		machine += ",smm=on"

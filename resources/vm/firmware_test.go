@@ -20,11 +20,13 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 	if err != nil || s.Validate() != nil {
 		t.Fatalf("settings for Windows: %v, Validate() = %v; want no errors", err, s.Validate())
 	}
-	if s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Disks[0].Bus != SATA || s.Networks[0].Model != E1000E || s.Disks[1].Bus != Flash {
+	if s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Disks[0].Bus != SATA ||
+		s.Networks[0].Model != E1000E || s.Disks[1].Bus != Flash {
 		t.Errorf("Windows gets %+v", s)
 	}
 	spec.Hardware.Firmware, spec.Hardware.TPM, spec.Hardware.DiskBus, spec.Hardware.CardModel = BIOS, new(false), SCSI, VirtIO
-	if s = spec.settings(); s.Firmware != "" || s.SecureBoot || s.TPM || s.Disks[0].Bus != SCSI || s.Networks[0].Model != VirtIO || s.Validate() != nil {
+	if s = spec.settings(); s.Firmware != "" || s.SecureBoot || s.TPM || s.Disks[0].Bus != SCSI || s.Networks[0].Model != VirtIO ||
+		s.Validate() != nil {
 		t.Errorf("other hardware: %+v, %v", s, s.Validate())
 	}
 	spec.Hardware = Hardware{Legacy: true}
@@ -35,12 +37,17 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 
 func TestBadHardwareIsNamed(t *testing.T) {
 	s := sound()
-	s.Boot, s.OS, s.Firmware, s.Clock, s.OnShutdown, s.SecureBoot, s.Sockets, s.Tags = "tape", "dos", "coreboot", "moon", "maybe", true, 7, make([]string, 33)
+	s.Boot, s.OS, s.Firmware, s.Clock, s.OnShutdown, s.SecureBoot, s.Sockets, s.Tags = "tape", "dos", "coreboot", "moon", "maybe", true, 7,
+		make([]string, 33)
 	s.Description = strings.Repeat("x", 4097)
-	s.Disks = append(s.Disks, Disk{Path: "b", Format: "raw", Size: 1 << 20, Bus: SATA, Slot: 5}, Disk{Path: "c", Format: "raw", Size: 1 << 20, Bus: SCSI}, Disk{Path: "d", Format: "raw", Size: 1 << 20, Bus: "ide"})
+	s.Disks = append(s.Disks, Disk{Path: "b", Format: "raw", Size: 1 << 20, Bus: SATA, Slot: 5},
+		Disk{Path: "c", Format: "raw", Size: 1 << 20, Bus: SCSI}, Disk{Path: "d", Format: "raw", Size: 1 << 20, Bus: "ide"})
 	s.Networks = append(s.Networks, Network{Name: "lan", MAC: "52:54:00:00:00:09", Model: "ne2000", VLAN: 4095, Slot: s.Disks[0].Slot})
 	err := s.Validate()
-	for _, want := range []string{"boot", "os", "firmware", "clock", "on_shutdown", "secure_boot", "sockets", "tags", "description", "disks[1].slot", "disks[2]", "disks[3].bus", "networks[1].model", "networks[1].vlan", "networks[1].slot"} {
+	for _, want := range []string{
+		"boot", "os", "firmware", "clock", "on_shutdown", "secure_boot", "sockets", "tags", "description", "disks[1].slot", "disks[2]",
+		"disks[3].bus", "networks[1].model", "networks[1].vlan", "networks[1].slot",
+	} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("nothing about %s in:\n%v", want, err)
 		}

@@ -216,7 +216,9 @@ func TestDiskThatDoesNotOpen(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"cannot open the VM's files", "could not be opened since the last start", "could not be opened since the last start"} {
+	for _, want := range []string{
+		"cannot open the VM's files", "could not be opened since the last start", "could not be opened since the last start",
+	} {
 		if _, err := h.Start(t.Context(), l.settings, l.folder); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, and not: %s", err, want)
 		}

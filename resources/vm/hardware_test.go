@@ -19,11 +19,14 @@ import (
 func TestHardwareOfAMachine(t *testing.T) {
 	k, _ := minivm.ForTest(t.Context(), t)
 	initrd := filepath.Join(t.TempDir(), "initrd")
-	if err := k.Write(initrd, minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk", "virtio_scsi", "sd_mod"}, Script: minivm.KeepsText}); err != nil {
+	if err := k.Write(initrd, minivm.Initrd{
+		Modules: []string{"virtio_pci", "virtio_blk", "virtio_scsi", "sd_mod"}, Script: minivm.KeepsText,
+	}); err != nil {
 		t.Fatal(err)
 	}
 	root := t.TempDir()
-	s, err := vm.Create(t.Context(), root, vm.Spec{Name: "dc1", MemoryMiB: 512, CPUs: 2, DiskSize: 1 << 20, Hardware: vm.Hardware{Firmware: vm.UEFI, TPM: new(true)}})
+	s, err := vm.Create(t.Context(), root,
+		vm.Spec{Name: "dc1", MemoryMiB: 512, CPUs: 2, DiskSize: 1 << 20, Hardware: vm.Hardware{Firmware: vm.UEFI, TPM: new(true)}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +79,8 @@ func TestHardwareOfAMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(filepath.Join(folder, "tpm", "*"))
-	if want := fmt.Sprint([]string{filepath.Join(folder, "tpm", "2"), filepath.Join(folder, "tpm", "current")}); err != nil || fmt.Sprint(left) != want {
+	if want := fmt.Sprint([]string{filepath.Join(folder, "tpm", "2"), filepath.Join(folder, "tpm", "current")}); err != nil ||
+		fmt.Sprint(left) != want {
 		t.Errorf("left of the TPM: %v, %v", left, err)
 	}
 }
@@ -105,7 +109,8 @@ func TestWindowsHardware(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := vm.Create(t.Context(), dir, vm.Spec{Name: "dc1", MemoryMiB: 1024, CPUs: 2, Image: image, Networks: []string{"lan"}, Hardware: vm.Hardware{OS: "windows"}})
+	s, err := vm.Create(t.Context(), dir,
+		vm.Spec{Name: "dc1", MemoryMiB: 1024, CPUs: 2, Image: image, Networks: []string{"lan"}, Hardware: vm.Hardware{OS: "windows"}})
 	if err != nil {
 		t.Fatal(err)
 	}

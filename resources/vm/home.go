@@ -43,7 +43,8 @@ func NewHome(s Settings, from, to string, move uint64, running bool) (*Home, err
 		inside := !filepath.IsAbs(path)
 		switch {
 		case filepath.IsAbs(path) && within(from, path):
-			return nil, fmt.Errorf("vm: the settings of %s contain the absolute path of its %s, %s, which would change: make it relative to the directory", s.Name, what, path)
+			return nil, fmt.Errorf("vm: the settings of %s contain the absolute path of its %s, %s, which would change: "+
+				"make it relative to the directory", s.Name, what, path)
 		case inside && !filepath.IsLocal(path):
 			return nil, fmt.Errorf("vm: the %s of %s, %s, is outside its directory", what, s.Name, path)
 		case inside && running && (what == "ISO image" || what == "second ISO image"):

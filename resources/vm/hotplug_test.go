@@ -103,7 +103,8 @@ func TestDiskHotplug(t *testing.T) {
 	now(t, changed(t, h, l, m, changes.RemoveDisk{Disk: "disk1.raw"}))
 	sees(t, guest, "the guest does not have the disk", "[ ! -e /sys/block/vdb ]")
 	now(t, changed(t, h, l, m, changes.RemoveDisk{Disk: "disk2.raw", Delete: true}))
-	if text, err := os.ReadFile(filepath.Join(l.folder, "disk1.raw")); err != nil || !strings.HasPrefix(string(text), "kept\n") || opened(t, m, filepath.Join(l.folder, "disk1.raw")) {
+	if text, err := os.ReadFile(filepath.Join(l.folder, "disk1.raw")); err != nil || !strings.HasPrefix(string(text), "kept\n") ||
+		opened(t, m, filepath.Join(l.folder, "disk1.raw")) {
 		t.Errorf("the disk that was removed: %v", err)
 	}
 	if _, err := os.Stat(filepath.Join(l.folder, "disk2.raw")); !os.IsNotExist(err) {
@@ -220,7 +221,8 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	}
 	ctx, cancel = context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	if out, err = changes.Run(ctx, h, l.folder, m, changes.AddDisk{Size: 1 << 20}, anything); err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "does not respond") {
+	if out, err = changes.Run(ctx, h, l.folder, m, changes.AddDisk{Size: 1 << 20}, anything); err != nil || len(out.Waits) != 1 ||
+		!strings.Contains(out.Why, "does not respond") {
 		t.Errorf("a QEMU that hangs: %+v, %v", out, err)
 	}
 	if err := m.Kill(t.Context()); err != nil {
@@ -242,7 +244,8 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
 	root, h := t.TempDir(), newHost(t, runDir(t))
-	s, err := vm.Create(t.Context(), root, vm.Spec{Name: "sql01", MemoryMiB: 64, CPUs: 2, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}})
+	s, err := vm.Create(t.Context(), root,
+		vm.Spec{Name: "sql01", MemoryMiB: 64, CPUs: 2, DiskSize: 1 << 20, Hardware: vm.Hardware{Legacy: true}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -306,7 +309,10 @@ func TestInterruptedChangeIsRetried(t *testing.T) {
 	}
 	set, err := q.AddDescriptor(t.Context(), f, "disk102")
 	if err == nil {
-		err = q.BlockdevAdd(t.Context(), map[string]any{"driver": "file", "node-name": "disk102-file", "locking": "on", "cache": map[string]any{"direct": true}, "filename": fmt.Sprintf("/dev/fdset/%d", set)})
+		err = q.BlockdevAdd(t.Context(), map[string]any{
+			"driver": "file", "node-name": "disk102-file", "locking": "on", "cache": map[string]any{"direct": true},
+			"filename": fmt.Sprintf("/dev/fdset/%d", set),
+		})
 	}
 	if err := errors.Join(err, f.Close(), m.Close()); err != nil {
 		t.Fatal(err)
@@ -333,7 +339,8 @@ func TestMachineWithUEFIIsChanged(t *testing.T) {
 		t.Skip("qemu-system-x86_64 is not here; install Debian's qemu-system-x86")
 	}
 	root, h := t.TempDir(), newHost(t, runDir(t))
-	s, err := vm.Create(t.Context(), root, vm.Spec{Name: "sql01", MemoryMiB: 512, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Firmware: vm.UEFI}})
+	s, err := vm.Create(t.Context(), root,
+		vm.Spec{Name: "sql01", MemoryMiB: 512, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Firmware: vm.UEFI}})
 	if errors.Is(err, vm.ErrNoFirmware) {
 		t.Skip("there is no UEFI here; install Debian's ovmf")
 	} else if err != nil {
@@ -347,7 +354,8 @@ func TestMachineWithUEFIIsChanged(t *testing.T) {
 		t.Errorf("the VM has the disks %s, want %s and the new disk", got, before)
 	}
 	for _, c := range []changes.Change{changes.RemoveDisk{Disk: "firmware.fd"}, changes.GrowDisk{Disk: "firmware", Size: 1 << 30}} {
-		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil || !strings.Contains(err.Error(), "its disks are disk0.raw, disk1.raw") {
+		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil ||
+			!strings.Contains(err.Error(), "its disks are disk0.raw, disk1.raw") {
 			t.Errorf("Run(%+v) = %v, want an error that lists only the real disks", c, err)
 		}
 	}
@@ -418,11 +426,17 @@ func TestNICHotplug(t *testing.T) {
 	}
 	before := settingsText(t, l)
 	vlan := 7
-	for _, c := range []changes.Change{changes.SetCard{Card: mac, Network: &gone}, changes.SetCard{Card: mac, VLAN: &vlan}, changes.AddCard{Network: "gone"}, changes.AddCard{Network: "lan", MAC: mac}} {
+	for _, c := range []changes.Change{
+		changes.SetCard{Card: mac, Network: &gone},
+		changes.SetCard{Card: mac, VLAN: &vlan},
+		changes.AddCard{Network: "gone"},
+		changes.AddCard{Network: "lan", MAC: mac},
+	} {
 		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil {
 			t.Errorf("%+v succeeds", c)
 		}
-		if n, at := taps(t), bridgeOfTap(t); n != 1 || at != "backup" || settingsText(t, l) != before || len(m.Settings().Networks) != 1 || m.Settings().Networks[0].Name != "backup" {
+		if n, at := taps(t), bridgeOfTap(t); n != 1 || at != "backup" || settingsText(t, l) != before || len(m.Settings().Networks) != 1 ||
+			m.Settings().Networks[0].Name != "backup" {
 			t.Errorf("%+v leaves %d taps on %s, and %+v", c, n, at, m.Settings().Networks)
 		}
 	}

@@ -89,5 +89,6 @@ func renewCards(networks *yaml.Node) {
 
 // errOther means that a VM's process uses disks of another directory.
 func errOther(m *Machine, folder string) error {
-	return fmt.Errorf("vm: process %d runs a VM named %s with the disks in %s instead of those in %s: stop it there, or kill the process, then start the VM again", m.PID(), m.Name(), m.Folder(), folder)
+	return fmt.Errorf("vm: process %d runs a VM named %s with the disks in %s instead of those in %s: stop it there, or kill the process, "+
+		"then start the VM again", m.PID(), m.Name(), m.Folder(), folder)
 }

@@ -33,7 +33,8 @@ func (s Spec) openSource(ctx context.Context) (*qemuimg.Source, error) {
 	}
 	if s.DiskSize != 0 && DiskSize(s.DiskSize) < src.Size() {
 		src.Close()
-		return nil, fmt.Errorf("%w: the image %s has a disk of %d bytes, which is more than the requested %d: leave out the size, or use at least %dMiB", ErrSpec, s.Image, src.Size(), s.DiskSize, (src.Size()+1<<20-1)>>20)
+		return nil, fmt.Errorf("%w: the image %s has a disk of %d bytes, which is more than the requested %d: "+
+			"leave out the size, or use at least %dMiB", ErrSpec, s.Image, src.Size(), s.DiskSize, (src.Size()+1<<20-1)>>20)
 	}
 	return src, nil
 }

@@ -132,7 +132,8 @@ func TestPartsAreBesideTheirDescription(t *testing.T) {
 		t.Fatal(err)
 	}
 	secret := filepath.Join(t.TempDir(), "secret")
-	if err := errors.Join(os.WriteFile(secret, make([]byte, 6<<20), 0o600), os.Symlink(secret, at("link.vmdk")), os.WriteFile(at("short.vmdk"), []byte("short"), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(secret, make([]byte, 6<<20), 0o600), os.Symlink(secret, at("link.vmdk")),
+		os.WriteFile(at("short.vmdk"), []byte("short"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for part, want := range map[string]string{

@@ -38,10 +38,12 @@ func layers(files allowedFiles, folder string, disk Disk) ([]layer, error) {
 			base.format, err = allowedBase(files, folder, base)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("vm: %s is based on %s: %w; use `qemu-img rebase -b \"\" %s` to make the disk independent", path, base.path, err, path)
+			return nil, fmt.Errorf("vm: %s is based on %s: %w; use `qemu-img rebase -b \"\" %s` to make the disk independent",
+				path, base.path, err, path)
 		}
 		if out = append(out, base); len(out) > maxLayers {
-			return nil, fmt.Errorf("vm: %s has a chain of more than %d base images: make the disk independent with `qemu-img rebase -b \"\"`", resolve(folder, disk.Path), maxLayers)
+			return nil, fmt.Errorf("vm: %s has a chain of more than %d base images: make the disk independent with `qemu-img rebase -b \"\"`",
+				resolve(folder, disk.Path), maxLayers)
 		}
 		path, format = base.path, base.format
 	}

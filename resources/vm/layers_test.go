@@ -26,7 +26,8 @@ func TestDiskThatIsBasedOnOthers(t *testing.T) {
 		}
 	}
 	template := filepath.Join(open, "volume", "template.raw")
-	if err := errors.Join(os.WriteFile(template, make([]byte, 1<<20), 0o644), os.Remove(l.disk())); err != nil { //nolint:gosec // everybody may read it
+	if err := errors.Join(os.WriteFile(template, make([]byte, 1<<20), 0o644),
+		os.Remove(l.disk())); err != nil { //nolint:gosec // everybody may read it
 		t.Fatal(err)
 	}
 	image("create", "-q", "-f", "qcow2", "-F", "raw", "-b", template, "middle.qcow2")

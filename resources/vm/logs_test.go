@@ -39,7 +39,8 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 	}
 
 	old := filepath.Join(dir, "web", "console.log")
-	if err := errors.Join(os.Mkdir(filepath.Dir(old), 0o700), os.WriteFile(old, append(make([]byte, 3<<20), "old line\n"...), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(filepath.Dir(old), 0o700),
+		os.WriteFile(old, append(make([]byte, 3<<20), "old line\n"...), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	h, err := vm.NewHost(vm.Options{RunDir: dir, LogDir: logs, Accel: vm.AccelTCG})
@@ -54,7 +55,8 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 				t.Errorf("%s is not in the log directory", name)
 			}
 		}
-		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 || !bytes.HasSuffix(text, []byte("old line\n")) {
+		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 ||
+			!bytes.HasSuffix(text, []byte("old line\n")) {
 			t.Errorf("%d bytes of the old log are left, %v", len(text), err)
 		}
 		if err := os.WriteFile(h.ConsoleLog("web"), []byte("of today\n"), 0); err != nil {

@@ -18,14 +18,20 @@ func TestMACAddressNotations(t *testing.T) {
 	}
 	_, mac, _ := strings.Cut(string(text), "mac: ")
 	mac, _, _ = strings.Cut(mac, "\n")
-	for _, typed := range []string{want, "52:54:00:0C:34:5F", "52-54-00-0c-34-5f", "5254.000c.345f", "5254-000C-345F", "5254000c345f", "525400-0c345f", "52:54:0:c:34:5f", " 52 54 00 0c 34 5f "} {
+	for _, typed := range []string{
+		want, "52:54:00:0C:34:5F", "52-54-00-0c-34-5f", "5254.000c.345f", "5254-000C-345F", "5254000c345f", "525400-0c345f", "52:54:0:c:34:5f",
+		" 52 54 00 0c 34 5f ",
+	} {
 		s, err := Parse([]byte(strings.Replace(string(text), mac, `"`+typed+`"`, 1)))
 		if err != nil || s.Networks[0].MAC != want {
 			t.Errorf("Parse with the MAC %q = %+v, %v; want %s", typed, s.Networks, err, want)
 		}
 	}
-	for _, typed := range []string{"", "52:54:00:0c:34", "5254000c345", "525400000c345f", "52:54:00:0c:34:5g", "52:54:00:0c:34:055", "53:54:00:0c:34:5f"} {
-		if s, err := Parse([]byte(strings.Replace(string(text), mac, `"`+typed+`"`, 1))); err == nil || !strings.Contains(err.Error(), "52:54:00:12:34:56") {
+	for _, typed := range []string{
+		"", "52:54:00:0c:34", "5254000c345", "525400000c345f", "52:54:00:0c:34:5g", "52:54:00:0c:34:055", "53:54:00:0c:34:5f",
+	} {
+		if s, err := Parse([]byte(strings.Replace(string(text), mac, `"`+typed+`"`, 1))); err == nil ||
+			!strings.Contains(err.Error(), "52:54:00:12:34:56") {
 			t.Errorf("%q is %+v, %v", typed, s.Networks, err)
 		}
 	}
@@ -53,7 +59,8 @@ func TestSettingsAsPeopleSaveThem(t *testing.T) {
 			t.Errorf("Parse = %+v, %v; want %+v", got, err, want)
 		}
 	}
-	if _, err := Parse([]byte(strings.Replace(string(text), "memory_mib", "memry_mib", 1))); err == nil || !strings.Contains(err.Error(), "did you mean memory_mib?") {
+	if _, err := Parse([]byte(strings.Replace(string(text), "memory_mib", "memry_mib", 1))); err == nil ||
+		!strings.Contains(err.Error(), "did you mean memory_mib?") {
 		t.Errorf("Parse with a misspelt key = %v, want a suggestion", err)
 	}
 }

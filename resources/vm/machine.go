@@ -250,7 +250,8 @@ func (m *Machine) Stop(ctx context.Context, grace time.Duration) (forced bool, e
 	}
 	forced = !m.Gone()
 	if forced {
-		m.host.o.Log.Warn("the VM did not shut down in time; powering it off", zap.String("vm", m.Name()), zap.Duration("grace", grace), zap.Error(err))
+		m.host.o.Log.Warn("the VM did not shut down in time; powering it off", zap.String("vm", m.Name()), zap.Duration("grace", grace),
+			zap.Error(err))
 	}
 	return forced, m.Kill(ctx)
 }

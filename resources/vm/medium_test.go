@@ -89,7 +89,10 @@ func TestISOIsSetInTheSettings(t *testing.T) {
 // boot device.
 func TestOnlyBootDeviceCannotBeEjected(t *testing.T) {
 	folder := filepath.Join(t.TempDir(), "live")
-	text, err := Settings{Name: "live", UUID: uuid.NewString(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1, ISO: "/srv/live.iso"}.Encode()
+	text, err := Settings{
+		Name: "live", UUID: uuid.NewString(), MachineType: DefaultMachineType, CPUModel: DefaultCPUModel, MemoryMiB: 64, CPUs: 1,
+		ISO: "/srv/live.iso",
+	}.Encode()
 	if err := errors.Join(err, os.Mkdir(folder, 0o700), os.WriteFile(SettingsPath(folder), text, 0o600)); err != nil {
 		t.Fatal(err)
 	}

@@ -72,7 +72,8 @@ func (m *Machine) Mirrorable(ctx context.Context) (Settings, error) {
 			}
 			image := using[at].Image
 			if n := len(image.Snapshots); n > 0 {
-				return fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the VM runs: stop the VM and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
+				return fmt.Errorf("%s contains %d snapshots (the first is %q), which cannot be moved while the VM runs: "+
+					"stop the VM and move it then, or delete them with `qemu-img snapshot -d`", s.Disks[i].Path, n, image.Snapshots[0].Name)
 			}
 			if image.VirtualSize > 0 {
 				s.Disks[i].Size = image.VirtualSize
@@ -123,7 +124,9 @@ func (m *Machine) mirror(ctx context.Context, q *qmp.Monitor, using []qmp.BlockN
 		return err
 	}
 	top := len(s.Overlays[d.Path]) > 0 // the files below it do not change, and were copied
-	return q.BlockdevMirror(ctx, qmp.Mirror{Job: fmt.Sprintf("%s%d-%d", mirrorJob, move, i), Device: using[at].Name, Target: target, Speed: speed, Top: top})
+	return q.BlockdevMirror(ctx, qmp.Mirror{
+		Job: fmt.Sprintf("%s%d-%d", mirrorJob, move, i), Device: using[at].Name, Target: target, Speed: speed, Top: top,
+	})
 }
 
 // Mirrored returns the mirrors' progress in bytes, and whether all copies are in sync. The error comes from a
@@ -299,7 +302,8 @@ func (m *Machine) passFile(ctx context.Context, q *qmp.Monitor, node, path strin
 	if m.user == 0 {
 		return path, nil
 	}
-	file, err := hostfile.Patiently(ctx, func() (*os.File, error) { return hostfile.OpenPrivate(files.at(path), flags) }, func(f *os.File) { _ = f.Close() })
+	file, err := hostfile.Patiently(ctx, func() (*os.File, error) { return hostfile.OpenPrivate(files.at(path), flags) },
+		func(f *os.File) { _ = f.Close() })
 	if err != nil {
 		return "", err
 	}

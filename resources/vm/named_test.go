@@ -84,7 +84,8 @@ func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, files.refused = range []string{iso, filepath.Join(folder, "base")} {
-		if _, err := host.StartIncoming(t.Context(), s, folder); err == nil || !strings.Contains(err.Error(), files.refused+" is not for it") || running(t, host) != 0 {
+		if _, err := host.StartIncoming(t.Context(), s, folder); err == nil || !strings.Contains(err.Error(), files.refused+" is not for it") ||
+			running(t, host) != 0 {
 			t.Errorf("refused %s: %v, and %d run", files.refused, err, running(t, host))
 		}
 	}

@@ -85,7 +85,8 @@ func (s Settings) withOverlays(ctx context.Context, folder string) (_ Settings, 
 	s.Overlays, err = hostfile.Patiently(ctx, func() (map[string][]string, error) { return OverlaysIn(folder) }, func(map[string][]string) {})
 	for path := range s.Overlays {
 		if !slices.ContainsFunc(s.Disks, func(d Disk) bool { return d.Path == path }) {
-			return s, fmt.Errorf("vm: the checkpoints of %s include the disk %s, which is no longer in its settings: put it back, or delete the checkpoints first", s.Name, path)
+			return s, fmt.Errorf("vm: the checkpoints of %s include the disk %s, which is no longer in its settings: "+
+				"put it back, or delete the checkpoints first", s.Name, path)
 		}
 	}
 	return s, err

@@ -101,7 +101,8 @@ func (h *Host) reserve(ctx context.Context, p paths) (uint32, error) {
 		return 0, err
 	}
 	if err := errors.Join(os.Chown(string(p), 0, int(user)), os.Chmod(string(p), modeLent)); err != nil {
-		return 0, fmt.Errorf("vm: cannot run the VM as user %d: this needs root, and a host or container that has this user ID (/proc/self/uid_map): %w", user, err)
+		return 0, fmt.Errorf("vm: cannot run the VM as user %d: this needs root, and a host or container that has this user ID "+
+			"(/proc/self/uid_map): %w", user, err)
 	}
 	return user, nil
 }
@@ -202,7 +203,8 @@ func asUser(user uint32, accel Accel) (*syscall.SysProcAttr, error) {
 	gid, ours := account.KVMGroup(st.Mode, st.Gid)
 	if ours {
 		if err := errors.Join(os.Chown(kvm, int(st.Uid), int(gid)), os.Chmod(kvm, 0o660)); err != nil {
-			return nil, fmt.Errorf("only root may open /dev/kvm, but VMs do not run as root; let a group open it, as udev does with `chgrp kvm /dev/kvm; chmod 660 /dev/kvm`: %w", err)
+			return nil, fmt.Errorf("only root may open /dev/kvm, but VMs do not run as root; "+
+				"let a group open it, as udev does with `chgrp kvm /dev/kvm; chmod 660 /dev/kvm`: %w", err)
 		}
 	}
 	c.Groups = []uint32{gid}

@@ -91,12 +91,15 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	open, labs := plain(t, "web", "sql")
 	run := filepath.Join(open, "run")
 	keys := filepath.Join(open, "identity")
-	if err := errors.Join(os.Mkdir(run, 0o755), os.Mkdir(keys, 0o700), os.WriteFile(filepath.Join(keys, "node.key"), []byte("secret"), 0o600)); err != nil {
+	if err := errors.Join(os.Mkdir(run, 0o755), os.Mkdir(keys, 0o700),
+		os.WriteFile(filepath.Join(keys, "node.key"), []byte("secret"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = vm.KillAll(t.Context(), run) })
-	copied := filepath.Join(open, "volume", "copied.raw")                                                          // made world-accessible by hand
-	if err := errors.Join(os.WriteFile(copied, make([]byte, 1<<20), 0o644), os.Chmod(copied, 0o666)); err != nil { //nolint:gosec // as somebody does
+	// made world-accessible by hand
+	copied := filepath.Join(open, "volume", "copied.raw")
+	if err := errors.Join(os.WriteFile(copied, make([]byte, 1<<20), 0o644),
+		os.Chmod(copied, 0o666)); err != nil { //nolint:gosec // as somebody does
 		t.Fatal(err)
 	}
 	labs[1].settings.Disks = append(labs[1].settings.Disks, vm.Disk{Path: copied, Format: "raw", Size: 1 << 20})
@@ -115,14 +118,16 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 		t.Errorf("QEMU has interfaces besides lo, and could reach the SAN: %s %v", cards, err)
 	}
 	// An earlier version of clusterd, after a downgrade, recognises the VM by this option.
-	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", web.PID())); err != nil || !strings.Contains(string(line), "\x00-pidfile\x00"+filepath.Join(run, "web", "qemu.pid")+"\x00") {
+	if line, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", web.PID())); err != nil ||
+		!strings.Contains(string(line), "\x00-pidfile\x00"+filepath.Join(run, "web", "qemu.pid")+"\x00") {
 		t.Errorf("QEMU's command line = %q, %v; want -pidfile", line, err)
 	}
 
 	// A description of that user's permissions.
 	const script = `for f; do [ -e "$f" ] && echo "finds $f"; done
 cat "$COPIED" 2>/dev/null | head -c 1 | tr '\\0' '?'
-cd "$OWN" && for f in qemu.pid machine.yaml lock console.log new; do (: >>"$f") 2>/dev/null && echo "writes $f"; rm -f "$f" 2>/dev/null && [ "$f" != new ] && echo "removes $f"; done
+cd "$OWN" && for f in qemu.pid machine.yaml lock console.log new; do (: >>"$f") 2>/dev/null && echo "writes $f"; ` +
+		`rm -f "$f" 2>/dev/null && [ "$f" != new ] && echo "removes $f"; done
 true`
 	secret := slices.Concat(within(t, filepath.Join(run, "sql")), within(t, labs[1].folder), within(t, keys))
 	cmd := exec.Command("/bin/sh", append([]string{"-c", script, "sh"}, secret...)...)
@@ -159,19 +164,25 @@ func startByFirstRelease(t *testing.T, l lab, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	record := "settings:\n  " + strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "\n  ") + "\nfolder: " + l.folder + "\nincoming: false\n"
+	record := "settings:\n  " + strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "\n  ") + "\nfolder: " + l.folder +
+		"\nincoming: false\n"
 	if err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "machine.yaml"), []byte(record), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command("qemu-system-x86_64", "-name", "guest=web,debug-threads=on", "-uuid", l.settings.UUID, "-nodefaults", "-no-user-config", "-S",
-		"-pidfile", dir+"/qemu.pid", "-machine", l.settings.MachineType, "-accel", "tcg,thread=multi", "-cpu", "qemu64,+aes,+cx16,+lahf-lm,+popcnt,+pni,+sse4.1,+sse4.2,+ssse3",
+	cmd := exec.Command("qemu-system-x86_64", "-name", "guest=web,debug-threads=on", "-uuid", l.settings.UUID,
+		"-nodefaults", "-no-user-config", "-S",
+		"-pidfile", dir+"/qemu.pid", "-machine", l.settings.MachineType,
+		"-accel", "tcg,thread=multi", "-cpu", "qemu64,+aes,+cx16,+lahf-lm,+popcnt,+pni,+sse4.1,+sse4.2,+ssse3",
 		"-m", "size=64M", "-smp", "cpus=1", "-rtc", "base=utc", "-boot", "menu=off,strict=on",
 		"-chardev", "socket,id=qmp,server=on,wait=off,path="+dir+"/qmp.sock", "-mon", "chardev=qmp,mode=control",
-		"-chardev", "socket,id=console,server=on,wait=off,logappend=on,path="+dir+"/console.sock,logfile="+dir+"/console.log", "-device", "isa-serial,chardev=console",
-		"-display", "none", "-vga", "std", "-vnc", "unix:"+dir+"/vnc.sock", "-object", "rng-random,id=rng,filename=/dev/urandom", "-device", "virtio-rng-pci,rng=rng",
+		"-chardev", "socket,id=console,server=on,wait=off,logappend=on,path="+dir+"/console.sock,logfile="+dir+"/console.log",
+		"-device", "isa-serial,chardev=console",
+		"-display", "none", "-vga", "std", "-vnc", "unix:"+dir+"/vnc.sock", "-object", "rng-random,id=rng,filename=/dev/urandom", "-device",
+		"virtio-rng-pci,rng=rng",
 		"-blockdev", "driver=file,node-name=disk0-file,aio=threads,locking=on,cache.direct=on,discard=unmap,filename="+l.disk(),
 		"-blockdev", "driver=raw,node-name=disk0,file=disk0-file,cache.direct=on,discard=unmap",
-		"-device", "virtio-blk-pci,drive=disk0,bootindex=1,werror=stop,rerror=stop,discard_granularity=65536", "-device", "ide-cd,bus=ide.0,bootindex=17")
+		"-device", "virtio-blk-pci,drive=disk0,bootindex=1,werror=stop,rerror=stop,discard_granularity=65536", "-device",
+		"ide-cd,bus=ide.0,bootindex=17")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

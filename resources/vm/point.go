@@ -284,7 +284,8 @@ func (p FromPoint) claim() (unlock func(), err error) {
 	if foreign, err := (Place{Settings: old, Folder: p.Folder}).Foreign(); err != nil {
 		return nil, err
 	} else if len(foreign) > 0 {
-		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the VM and would be deleted: move that away first", ErrSpec, p.Folder, strings.Join(foreign, ", "))
+		return nil, fmt.Errorf("%w: %s has %s, which does not belong to the VM and would be deleted: move that away first",
+			ErrSpec, p.Folder, strings.Join(foreign, ", "))
 	}
 	old.Disks = slices.DeleteFunc(old.Disks, func(d Disk) bool { // a lost disk may be the reason for the restore
 		_, err := os.Stat(resolve(p.Folder, d.Path))

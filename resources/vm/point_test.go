@@ -16,17 +16,21 @@ import (
 func pointOf(t *testing.T, root string) (was vm.Settings, p vm.FromPoint) {
 	t.Helper()
 	folder := filepath.Join(root, "web")
-	if _, err := vm.Create(t.Context(), root, vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Networks: []string{"br0"}}); err != nil {
+	if _, err := vm.Create(t.Context(), root,
+		vm.Spec{Name: "web", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Networks: []string{"br0"}}); err != nil {
 		t.Fatal(err)
 	}
 	text, err := vm.ReadSettings(folder)
 	if err != nil {
 		t.Fatal(err)
 	}
-	edited := strings.NewReplacer("disk0.raw", "disk0.qcow2", "format: raw", "format: qcow2").Replace(string(text)) + "kernel: linux # mine\niso: /etc/hostname\n"
-	err = errors.Join(os.WriteFile(vm.SettingsPath(folder), []byte(edited), 0o640), os.WriteFile(filepath.Join(folder, "linux"), []byte("kernel"), 0o640),
+	edited := strings.NewReplacer("disk0.raw", "disk0.qcow2", "format: raw", "format: qcow2").Replace(string(text)) + "kernel: linux # " +
+		"mine\niso: /etc/hostname\n"
+	err = errors.Join(os.WriteFile(vm.SettingsPath(folder), []byte(edited), 0o640),
+		os.WriteFile(filepath.Join(folder, "linux"), []byte("kernel"), 0o640),
 		os.Remove(filepath.Join(folder, "disk0.raw")), // the file is lost
-		os.MkdirAll(filepath.Dir(filepath.Join(folder, swtpm.StateFile)), 0o700), os.WriteFile(filepath.Join(folder, swtpm.StateFile), []byte("keys"), 0o600))
+		os.MkdirAll(filepath.Dir(filepath.Join(folder, swtpm.StateFile)), 0o700), os.WriteFile(filepath.Join(folder, swtpm.StateFile),
+			[]byte("keys"), 0o600))
 	if err != nil {
 		t.Fatal(err)
 	}

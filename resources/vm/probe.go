@@ -91,7 +91,8 @@ func (m *Machine) OnKVM(ctx context.Context) (on bool, err error) {
 // findAccelerator is Probe without keeping the result.
 func (h *Host) findAccelerator(ctx context.Context) (Acceleration, error) {
 	if _, err := exec.LookPath(h.o.Binary); err != nil {
-		return Acceleration{}, fmt.Errorf("vm: QEMU was not found: install Debian's qemu-system-x86, or set the program with qemu: in clusterd.yaml: %w", err)
+		return Acceleration{}, fmt.Errorf("vm: QEMU was not found: install Debian's qemu-system-x86, or set the program with qemu: "+
+			"in clusterd.yaml: %w", err)
 	}
 	if err := h.tryUser(ctx); err != nil {
 		return Acceleration{}, err
@@ -124,7 +125,8 @@ func (h *Host) tryUser(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, h.o.Binary, "--version")
 	cmd.SysProcAttr = as
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("vm: %s cannot run as user %d without a network, which VMs need: clusterd needs root, network namespaces and, in a container, these user IDs (/proc/self/uid_map): %w %s",
+		return fmt.Errorf("vm: %s cannot run as user %d without a network, which VMs need: clusterd needs root, network namespaces and, "+
+			"in a container, these user IDs (/proc/self/uid_map): %w %s",
 			h.o.Binary, account.Probe, err, bytes.TrimSpace(out))
 	}
 	return nil

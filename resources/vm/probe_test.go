@@ -58,7 +58,8 @@ func TestHostWithoutUserIDsForVMs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := h.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "permission denied") || !strings.Contains(err.Error(), "needs root") {
+	if _, err := h.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "permission denied") ||
+		!strings.Contains(err.Error(), "needs root") {
 		t.Errorf("Probe = %v, want a permission error that mentions root", err)
 	}
 }

@@ -55,7 +55,8 @@ func TestLargeVMGetsEnoughAddressBits(t *testing.T) {
 		{2048 * gib, "EPYC,phys-bits=46", AccelKVM, true, "EPYC,phys-bits=46"},
 		{2048 * gib, "EPYC", AccelTCG, true, "EPYC"},
 	} {
-		if got := (invocation{settings: Settings{CPUModel: tc.model, MemoryMiB: tc.memoryMiB, VHost: tc.marked}, accel: tc.accel}).cpu(); got != tc.want {
+		if got := (invocation{settings: Settings{CPUModel: tc.model, MemoryMiB: tc.memoryMiB, VHost: tc.marked}, accel: tc.accel}).cpu(); got !=
+			tc.want {
 			t.Errorf("%d MiB, %s: %s, want %s", tc.memoryMiB, tc.model, got, tc.want)
 		}
 	}
@@ -111,7 +112,8 @@ func TestNICsUseVhostIfAvailable(t *testing.T) {
 			paths:    "/run/m", accel: tc.accel, taps: []*os.File{nil}, vhost: tc.vhost,
 		}
 		args, files := v.args()
-		if !slices.Contains(args, tc.netdev) || !slices.Contains(args, "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01"+tc.device) || len(files.open) != tc.files {
+		if !slices.Contains(args, tc.netdev) || !slices.Contains(args, "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01"+tc.device) ||
+			len(files.open) != tc.files {
 			t.Errorf("%s: %d files, %q", tc.name, len(files.open), args)
 		}
 	}

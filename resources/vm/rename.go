@@ -24,8 +24,10 @@ func Rename(folder, to string) error {
 	if _, err := NewHome(s, folder, to, 0, false); err != nil {
 		return fmt.Errorf("%w: %w", ErrSpec, err)
 	}
-	if inside := slices.DeleteFunc(Place{Settings: s, Folder: folder}.Bases(), func(path string) bool { return !within(folder, path) }); len(inside) > 0 {
-		return fmt.Errorf("%w: a disk of %s is based on %s, and would not find it any more: make the disk independent with `qemu-img rebase -b \"\"`", ErrSpec, s.Name, inside[0])
+	if inside := slices.DeleteFunc(Place{Settings: s, Folder: folder}.Bases(),
+		func(path string) bool { return !within(folder, path) }); len(inside) > 0 {
+		return fmt.Errorf("%w: a disk of %s is based on %s, and would not find it any more: "+
+			"make the disk independent with `qemu-img rebase -b \"\"`", ErrSpec, s.Name, inside[0])
 	}
 	unlock, err := preventStart(folder, s)
 	if err != nil {

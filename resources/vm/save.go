@@ -84,9 +84,12 @@ func (m *Machine) send(ctx context.Context, mon *qmp.Monitor, f io.Writer, besid
 		return StateInfo{}, err
 	}
 	// Settings of an earlier migration must not apply here.
-	err := mon.MigrateSetCapabilities(ctx, map[string]bool{"return-path": false, "multifd": false, "pause-before-switchover": beside != nil, "auto-converge": false, "dirty-bitmaps": false})
+	err := mon.MigrateSetCapabilities(ctx, map[string]bool{
+		"return-path": false, "multifd": false, "pause-before-switchover": beside != nil, "auto-converge": false, "dirty-bitmaps": false,
+	})
 	if err == nil {
-		err = mon.MigrateSetParameters(ctx, map[string]any{"tls-creds": "", "tls-hostname": "", "max-bandwidth": stateBandwidth, "downtime-limit": savePause.Milliseconds()})
+		err = mon.MigrateSetParameters(ctx,
+			map[string]any{"tls-creds": "", "tls-hostname": "", "max-bandwidth": stateBandwidth, "downtime-limit": savePause.Milliseconds()})
 	}
 	if err != nil {
 		return StateInfo{}, err

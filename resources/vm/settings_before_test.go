@@ -14,8 +14,10 @@ import (
 // the same meaning.
 func TestSettingsOfEarlierVersionsMeanTheSame(t *testing.T) {
 	values := []string{
-		"2048", "0x800", "0o4000", "04000", "2_048", "+2048", "-1", "2048.0", "2e3", "1e9", ".5", "0", "~", "null", "", "true", "yes", "off", "a b", "'2048'", `"a\tb"`, "!!int 5",
-		"&a 2048", "[]", "{}", "2001-01-02", "52:54:00:12:34:56", "52:54:00:AB:34:56", "1:30", "!!str 12", "|\n    text", ">-\n    more\n    text", "9223372036854775807", "1048576 # as before",
+		"2048", "0x800", "0o4000", "04000", "2_048", "+2048", "-1", "2048.0", "2e3", "1e9", ".5", "0", "~", "null", "", "true", "yes", "off",
+		"a b", "'2048'", `"a\tb"`, "!!int 5",
+		"&a 2048", "[]", "{}", "2001-01-02", "52:54:00:12:34:56", "52:54:00:AB:34:56", "1:30", "!!str 12", "|\n    text",
+		">-\n    more\n    text", "9223372036854775807", "1048576 # as before",
 	}
 	keys := []string{"name", "machine_type", "memory_mib", "cpus", "cpu_model", "guest_agent", "kernel", "append", "iso"}
 	rapid.Check(t, func(t *rapid.T) {
@@ -31,7 +33,8 @@ func TestSettingsOfEarlierVersionsMeanTheSame(t *testing.T) {
 			fmt.Fprintf(&text, "- path: d%d\n  format: raw\n  size: %s\n", i, value.Draw(t, "size"))
 		}
 		if rapid.Bool().Draw(t, "card") {
-			fmt.Fprintf(&text, "networks: [{name: x, mac: %s}]\n", rapid.SampledFrom([]string{"52:54:00:12:34:56", "52:54:00:AB:34:56"}).Draw(t, "mac"))
+			fmt.Fprintf(&text, "networks: [{name: x, mac: %s}]\n",
+				rapid.SampledFrom([]string{"52:54:00:12:34:56", "52:54:00:AB:34:56"}).Draw(t, "mac"))
 		}
 		var want Settings
 		d := yaml.NewDecoder(strings.NewReader(text.String()))

@@ -92,14 +92,16 @@ func TestArgsEscape(t *testing.T) {
 	args, files := v.args()
 	line := strings.Join(args, " ")
 	for _, want := range []string{
-		"opaque=/run/q,,r/m/console.log", "fd=5,set=5,opaque=disk101", "filename=/dev/fdset/5", "fd=6,set=6,opaque=iso", "filename=/dev/fdset/6", "tap,id=net102,fd=7", "-incoming defer", "-S ", "-cpu qemu64,+aes", "tcg,thread=multi",
+		"opaque=/run/q,,r/m/console.log", "fd=5,set=5,opaque=disk101", "filename=/dev/fdset/5", "fd=6,set=6,opaque=iso", "filename=/dev/fdset/6",
+		"tap,id=net102,fd=7", "-incoming defer", "-S ", "-cpu qemu64,+aes", "tcg,thread=multi",
 		"werror=stop,rerror=stop", "discard=unmap", "locking=on", "cache.direct=on", "-sandbox on",
 	} {
 		if !strings.Contains(line, want) {
 			t.Errorf("no %q in %s", want, line)
 		}
 	}
-	if got := files.named(`Could not open '/dev/fdset/6': using the image [/dev/fdset/5]?`); got != `Could not open '/v/x,y/a,b.iso': using the image [/v/x,y/disk0.raw]?` {
+	if got := files.named(`Could not open '/dev/fdset/6': using the image [/dev/fdset/5]?`); got !=
+		`Could not open '/v/x,y/a,b.iso': using the image [/v/x,y/disk0.raw]?` {
 		t.Errorf("an error names %s", got)
 	}
 }
@@ -148,7 +150,9 @@ func TestStopTimeout(t *testing.T) {
 	if err != nil || strings.Contains(string(text), "stop_timeout") { // an earlier version does not know the key
 		t.Fatalf("Encode = %s, %v; want no stop_timeout", text, err)
 	}
-	for more, want := range map[string]time.Duration{"": time.Minute, "stop_timeout:\n": time.Minute, "stop_timeout: 1h20m\n": 80 * time.Minute} {
+	for more, want := range map[string]time.Duration{
+		"": time.Minute, "stop_timeout:\n": time.Minute, "stop_timeout: 1h20m\n": 80 * time.Minute,
+	} {
 		s, err := Parse([]byte(string(text) + more))
 		if err != nil || s.StopTime() != want {
 			t.Errorf("StopTime with %q = %v, %v; want %v", more, s.StopTime(), err, want)
@@ -182,7 +186,8 @@ func TestSizesAndTimesInSettings(t *testing.T) {
 			return "size: " + size
 		}))
 	}
-	if got, err := Parse(bytes.Replace(bytes.Replace(plain, []byte(want.UUID), []byte(strings.ToUpper(want.UUID)), 1), []byte("format: raw"), []byte("format: RAW"), 1)); err != nil || got.UUID != want.UUID || got.Disks[0].Format != "raw" {
+	if got, err := Parse(bytes.Replace(bytes.Replace(plain, []byte(want.UUID), []byte(strings.ToUpper(want.UUID)), 1), []byte("format: raw"),
+		[]byte("format: RAW"), 1)); err != nil || got.UUID != want.UUID || got.Disks[0].Format != "raw" {
 		t.Errorf("in capitals: %+v, %v", got, err)
 	}
 	for _, text := range [][]byte{set("2048", "42949672960", "20m0s"), set("2 GB", "40GiB", "20 min"), set("2Гб", "'40 ГиБ'", "20 мин")} {

@@ -30,7 +30,8 @@ const (
 // spawn runs QEMU in its own session and waits until it responds. QEMU cannot daemonise itself, because its
 // sandbox forbids fork.
 func (h *Host) spawn(ctx context.Context, v invocation, r record) (*Machine, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, h.o.StartTimeout, fmt.Errorf("vm: %s did not answer within %v after its start", v.settings.Name, h.o.StartTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, h.o.StartTimeout,
+		fmt.Errorf("vm: %s did not answer within %v after its start", v.settings.Name, h.o.StartTimeout))
 	defer cancel()
 	log, err := os.OpenFile(v.paths.log(), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {

@@ -152,7 +152,8 @@ func offersNoReset(t *testing.T, m *vm.Machine) {
 			t.Fatal(err)
 		}
 		const ringReset = 40 // VIRTIO_F_RING_RESET
-		if is.Host.Unknown>>ringReset&1 != 0 || slices.ContainsFunc(is.Host.Transports, func(f string) bool { return strings.HasPrefix(f, "VIRTIO_F_RING_RESET") }) {
+		if is.Host.Unknown>>ringReset&1 != 0 ||
+			slices.ContainsFunc(is.Host.Transports, func(f string) bool { return strings.HasPrefix(f, "VIRTIO_F_RING_RESET") }) {
 			t.Errorf("%s offers to reset queues: %+v", device.Path, is)
 		}
 	}

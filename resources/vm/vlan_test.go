@@ -35,12 +35,15 @@ func TestNICInAVLAN(t *testing.T) {
 		t.Fatal(err)
 	}
 	root := t.TempDir()
-	s, err := vm.Create(t.Context(), root, vm.Spec{Name: "sql01", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Networks: []string{"lan", "lan"}, Hardware: vm.Hardware{CardModel: vm.E1000E}})
+	s, err := vm.Create(t.Context(), root, vm.Spec{
+		Name: "sql01", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Networks: []string{"lan", "lan"}, Hardware: vm.Hardware{CardModel: vm.E1000E},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	s.Networks[0].VLAN = 42
-	if _, err := h.Start(t.Context(), s, filepath.Join(root, "sql01")); err == nil || !strings.Contains(err.Error(), "ip link set clients type bridge vlan_filtering 1") {
+	if _, err := h.Start(t.Context(), s, filepath.Join(root, "sql01")); err == nil ||
+		!strings.Contains(err.Error(), "ip link set clients type bridge vlan_filtering 1") {
 		t.Fatalf("on a bridge without VLANs: %v", err)
 	}
 	if err := netlink.BridgeSetVlanFiltering(bridge, true); errors.Is(err, syscall.EOPNOTSUPP) {

@@ -22,10 +22,12 @@ func TestRole(t *testing.T) {
 	access := filepath.Join(p.dir, "access")
 	p.vars = map[string]any{
 		"ansible_become": false, "ansible_python_interpreter": "/usr/bin/python3", // the lab's servers have no sudo
-		"quorate_package": old, "quorate_cluster": "ws08r2-cl01", "quorate_address": "192.168.100.200", "quorate_portals": []string{"192.168.0.1:3260"},
+		"quorate_package": old, "quorate_cluster": "ws08r2-cl01", "quorate_address": "192.168.100.200",
+		"quorate_portals": []string{"192.168.0.1:3260"},
 		"quorate_volumes": []any{map[string]any{"name": "Volume1"}}, "quorate_clusterd": map[string]any{"accel": "tcg"},
 		"quorate_users": []any{map[string]any{"name": "anna", "role": "operator"}}, "quorate_users_dir": access,
-		"quorate_placement": map[string]any{"memory": 90, "reserve": 1}, "quorate_balance": map[string]any{"level": false, "hours": "22-6"}, // as YAML reads `level: off`
+		// as YAML reads `level: off`
+		"quorate_placement": map[string]any{"memory": 90, "reserve": 1}, "quorate_balance": map[string]any{"level": false, "hours": "22-6"},
 	}
 	two, three := []string{"s1", "s2"}, []string{"s1", "s2", "s3"}
 
@@ -106,13 +108,15 @@ func (p *play) stands(nodes int) {
 			up++
 		}
 	}
-	if got, want := fmt.Sprint(s.Cluster, up, s.Volumes), fmt.Sprintf("{ws08r2-cl01 192.168.100.200} %d [{Volume1 online}]", nodes); got != want {
+	if got, want := fmt.Sprint(s.Cluster, up, s.Volumes), fmt.Sprintf("{ws08r2-cl01 192.168.100.200} %d [{Volume1 online}]",
+		nodes); got != want {
 		p.t.Errorf("the cluster is %s, want %s: %s", got, want, text)
 	}
 	if s.Quorum.Witness.State != "online" {
 		p.t.Errorf("there is no witness: %s", text)
 	}
-	if got := p.on("s1", "clusterctl", "placement", "show", "-o", "json"); !strings.Contains(got, `"memory_percent": 90`) || !strings.Contains(got, `"reserve": 1`) {
+	if got := p.on("s1", "clusterctl", "placement", "show", "-o", "json"); !strings.Contains(got, `"memory_percent": 90`) ||
+		!strings.Contains(got, `"reserve": 1`) {
 		p.t.Errorf("the limits are not those of the inventory: %s", got)
 	}
 }

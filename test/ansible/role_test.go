@@ -62,7 +62,9 @@ func raise(t *testing.T) *play {
 	dir, err := os.MkdirTemp("/var/tmp", "qa")
 	must(t, err)
 	must(t, os.Mkdir(filepath.Join(dir, "none"), 0o755)) // the servers have only the package's programs
-	l, err := lab.Up(t.Context(), lab.Options{Name: filepath.Base(dir), Dir: filepath.Join(dir, "lab"), Nodes: 3, NoDaemons: true, Bin: filepath.Join(dir, "none")})
+	l, err := lab.Up(t.Context(), lab.Options{
+		Name: filepath.Base(dir), Dir: filepath.Join(dir, "lab"), Nodes: 3, NoDaemons: true, Bin: filepath.Join(dir, "none"),
+	})
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Down()); must(t, os.RemoveAll(dir)) })
 	here, err := filepath.Abs("server")
@@ -106,7 +108,8 @@ func (p *play) run(hosts []string, args ...string) (string, error) {
 	must(p.t, os.WriteFile(inventory, text, 0o600))
 	cmd := exec.CommandContext(p.t.Context(), "ansible-playbook", append([]string{"--inventory", inventory, "quorate.yml"}, args...)...)
 	cmd.Dir = "../../contrib/ansible"
-	cmd.Env = append(os.Environ(), labEnv+"="+p.lab.Dir(), "ANSIBLE_SSH_EXECUTABLE="+exe, "ANSIBLE_PIPELINING=1", "ANSIBLE_SSH_TRANSFER_METHOD=piped",
+	cmd.Env = append(os.Environ(), labEnv+"="+p.lab.Dir(), "ANSIBLE_SSH_EXECUTABLE="+exe,
+		"ANSIBLE_PIPELINING=1", "ANSIBLE_SSH_TRANSFER_METHOD=piped",
 		"ANSIBLE_SSH_USETTY=0", "ANSIBLE_NOCOLOR=1", "ANSIBLE_DISPLAY_SKIPPED_HOSTS=0", "ANSIBLE_LOCAL_TEMP="+p.dir)
 	out, err := cmd.CombinedOutput()
 	return string(out), err

@@ -18,13 +18,23 @@ import (
 
 const introduction = `# API
 
-` + "`clusterctl`" + ` manages the cluster through this API, and other programs can use it too. Some commands also do work of their own, for which there is no call: for example, ` + "`backup export`" + ` reads a backup target and serves it over NBD, and ` + "`vm import`" + ` can run sshfs to reach another host. This page is generated from ` + "`cluster/api/apipb/api.proto`" + ` by ` + "`make generate`" + `. [Scripting](scripting.md) has the exit statuses and the JSON of ` + "`clusterctl`" + `, which suit most scripts better.
+` + "`clusterctl`" +
+	` manages the cluster through this API, and other programs can use it too. ` +
+	`Some commands also do work of their own, for which there is no call: for example, ` + "`backup export`" + ` reads a backup ` +
+	`target and serves it over NBD, and ` + "`vm import`" + ` can run sshfs to reach another host. ` +
+	`This page is generated from ` + "`cluster/api/apipb/api.proto`" + ` by ` + "`make generate`" + `. ` +
+	`[Scripting](scripting.md) has the exit statuses and the JSON of ` + "`clusterctl`" + `, which suit most scripts better.
 
-The API speaks [Connect](https://connectrpc.com/docs/protocol/), gRPC and gRPC-Web. Root on a node needs no more than curl for calls that have a single response:
+The API speaks [Connect](https://connectrpc.com/docs/protocol/), gRPC and gRPC-Web. ` +
+	`Root on a node needs no more than curl for calls that have a single response:
 
-    curl --unix-socket /run/quorate/clusterd.sock -H 'Content-Type: application/json' -d '{}' http://clusterd/quorate.api.v1.ClusterService/Status
+    curl --unix-socket /run/quorate/clusterd.sock -H 'Content-Type: application/json' -d '{}' ` +
+	`http://clusterd/quorate.api.v1.ClusterService/Status
 
-Remote clients reach the API at port 7400 of each node, over TLS with the certificate of a [user](security.md). Each role includes the previous one: reader, operator, administrator, root on a node. In JSON, names are written as ` + "`sinceMs`" + ` or ` + "`since_ms`" + `, 64-bit numbers are strings, and fields with no value are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise.
+Remote clients reach the API at port 7400 of each node, over TLS with the certificate of a [user](security.md). ` +
+	`Each role includes the previous one: reader, operator, administrator, root on a node. ` +
+	`In JSON, names are written as ` + "`sinceMs`" + ` or ` + "`since_ms`" + `, 64-bit numbers are strings, and fields with no value ` +
+	`are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise.
 
 `
 
@@ -68,10 +78,12 @@ func page(out *protogen.GeneratedFile, f *protogen.File) {
 				continue
 			}
 			needed = append(needed, m.Input, m.Output)
-			rows = append(rows, fmt.Sprintf("| %s | %s | %s → %s | %s |", m.Desc.Name(), who, kind(m.Input, m.Desc.IsStreamingClient()), kind(m.Output, m.Desc.IsStreamingServer()), text(m.Comments)))
+			rows = append(rows, fmt.Sprintf("| %s | %s | %s → %s | %s |", m.Desc.Name(), who, kind(m.Input, m.Desc.IsStreamingClient()),
+				kind(m.Output, m.Desc.IsStreamingServer()), text(m.Comments)))
 		}
 		if len(rows) > 0 {
-			out.P("## ", s.Desc.FullName(), "\n\n", text(s.Comments), "\n\n| call | for | request → response | what it does |\n| --- | --- | --- | --- |")
+			out.P("## ", s.Desc.FullName(), "\n\n", text(s.Comments),
+				"\n\n| call | for | request → response | what it does |\n| --- | --- | --- | --- |")
 			out.P(strings.Join(rows, "\n"), "\n")
 		}
 	}

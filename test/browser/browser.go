@@ -56,8 +56,10 @@ func Start(t testing.TB, o Options) *Browser {
 		o.Width, o.Height = 1280, 800
 	}
 	// The certificates are those of the test.
-	flags := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.IgnoreCertErrors, chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true),
-		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.StartTimeout(Patience), chromedp.WSURLReadTimeout(Patience), chromedp.WindowSize(o.Width, o.Height))
+	flags := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.IgnoreCertErrors, chromedp.Flag("disable-quic", true),
+		chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.StartTimeout(Patience), chromedp.WSURLReadTimeout(Patience),
+		chromedp.WindowSize(o.Width, o.Height))
 	if o.Dial != nil {
 		flags = append(flags, chromedp.ProxyServer("http://"+proxy(t, o.Dial)))
 	}
@@ -137,7 +139,8 @@ func (b *Browser) Sees(text string) {
 func (b *Browser) Press(text string) {
 	b.t.Helper()
 	b.Until("press "+text, `document.readyState == "complete" && (() => {
-  const e = [...document.querySelectorAll("button, a, summary")].find(e => e.checkVisibility() && e.textContent.trim().startsWith(`+quoted(text)+`))
+  const e = [...document.querySelectorAll("button, a, summary")].find(e => e.checkVisibility() && e.textContent.trim().startsWith(`+
+		quoted(text)+`))
   if (!e) return false
   window.left = !(e.href || e.form && e.type === "submit")
   e.click()

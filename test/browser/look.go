@@ -18,13 +18,17 @@ type view struct {
 func (v view) String() string { return fmt.Sprintf("%d-%s", v.width, v.scheme) }
 
 // views are a phone, a laptop and a large monitor.
-var views = []view{{390, 844, "light"}, {390, 844, "dark"}, {1280, 800, "light"}, {1280, 800, "dark"}, {2560, 1440, "light"}, {2560, 1440, "dark"}}
+var views = []view{
+	{390, 844, "light"}, {390, 844, "dark"}, {1280, 800, "light"}, {1280, 800, "dark"}, {2560, 1440, "light"}, {2560, 1440, "dark"},
+}
 
 func (b *Browser) show(v view) {
 	b.t.Helper()
-	_, err := chromedp.Call(b.ctx, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{Width: int64(v.width), Height: int64(v.height), DeviceScaleFactor: 1})
+	_, err := chromedp.Call(b.ctx, emulation.SetDeviceMetricsOverride,
+		emulation.SetDeviceMetricsOverrideParams{Width: int64(v.width), Height: int64(v.height), DeviceScaleFactor: 1})
 	if err == nil {
-		_, err = chromedp.Call(b.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.scheme}}})
+		_, err = chromedp.Call(b.ctx, emulation.SetEmulatedMedia,
+			emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.scheme}}})
 	}
 	if err != nil {
 		b.t.Fatal(err)
@@ -70,7 +74,9 @@ func (b *Browser) Accessible(axe []byte) {
 	for _, v := range views[1:3] {
 		b.show(v)
 		b.fits(v)
-		found := b.Run(`axe.run({ resultTypes: ["violations"] }).then(r => r.violations.filter(v => v.impact === "serious" || v.impact === "critical").map(v => v.id + ": " + v.nodes[0].html).join("\n"))`)
+		found := b.Run(
+			`axe.run({ resultTypes: ["violations"] }).then(r => r.violations.filter(v => v.impact === "serious" || ` +
+				`v.impact === "critical").map(v => v.id + ": " + v.nodes[0].html).join("\n"))`)
 		if found != "" {
 			b.t.Errorf("accessibility problems on %s in the view %s: %s", b.Run("location.href"), v, found)
 		}

@@ -86,7 +86,8 @@ Power cut to process started again
     place             %s   a new owner chosen and committed
     start             %s   until QEMU ran on %s
 Acknowledged writes   %d, the last is number %d, over %d starts; lost: none
-`, m.total, m.pause, ms(f.total()), ms(f.detect), second, arbitrate, ms(f.fence), ms(f.place), ms(f.start), first, w.acknowledged, w.last, w.starts)
+`, m.total, m.pause, ms(f.total()), ms(f.detect), second, arbitrate, ms(f.fence), ms(f.place), ms(f.start), first, w.acknowledged,
+		w.last, w.starts)
 	fmt.Fprint(d.out, `
 About the pause: without KVM, QEMU 7.2 loses memory that a running guest changes
 while it is copied (docs/compatibility.md). So here the agents hold the machine still

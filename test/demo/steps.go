@@ -74,7 +74,8 @@ func (d *demo) look(ctx context.Context) error {
 }
 
 func (d *demo) create(ctx context.Context) error {
-	if _, err := d.ctl(ctx, "create", "--name", clusterName, "--ip", "192.168.100.200", "--node", first, "--node", second, "--portal", lab.Portal); err != nil {
+	if _, err := d.ctl(ctx, "create", "--name", clusterName, "--ip", "192.168.100.200", "--node", first, "--node", second,
+		"--portal", lab.Portal); err != nil {
 		return err
 	}
 	if _, err := d.ctl(ctx, "quorum", "show"); err != nil {
@@ -85,7 +86,8 @@ func (d *demo) create(ctx context.Context) error {
 	}
 	s, err := d.status(ctx)
 	if err == nil && (s.Quorum.Mode != "node-and-disk-majority" || s.Quorum.Have != 3) {
-		err = fmt.Errorf("two nodes and a witness should be 3 votes under node-and-disk-majority; the cluster says %d under %s", s.Quorum.Have, s.Quorum.Mode)
+		err = fmt.Errorf("two nodes and a witness should be 3 votes under node-and-disk-majority; the cluster says %d under %s",
+			s.Quorum.Have, s.Quorum.Mode)
 	}
 	return err
 }

@@ -105,7 +105,8 @@ func TestClusterRespondsAtItsAddress(t *testing.T) {
 	s.Signal(owner, "noded", 9)
 	s.StartDaemon(owner, "noded")
 	atHome("noded of its owner restarted", "")
-	if _, errs, code := exec(s, lab.Admin, "clusterctl", "--cluster", "elsewhere", "status"); code != 3 || !strings.Contains(errs, "config export") {
+	if _, errs, code := exec(s, lab.Admin, "clusterctl", "--cluster", "elsewhere", "status"); code != 3 ||
+		!strings.Contains(errs, "config export") {
 		t.Fatalf("the command exited with status %d, want 3 and a hint at config export: %s", code, errs)
 	}
 }

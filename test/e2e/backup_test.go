@@ -21,7 +21,8 @@ type backupPoint struct {
 }
 
 func backupPoints(s *stage.Stage, args ...string) (points []backupPoint) {
-	s.Check(json.Unmarshal([]byte(s.Must(s.Lab.Nodes()[len(s.Lab.Nodes())-1], append([]string{"backup", "list", "-o", "json"}, args...)...)), &points))
+	s.Check(json.Unmarshal([]byte(s.Must(s.Lab.Nodes()[len(s.Lab.Nodes())-1], append([]string{"backup", "list", "-o", "json"}, args...)...)),
+		&points))
 	return points
 }
 
@@ -74,8 +75,10 @@ func TestBackupAndRestore(t *testing.T) {
 	s.Tell("%s", s.Must("s1", "backup", "verify", stage.Machine, "--boot"))
 	s.Tell("%s%s%s", s.Must("s1", "backup", "list"), s.Must("s1", "backup", "jobs"), s.Must("s1", "backup", "status"))
 	p := backupPoints(s, stage.Machine)
-	if len(p) != 4 || !p[0].Full || p[1].Full || p[1].Disks[0].Method != "bitmap" || p[3].Full || p[3].Consistency != "off" || p[3].VerifiedMS == 0 || p[2].VerifiedMS != 0 {
-		t.Fatalf("restore points = %+v, want four: a full one, a bitmap increment, an unverified one, and a verified increment of the stopped VM", p)
+	if len(p) != 4 || !p[0].Full || p[1].Full || p[1].Disks[0].Method != "bitmap" || p[3].Full || p[3].Consistency != "off" ||
+		p[3].VerifiedMS == 0 || p[2].VerifiedMS != 0 {
+		t.Fatalf("restore points = %+v, want four: a full one, a bitmap increment, an unverified one, and a verified increment of the "+
+			"stopped VM", p)
 	}
 
 	// The last restore point was read through the checkpoint's overlay, and must equal the disk after the
@@ -122,7 +125,8 @@ func damageIsFound(s *stage.Stage, point string) {
 // checkExportedPoint compares the latest restore point with a file, over NBD and as an exported file.
 func checkExportedPoint(s *stage.Stage, dir, since, want string) {
 	for command, check := range map[string]string{
-		"export sql --listen /run/point.sock --changed-since " + since: `qemu-img compare -q -f raw -F raw "$at" ` + want + " && grep -q qemu:dirty-bitmap:" + since + " $told",
+		"export sql --listen /run/point.sock --changed-since " + since: `qemu-img compare -q -f raw -F raw "$at" ` + want + " && grep -q " +
+			"qemu:dirty-bitmap:" + since + " $told",
 		"restore sql --files": `cmp "$at" ` + want,
 	} {
 		out, code := s.Sh("s1", fmt.Sprintf(`told=%s/told; rm -f $told; clusterctl backup %s -o json >$told & pid=$!

@@ -32,7 +32,8 @@ func TestVMIsChangedWhileItRuns(t *testing.T) {
 	s.StartDaemon("s2", "clusterd")
 	s.Home("s1")
 	says("The change applies immediately", "vm", "disk", "remove", stage.Machine, "disk1.raw", "--delete")
-	if _, errs, code := s.Ctl("s2", "vm", "disk", "grow", stage.Machine, "disk0", "--size", "1MiB"); code != 4 || !strings.Contains(errs, "cannot shrink") {
+	if _, errs, code := s.Ctl("s2", "vm", "disk", "grow", stage.Machine, "disk0", "--size", "1MiB"); code != 4 ||
+		!strings.Contains(errs, "cannot shrink") {
 		t.Fatalf("a smaller size: exit status %d, %s", code, errs)
 	}
 	says("The change applies immediately", "vm", "disk", "add", stage.Machine, "--size", "32MiB", "--bus", "scsi")

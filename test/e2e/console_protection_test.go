@@ -23,7 +23,8 @@ func (c webConsole) hasMark(machine, word string) {
 // briefly.
 func (c webConsole) pressBeside(checkpoint, button string) {
 	c.b.Until("press "+button+" beside "+checkpoint, `(() => {
-  const row = [...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.querySelector("strong")?.textContent === "`+checkpoint+`")
+  const row = [...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.querySelector("strong")?.textContent === "`+
+		checkpoint+`")
   const e = [...row?.querySelectorAll("button") ?? []].find(e => e.textContent === "`+button+`")
   e?.click()
   return e
@@ -39,7 +40,8 @@ func (c webConsole) checkpoints(machine string) {
 	b.Press("Show " + machine)
 	b.Press("Start")
 	b.Sees(machine + " runs on")
-	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written since"))?.querySelector("strong").textContent`
+	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written ` +
+		`since"))?.querySelector("strong").textContent`
 	b.Until("see the second one as the current one", current+` === "second"`)
 	c.pressBeside("first", "Go back…")
 	b.Sees("Revert " + machine + " to the checkpoint “first”?")

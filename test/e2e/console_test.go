@@ -37,11 +37,15 @@ func TestWebConsole(t *testing.T) {
 	s.Check(err)
 	s.Must("s1", "media", "add", img.Path)
 	image := filepath.Base(img.Path)
-	c.wizard("VMs", "New VM", map[string]string{"Name": "web1", "Memory": "256 MiB", "CPUs": "1", "Disk": "1 GiB", "Image for the disk": image, "Make it": "", "Start it": ""}, "web1 was created on Volume1")
+	c.wizard("VMs", "New VM", map[string]string{
+		"Name": "web1", "Memory": "256 MiB", "CPUs": "1", "Disk": "1 GiB", "Image for the disk": image, "Make it": "", "Start it": "",
+	}, "web1 was created on Volume1")
 	c.wizard("", "Make a VM highly available", nil, "web1 runs on")
-	c.wizard("VMs", "Import a VM", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "CPUs": "1"}, "copy1 is highly available")
+	c.wizard("VMs", "Import a VM", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "CPUs": "1"},
+		"copy1 is highly available")
 	c.wizard("Show copy1", "Delete this VM", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
-	c.wizard("VMs", "New VM", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""}, "shop is highly available")
+	c.wizard("VMs", "New VM", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""},
+		"shop is highly available")
 
 	c.movedToS2("web1")
 	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume2"}, "Volume2 is there")
@@ -100,7 +104,11 @@ func (c webConsole) buttons() {
 	c.b.Press("VMs")
 	c.b.Press("shop")
 	for _, step := range []struct{ press, says string }{
-		{"Start", "shop runs on"}, {"Save", "its memory is saved"}, {"Start", "shop runs on"}, {"Switch off", "This cuts the power"}, {"Do it", "shop is off."},
+		{"Start", "shop runs on"},
+		{"Save", "its memory is saved"},
+		{"Start", "shop runs on"},
+		{"Switch off", "This cuts the power"},
+		{"Do it", "shop is off."},
 	} {
 		c.b.Press(step.press)
 		c.b.Sees(step.says)
@@ -109,7 +117,9 @@ func (c webConsole) buttons() {
 	c.s.Must("s1", "resource", "add", "Files", "ip", "--type", "address", "ip=192.168.100.60")
 	c.b.Press("Services")
 	c.b.Press("Files")
-	for _, step := range []struct{ press, says string }{{"Start", "Files runs on s1."}, {"Move to s2", "Files runs on s2."}, {"Stop", "Files is off."}} {
+	for _, step := range []struct{ press, says string }{
+		{"Start", "Files runs on s1."}, {"Move to s2", "Files runs on s2."}, {"Stop", "Files is off."},
+	} {
 		c.b.Press(step.press)
 		c.b.Sees(step.says)
 	}
@@ -201,7 +211,9 @@ func (c webConsole) movedToS2(machine string) {
 	})
 	c.s.Must("s1", "migration", "set", "--bandwidth", "8MiB", "--compress", "off") // so that the page has progress to show
 	c.b.Press("Live migrate to s2")
-	c.b.Until("see the curve and the forecast", `document.querySelector("polyline.line-to-come") && document.querySelector("polyline.line").points.length > 2 && /in about \d+ s/.test(document.body.innerText)`)
+	c.b.Until("see the curve and the forecast",
+		`document.querySelector("polyline.line-to-come") && document.querySelector("polyline.line").points.length > 2 && `+
+			`/in about \d+ s/.test(document.body.innerText)`)
 	c.b.Shots("move")
 	c.b.Sees(machine + " runs on s2.")
 	c.s.Must("s1", "migration", "set", "--bandwidth", "0")
@@ -250,7 +262,8 @@ func (c webConsole) powerCut() {
 	s.Kill(owner)
 	b.Sees(owner + " is down")
 	b.Sees("2 of 3 votes are present")
-	b.Until("see the VM run on the other node", `window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
+	b.Until("see the VM run on the other node",
+		`window.samePage && document.querySelector('.node[data-name="`+s.Other(owner)+`"] .vm[data-name="web1"]:not(.is-busy, .is-bad)')`)
 	s.Tell("the page shows the loss of %s, which served it, and web1 on %s", owner, s.Other(owner))
 	b.Shots("summary-node-down")
 	b.Open("https://" + stage.Address + ":7443/events?level=error&subject=" + owner)

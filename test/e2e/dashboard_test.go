@@ -68,14 +68,17 @@ func checkPanels(t *testing.T, server string, began time.Time) {
 			Targets []struct{ Expr string }
 		}
 	}
-	with := strings.NewReplacer("$cluster", stage.Cluster, "$__rate_interval", "10s", "$__range", fmt.Sprintf("%.0fs", time.Since(began).Seconds()))
+	with := strings.NewReplacer("$cluster", stage.Cluster,
+		"$__rate_interval", "10s", "$__range", fmt.Sprintf("%.0fs", time.Since(began).Seconds()))
 	if err := json.Unmarshal([]byte(with.Replace(string(text))), &dashboard); err != nil {
 		t.Fatal(err)
 	}
 	// The allowed range of each panel's highest value.
 	peaks := map[string][2]float64{
-		"Quorum": {1, 1}, "Nodes down": {1, 1}, "Witness": {1, 1}, "Failovers": {1, 1}, "Last failover": {0.1, 120}, "Votes": {3, 3}, "Throughput": {1, 1e10},
-		"Processor": {0.01, 4}, "Memory": {1e6, 1e9}, "Disk": {1, 1e10}, "Live migrations": {1, 2}, "Duration": {0.01, 120}, "Pause": {0.001, 10}, "Pauses": {0.001, 120},
+		"Quorum": {1, 1}, "Nodes down": {1, 1}, "Witness": {1, 1}, "Failovers": {1, 1}, "Last failover": {0.1, 120}, "Votes": {3, 3},
+		"Throughput": {1, 1e10},
+		"Processor":  {0.01, 4}, "Memory": {1e6, 1e9}, "Disk": {1, 1e10}, "Live migrations": {1, 2}, "Duration": {0.01, 120},
+		"Pause": {0.001, 10}, "Pauses": {0.001, 120},
 	}
 	all := map[string][][]timeSeries{}
 	for _, p := range dashboard.Panels {
@@ -121,7 +124,8 @@ type timeSeries struct {
 // ask returns a query's results from a time until now (HTTP API of Prometheus, "Range queries"). An empty
 // result is an error.
 func ask(server, query string, from time.Time) ([]timeSeries, error) {
-	res, err := http.PostForm(server+"/api/v1/query_range", url.Values{"query": {query}, "start": {fmt.Sprint(from.Unix())}, "end": {fmt.Sprint(time.Now().Unix())}, "step": {"1"}})
+	res, err := http.PostForm(server+"/api/v1/query_range",
+		url.Values{"query": {query}, "start": {fmt.Sprint(from.Unix())}, "end": {fmt.Sprint(time.Now().Unix())}, "step": {"1"}})
 	if err != nil {
 		return nil, err
 	}
@@ -157,7 +161,8 @@ func startPrometheus(t *testing.T, s *stage.Stage, program string) string {
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	s.Check(err)
 	free.Close()
-	cmd := osexec.CommandContext(t.Context(), program, "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", dir, "--web.listen-address", free.Addr().String(), "--log.level", "warn")
+	cmd := osexec.CommandContext(t.Context(), program, "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", dir,
+		"--web.listen-address", free.Addr().String(), "--log.level", "warn")
 	cmd.Stderr = os.Stderr
 	s.Check(cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })

@@ -52,7 +52,8 @@ func TestFirstHourFollowsTheManual(t *testing.T) {
 				}
 				if strings.Contains(m[2], "node enroll") {
 					line = strings.TrimSpace(out)
-					if says := regexp.MustCompile("begins with `([^`]*)`").FindStringSubmatch(string(page)); says == nil || !strings.HasPrefix(line, says[1]) {
+					if says := regexp.MustCompile("begins with `([^`]*)`").FindStringSubmatch(string(page)); says == nil ||
+						!strings.HasPrefix(line, says[1]) {
 						t.Errorf("the page has another beginning for the line %s", line)
 					}
 				}

@@ -23,7 +23,8 @@ func TestGuestIsRejectedAtEveryPort(t *testing.T) {
 	s.Check(err)
 	cache, err := os.UserCacheDir()
 	s.Check(err)
-	img, err := guest.Build(t.Context(), guest.Options{Dir: filepath.Join(cache, "quorate-guest"), Address: guestHost + "/24", Program: program})
+	img, err := guest.Build(t.Context(),
+		guest.Options{Dir: filepath.Join(cache, "quorate-guest"), Address: guestHost + "/24", Program: program})
 	s.Check(err)
 	s.Must("s1", "vm", "create", stage.Machine, "--image", img.Path, "--memory", "256MiB", "--network", "br0")
 	s.Must("s1", "vm", "add", stage.Machine)
@@ -31,7 +32,9 @@ func TestGuestIsRejectedAtEveryPort(t *testing.T) {
 	s.Counts()
 	knock := "/bin/knock -refused"
 	for _, node := range []string{"192.168.100.11", "192.168.100.12"} {
-		for _, at := range []string{clusterdPort + " h2", clusterdPort + " " + raft, clusterdPort + " quorate-migration", nodedPort + " " + volumes} {
+		for _, at := range []string{
+			clusterdPort + " h2", clusterdPort + " " + raft, clusterdPort + " quorate-migration", nodedPort + " " + volumes,
+		} {
 			knock += " " + node + at
 		}
 	}

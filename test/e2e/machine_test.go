@@ -75,7 +75,8 @@ func hasMemory(s *stage.Stage, memory, next uint64) {
 		}
 		for _, m := range list {
 			if m.Name == "copy" && m.MemoryMiB == memory {
-				if shown := s.Must("s2", "vm", "show", "copy"); next == 0 || strings.Contains(shown, fmt.Sprintf("memory: %d MiB instead of %d MiB", next, memory)) {
+				if shown := s.Must("s2", "vm", "show", "copy"); next == 0 ||
+					strings.Contains(shown, fmt.Sprintf("memory: %d MiB instead of %d MiB", next, memory)) {
 					return nil
 				}
 			}

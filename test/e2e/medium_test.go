@@ -27,7 +27,8 @@ func TestNodeLocalISOBlocksMigration(t *testing.T) {
 	}
 	for _, more := range [][]string{{"--check"}, nil} {
 		out, errs, code := s.Ctl("s1", append([]string{"live-migrate", stage.Machine, "--to", "s2"}, more...)...)
-		if code == 0 || !strings.Contains(out+errs, "uses "+own+", which s2 does not have") || !strings.Contains(out+errs, "vm eject "+stage.Machine) {
+		if code == 0 || !strings.Contains(out+errs, "uses "+own+", which s2 does not have") ||
+			!strings.Contains(out+errs, "vm eject "+stage.Machine) {
 			t.Fatalf("%v: exit status %d\n%s%s", more, code, out, errs)
 		}
 	}

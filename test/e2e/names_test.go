@@ -32,7 +32,8 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	}
 	const machine = "Сервер бухгалтерии и склада (филиал на улице Ленина дом 5)"
 	s.Must("s1", "vm", "create", machine, "--volume", "том 1", "--image", img.Path, "--memory", "256MiB", "--network", "br0")
-	if _, errs, code := s.Ctl("s1", "vm", "create", strings.ToUpper(machine), "--image", img.Path); code == 0 || !strings.Contains(errs, machine) {
+	if _, errs, code := s.Ctl("s1", "vm", "create", strings.ToUpper(machine), "--image", img.Path); code == 0 ||
+		!strings.Contains(errs, machine) {
 		t.Errorf("a second VM of that name: %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "add", strings.ToUpper(machine))

@@ -69,7 +69,8 @@ func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 	for i, cut := range []struct{ cable, subnet string }{{lab.Clients, clientsNet}, {lab.Migration, migrationNet}} {
 		s.Cut("s1", cut.cable)
 		s.Eventually("partitioned", func() error {
-			if n := networks(s, "s2")[cut.subnet]; n.State != "partitioned" || n.Detail != "s1 cannot be reached from s2; s2 cannot be reached from s1" {
+			if n := networks(s, "s2")[cut.subnet]; n.State != "partitioned" ||
+				n.Detail != "s1 cannot be reached from s2; s2 cannot be reached from s1" {
 				return fmt.Errorf("%+v", n)
 			}
 			return nil
@@ -81,7 +82,8 @@ func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 			}
 			return nil
 		})
-		if lost, restored := events(s, "s2", "network-path-lost"), events(s, "s2", "network-path-restored"); len(lost) != 2*(i+1) || len(restored) != len(lost) {
+		if lost, restored := events(s, "s2", "network-path-lost"), events(s, "s2", "network-path-restored"); len(lost) != 2*(i+1) ||
+			len(restored) != len(lost) {
 			t.Fatalf("lost:\n%s\nrestored:\n%s", strings.Join(lost, "\n"), strings.Join(restored, "\n"))
 		}
 	}

@@ -16,7 +16,8 @@ func TestShareThatCannotGuardIsRefused(t *testing.T) {
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add", "--name", "Volume1")
 	for dir, why := range map[string]string{
-		"/var/lib/quorate": "local to one node", "/ClusterStorage/Volume1": "needs the quorum", "/proc": "local to one node", "/nowhere": "no such file",
+		"/var/lib/quorate": "local to one node", "/ClusterStorage/Volume1": "needs the quorum", "/proc": "local to one node",
+		"/nowhere": "no such file",
 	} {
 		if _, errs, code := s.Ctl("s1", "quorum", "set", "node-and-share-majority", "--share", dir); code != 4 || !strings.Contains(errs, why) {
 			t.Errorf("%s: exit status %d: %s", dir, code, errs)

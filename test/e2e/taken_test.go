@@ -62,7 +62,8 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 	if out := s.Must("s1", "resource", "add", "shop", "web", "--type", "service", "start=sleep 1234 &"); !strings.Contains(out, "online") {
 		t.Errorf("it does not run when the command has ended: %s", out)
 	}
-	_, errs, code := s.Ctl("s1", "resource", "add", "shop", "broken", "--type", "service", "--restarts", "0", "--on-failure", "stay", "start=exit 7")
+	_, errs, code := s.Ctl("s1", "resource", "add", "shop", "broken", "--type", "service", "--restarts", "0", "--on-failure", "stay",
+		"start=exit 7")
 	if code != 1 || !strings.Contains(errs, "broken of shop failed on s1") || !strings.Contains(errs, "7") {
 		t.Errorf("one that does not start: status %d, %s", code, errs)
 	}

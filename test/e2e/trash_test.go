@@ -79,7 +79,8 @@ func (v smallVolume) trashed() (machines []string) {
 
 // clear removes all VMs and files. It also works with versions that have no trash.
 func (v smallVolume) clear() {
-	v.sh(`for m in $(clusterctl vm list -o json | jq -r '.[].name'); do clusterctl vm stop $m --hard; clusterctl vm remove $m --discard-state; done
+	v.sh(
+		`for m in $(clusterctl vm list -o json | jq -r '.[].name'); do clusterctl vm stop $m --hard; clusterctl vm remove $m --discard-state; done
 rm -rf ./* .media/*; clusterctl trash empty --yes || true`)
 }
 

@@ -163,7 +163,8 @@ func thiefGetsIn(s *stage.Stage) {
 	another := filepath.Join(s.Lab.Dir(), "another")
 	s.Check(forge(another, identityOf(s, "s1"), "s99", 99))
 	for port, proto := range map[string]string{clusterdPort: raft, nodedPort: volumes} {
-		denied(s, "who has signed himself a certificate of a new node, at "+port, letIn(s, lab.Admin, s1Address+port, proto, another), "certificate")
+		denied(s, "who has signed himself a certificate of a new node, at "+port, letIn(s, lab.Admin, s1Address+port, proto, another),
+			"certificate")
 	}
 }
 

@@ -16,7 +16,9 @@ import (
 // a VM runs. In between, a VM that the newer version started migrates to the node with the older version and back.
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
-	for name, commit := range map[string]string{"first release": release.First, "second release": release.Second, "previous commit": "HEAD~1"} {
+	for name, commit := range map[string]string{
+		"first release": release.First, "second release": release.Second, "previous commit": "HEAD~1",
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if commit == "HEAD~1" {

@@ -15,7 +15,10 @@ func TestValidate(t *testing.T) {
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	out, errs, code := s.Ctl("s1", "validate", "--node", "s1", "--node", "s2", "--portal", lab.SANAddress)
-	for _, want := range []string{"a write of s2 is durable after", "finds the right address", "all nodes reserved the LUN at the same moment", "every node took the LUN over", "SYNCHRONIZE CACHE"} {
+	for _, want := range []string{
+		"a write of s2 is durable after", "finds the right address", "all nodes reserved the LUN at the same moment",
+		"every node took the LUN over", "SYNCHRONIZE CACHE",
+	} {
 		if code != 0 || !strings.Contains(out, want) {
 			t.Errorf("before the cluster: exit %d, %s, no %q in\n%s", code, errs, want, out)
 		}
@@ -26,7 +29,8 @@ func TestValidate(t *testing.T) {
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add", "Cluster Disk 2")
 	for _, more := range [][]string{nil, {"--node", "S1", "--node", "192.168.0.12"}} {
-		if out, errs, code := s.Ctl("s1", append([]string{"validate"}, more...)...); code != 0 || !strings.Contains(out, "the cluster uses the LUN as the witness") {
+		if out, errs, code := s.Ctl("s1", append([]string{"validate"}, more...)...); code != 0 ||
+			!strings.Contains(out, "the cluster uses the LUN as the witness") {
 			t.Errorf("%v: exit %d, %s\n%s", more, code, errs, out)
 		}
 	}
@@ -49,5 +53,6 @@ func TestValidate(t *testing.T) {
 		t.Errorf("exit %d:\n%s", code, out)
 	}
 	refused(s, "s1", "s1 is named twice", "validate", "--node", "s1", "--node", "s1")
-	refused(s, "s1", "one command accepts at most 64", append([]string{"validate"}, strings.Split(strings.Repeat("--node s1 ", 65), " ")[:130]...)...)
+	refused(s, "s1", "one command accepts at most 64",
+		append([]string{"validate"}, strings.Split(strings.Repeat("--node s1 ", 65), " ")[:130]...)...)
 }

@@ -41,7 +41,8 @@ func TestVMMigratesBetweenBridges(t *testing.T) {
 	s.Check(err)
 	img, err := guest.Build(t.Context(), guest.Options{Dir: filepath.Join(cache, "quorate-guest"), Address: guestHost + "/24"})
 	s.Check(err)
-	if _, errs, code := s.Ctl("s1", "vm", "create", stage.Machine, "--image", img.Path, "--network", "Extern"); code != 4 || !strings.Contains(errs, external) {
+	if _, errs, code := s.Ctl("s1", "vm", "create", stage.Machine, "--image", img.Path, "--network", "Extern"); code != 4 ||
+		!strings.Contains(errs, external) {
 		t.Fatalf("a network that is not there: %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "create", stage.Machine, "--image", img.Path, "--memory", "256MiB", "--network", strings.ToLower(external))
@@ -80,7 +81,11 @@ func lacksBridge(s *stage.Stage) {
 		}
 		return nil
 	})
-	for _, args := range [][]string{{"live-migrate", stage.Machine, "--to", "s2", "--check"}, {"live-migrate", stage.Machine, "--to", "s2"}, {"live-migrate", stage.Machine, "--best"}} {
+	for _, args := range [][]string{
+		{"live-migrate", stage.Machine, "--to", "s2", "--check"},
+		{"live-migrate", stage.Machine, "--to", "s2"},
+		{"live-migrate", stage.Machine, "--best"},
+	} {
 		if out, errs, code := s.Ctl("s1", args...); code == 0 || !strings.Contains(out+errs, lacking) {
 			s.Fatalf("%v: exit status %d\n%s%s", args, code, out, errs)
 		}

@@ -42,8 +42,10 @@ func built(t *testing.T) (deb, rpm string) {
 var files = []string{
 	"/usr/sbin/clusterd", "/usr/sbin/noded", "/usr/bin/clusterctl", "/etc/quorate/clusterd.yaml", "/etc/quorate/noded.yaml",
 	"/usr/lib/systemd/system/clusterd.service", "/usr/lib/systemd/system/noded.service", "/usr/lib/systemd/system/quorate-drain.service",
-	"/usr/share/man/man1/clusterctl.1.gz", "/usr/share/man/man1/clusterctl-node-drain.1.gz", "/usr/share/man/man8/clusterd.8.gz", "/usr/share/man/man8/noded.8.gz",
-	"/usr/share/bash-completion/completions/clusterctl", "/usr/share/doc/quorate/copyright", "/usr/share/doc/quorate/licenses/libiscsi_LGPL-2.1",
+	"/usr/share/man/man1/clusterctl.1.gz", "/usr/share/man/man1/clusterctl-node-drain.1.gz", "/usr/share/man/man8/clusterd.8.gz",
+	"/usr/share/man/man8/noded.8.gz",
+	"/usr/share/bash-completion/completions/clusterctl", "/usr/share/doc/quorate/copyright",
+	"/usr/share/doc/quorate/licenses/libiscsi_LGPL-2.1",
 	"/usr/share/doc/quorate/licenses/novnc_MPL-2.0", "/usr/share/doc/quorate/licenses/xterm.js_LICENSE",
 	"/usr/lib/quorate/drain", "/etc/needrestart/conf.d/quorate.conf", "/usr/lib/systemd/network/50-quorate-tap.link",
 }
@@ -71,7 +73,9 @@ func TestPackages(t *testing.T) {
 		is    string
 		wants []string
 	}{
-		".deb": {output(t, "dpkg-deb", "--field", deb, "Depends"), []string{"qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "fuse3", "librdmacm1"}},
+		".deb": {
+			output(t, "dpkg-deb", "--field", deb, "Depends"), []string{"qemu-system-x86", "qemu-utils", "ovmf", "swtpm", "fuse3", "librdmacm1"},
+		},
 		".rpm": {output(t, "rpm", "-qRp", rpm), []string{"qemu-kvm", "qemu-img", "edk2-ovmf", "swtpm", "fuse3", "librdmacm"}},
 	} {
 		names := regexp.MustCompile(`[,\s]+`).Split(c.is, -1)
@@ -100,7 +104,8 @@ func runsEverywhere(t *testing.T, root string) {
 				t.Errorf("%s needs %s", name, m[1])
 			}
 		}
-		for _, m := range regexp.MustCompile(`GLIBC_2\.(\d+)`).FindAllStringSubmatch(output(t, "readelf", "--dyn-syms", "--wide", root+name), -1) {
+		for _, m := range regexp.MustCompile(`GLIBC_2\.(\d+)`).FindAllStringSubmatch(output(t, "readelf", "--dyn-syms", "--wide", root+name),
+			-1) {
 			if len(m[1]) > 2 || len(m[1]) == 2 && m[1] > "34" {
 				t.Errorf("%s needs %s", name, m[0])
 			}

@@ -60,7 +60,8 @@ func TestInFreshDebian(t *testing.T) {
 	output(t, "cp", debs[0], filepath.Join(root, "quorate.deb"))
 	output(t, "cp", "main-job.sh", root)
 	output(t, "unshare", "--mount", "--propagation=private", "sh", "-c", install, "sh", root)
-	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation=private", "--net", "--pid", "--fork", "--kill-child", "sh", "-c", job, "sh", root)
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation=private", "--net", "--pid", "--fork", "--kill-child", "sh",
+		"-c", job, "sh", root)
 	out, err := cmd.CombinedOutput()
 	t.Log(string(out))
 	if err != nil {

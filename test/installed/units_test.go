@@ -68,8 +68,10 @@ func TestUnitsDrainOnlyWhenNodedIsStopped(t *testing.T) {
 			[]string{"MAINPID=7", "SYSTEM=stopping", "JOBS=9 noded.service stop waiting"},
 			[]string{shutdown},
 		},
-		"a boot":                     {[]string{"resume"}, nil, nil},
-		"a restart of quorate-drain": {[]string{"shutdown", "resume", "resume"}, nil, []string{shutdown, "node resume --local --failback --timeout"}},
+		"a boot": {[]string{"resume"}, nil, nil},
+		"a restart of quorate-drain": {
+			[]string{"shutdown", "resume", "resume"}, nil, []string{shutdown, "node resume --local --failback --timeout"},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -52,11 +52,13 @@ func (l *Lab) startLIO(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	script := fmt.Sprintf("ip link show %[1]s >/dev/null 2>&1 || ip tuntap add %[1]s mode tap; ip link set %[1]s master %[2]s up", lioTap, lioBridge)
+	script := fmt.Sprintf("ip link show %[1]s >/dev/null 2>&1 || ip tuntap add %[1]s mode tap; ip link set %[1]s master %[2]s up",
+		lioTap, lioBridge)
 	if err := run(ctx, b, []string{"sh", "-c", script}, nil); err != nil {
 		return err
 	}
-	argv = append(argv, "-netdev", "tap,id=n,script=no,downscript=no,ifname="+lioTap, "-device", "virtio-net-pci,romfile=,netdev=n,mac=52:54:00:1a:ff:02")
+	argv = append(argv, "-netdev", "tap,id=n,script=no,downscript=no,ifname="+lioTap,
+		"-device", "virtio-net-pci,romfile=,netdev=n,mac=52:54:00:1a:ff:02")
 	size := logSize(b.LogPath(sanDaemon))
 	if err := b.StartDaemon(ctx, sanDaemon, argv, nil); err != nil {
 		return err

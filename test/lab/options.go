@@ -147,7 +147,9 @@ func Missing(o Options) error {
 	}
 	need := map[string]string{"tgtd": "tgt", "tgtadm": "tgt"}
 	if o.SAN == SANLIO {
-		need = map[string]string{"qemu-system-x86_64": "qemu-system-x86", "cpio": "cpio", "busybox": "busybox-static", "apt-get": "apt", "dpkg-deb": "dpkg"}
+		need = map[string]string{
+			"qemu-system-x86_64": "qemu-system-x86", "cpio": "cpio", "busybox": "busybox-static", "apt-get": "apt", "dpkg-deb": "dpkg",
+		}
 	}
 	for program, pkg := range need {
 		if !installed(program) {
@@ -162,7 +164,8 @@ func Missing(o Options) error {
 			break
 		}
 		if _, err := os.Stat(filepath.Join(o.Bin, d)); err != nil {
-			faults = append(faults, fmt.Errorf("%s is not in %s: build it (make build), name its directory with --bin, or raise the lab with --no-daemons", d, o.Bin))
+			faults = append(faults,
+				fmt.Errorf("%s is not in %s: build it (make build), name its directory with --bin, or raise the lab with --no-daemons", d, o.Bin))
 		}
 	}
 	return errors.Join(faults...)

@@ -18,7 +18,8 @@ const clusterShare = "/share"
 
 // as runs a program in a client's namespaces, with the share mounted at the cluster-wide path.
 func (c *client) as(argv ...string) *exec.Cmd {
-	cmd := exec.Command("/bin/busybox", append([]string{"sh", "-c", `mount --bind "$0" ` + clusterShare + ` && exec "$@"`, filepath.Join(c.dir, "cluster")}, argv...)...)
+	cmd := exec.Command("/bin/busybox",
+		append([]string{"sh", "-c", `mount --bind "$0" ` + clusterShare + ` && exec "$@"`, filepath.Join(c.dir, "cluster")}, argv...)...)
 	cmd.Env = []string{"PATH=/bin:/sbin", "HOME=/"}
 	cmd.SysProcAttr = &unix.SysProcAttr{Cloneflags: unix.CLONE_NEWNS}
 	return cmd

@@ -50,7 +50,9 @@ func TestMain(m *testing.M) {
 
 var (
 	groupDisk  = filesystem.Filesystem{Image: disksDir + "/files.img", Mount: groupMount}
-	groupShare = share.Share{Server: share.Local(), Path: groupExport, Clients: []string{subnet}, Options: resources.ShareOptions + ",no_root_squash,insecure"}
+	groupShare = share.Share{
+		Server: share.Local(), Path: groupExport, Clients: []string{subnet}, Options: resources.ShareOptions + ",no_root_squash,insecure",
+	}
 )
 
 func startGroup(ctx context.Context) error {
@@ -84,7 +86,12 @@ func (c *client) serves(t *testing.T) {
 		for _, name := range []string{"etab", "rmtab"} { // as the package makes them
 			err = errors.Join(err, os.WriteFile("/var/lib/nfs/"+name, nil, 0o600))
 		}
-		for _, told := range [][2]string{{"versions", "-3 +4 +4.1 +4.2"}, {"nfsv4leasetime", fmt.Sprint(leaseSeconds)}, {"nfsv4gracetime", fmt.Sprint(leaseSeconds)}, {"threads", "8"}} {
+		for _, told := range [][2]string{
+			{"versions", "-3 +4 +4.1 +4.2"},
+			{"nfsv4leasetime", fmt.Sprint(leaseSeconds)},
+			{"nfsv4gracetime", fmt.Sprint(leaseSeconds)},
+			{"threads", "8"},
+		} {
 			err = errors.Join(err, write(filepath.Join(nfsdDir, told[0]), told[1]))
 		}
 		return err

@@ -24,7 +24,9 @@ const (
 
 // share returns a witness's share as a client sees it, with the product's checks.
 func (c *client) share(unique string) *witness.Share {
-	return witness.NewShare(witness.ShareOptions{Folder: witness.NewFolder(filepath.Join(c.dir, "share"), clusterID, unique), ClusterID: clusterID})
+	return witness.NewShare(witness.ShareOptions{
+		Folder: witness.NewFolder(filepath.Join(c.dir, "share"), clusterID, unique), ClusterID: clusterID,
+	})
 }
 
 // voter is a fake voter that only keeps a log.

@@ -58,7 +58,8 @@ func boot(t *testing.T, s *target, number int) *node {
 }
 
 func (n *node) try(args ...string) (string, error) {
-	out, err := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock"}, args...)...).CombinedOutput()
+	out, err := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock"}, args...)...).
+		CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%v: %w: %s", args, err, out)
 	}
@@ -106,7 +107,8 @@ func cluster(t *testing.T) {
 		checkValidation(t, a, []string{"--node", a.address, "--node", b.address}, "Reservations", "Arbitration", "Failover", "Witness", "Volume")
 	})
 	t.Run("creation", func(t *testing.T) {
-		says(t, a.ctl(t, "create", "--name", "c", "--node", a.address, "--node", b.address), "2 disks", "node-and-disk-majority", name(1)+" was not added")
+		says(t, a.ctl(t, "create", "--name", "c", "--node", a.address, "--node", b.address), "2 disks",
+			"node-and-disk-majority", name(1)+" was not added")
 	})
 	f, err := os.Open(foreign)
 	must(t, err)
@@ -121,7 +123,8 @@ func cluster(t *testing.T) {
 // VM.
 func checkValidation(t *testing.T, n *node, args []string, passed ...string) {
 	t.Helper()
-	out, _ := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock", "validate", "-o", "json"}, args...)...).Output()
+	out, _ := exec.Command("/bin/clusterctl", append([]string{"--socket", n.dir + "/run/quorate/clusterd.sock", "validate", "-o", "json"},
+		args...)...).Output()
 	var report struct {
 		Checks []struct{ Category, Name, Subject, Result, Text string }
 	}

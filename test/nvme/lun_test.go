@@ -210,7 +210,8 @@ func refusals(t *testing.T) {
 	list, err := node.List(t.Context())
 	must(t, err)
 	t.Logf("%+v", list)
-	if len(list) != 1 || len(list[0].LUNs) != 1 || list[0].LUNs[0].ID != s.id(1) || list[0].LUNs[0].HostID != hostID(1) || len(list[0].Withheld) != 4 {
+	if len(list) != 1 || len(list[0].LUNs) != 1 || list[0].LUNs[0].ID != s.id(1) || list[0].LUNs[0].HostID != hostID(1) ||
+		len(list[0].Withheld) != 4 {
 		t.Fatal("only the first namespace is free")
 	}
 	for i, says := range []string{"no persistent reservations", "is busy", "is made of", "open for writing"} {

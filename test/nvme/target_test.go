@@ -117,7 +117,8 @@ func (s *target) connect(t *testing.T, host int, options ...string) *path {
 	f, err := os.OpenFile("/dev/nvme-fabrics", os.O_RDWR, 0)
 	must(t, err)
 	defer f.Close()
-	_, err = fmt.Fprintf(f, "transport=tcp,traddr=127.0.0.1,trsvcid=%d,nqn=%s,hostid=%s,hostnqn=nqn.2014-08.org.nvmexpress:uuid:%[3]s,reconnect_delay=1,%s",
+	_, err = fmt.Fprintf(f,
+		"transport=tcp,traddr=127.0.0.1,trsvcid=%d,nqn=%s,hostid=%s,hostnqn=nqn.2014-08.org.nvmexpress:uuid:%[3]s,reconnect_delay=1,%s",
 		l.Addr().(*net.TCPAddr).Port, s.name, hostID(host), strings.Join(options, ","))
 	must(t, err)
 	var instance int

@@ -56,7 +56,8 @@ func runOnLab(m *testing.M) (status int, err error) {
 		return 0, err
 	}
 	defer os.RemoveAll(bin)
-	build := exec.Command("go", "build", "-tags", "holds", "-o", bin+"/", "quorate/cmd/clusterctl", "quorate/cmd/clusterd", "quorate/cmd/noded")
+	build := exec.Command("go", "build", "-tags", "holds", "-o", bin+"/", "quorate/cmd/clusterctl", "quorate/cmd/clusterd",
+		"quorate/cmd/noded")
 	if out, err := build.CombinedOutput(); err != nil {
 		return 0, fmt.Errorf("build the programs: %w: %s", err, out)
 	}

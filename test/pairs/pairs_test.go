@@ -215,7 +215,8 @@ func checkOutcomes(t *testing.T, v *vm, outcomes []outcome) {
 		if succeeded && (o.op == opRevert || o.op == opRestore) {
 			returns++
 		}
-		if done := operations[o.op].done; done != nil && done(v, o.tag) != succeeded && (!succeeded || v.now() != "") && !sharesEffect(o, outcomes) {
+		if done := operations[o.op].done; done != nil && done(v, o.tag) != succeeded && (!succeeded || v.now() != "") &&
+			!sharesEffect(o, outcomes) {
 			t.Errorf("`%s` has the status %d (%s), but its effect is there: %v", o.Command, o.Status, o.Stderr, !succeeded)
 		}
 		if succeeded && o.op == pb.Operation_OPERATION_BACKUP && v.now() != "" {

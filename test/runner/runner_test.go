@@ -42,7 +42,10 @@ func TestVerdicts(t *testing.T) {
 		{name: "TestMain fails", source: `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }; func TestA(t *testing.T) {}`, line: "FAILED lab"},
 		{name: "no compilation", source: `func TestA(t *testing.T) { undefined() }`, retry: "lab", line: "DID NOT RUN lab TestA"},
 		{name: "missing program", source: `func TestA(t *testing.T) { t.Skip("no qemu") }`, green: true, line: "skipped lab TestA: no qemu"},
-		{name: "missing program in CI", source: `func TestA(t *testing.T) { t.Skip("no qemu") }`, strict: true, line: "SKIPPED lab TestA: no qemu"},
+		{
+			name: "missing program in CI", source: `func TestA(t *testing.T) { t.Skip("no qemu") }`, strict: true,
+			line: "SKIPPED lab TestA: no qemu",
+		},
 		{name: "marked skip in CI", source: `func TestA(t *testing.T) { t.Skip("on request: x") }`, strict: true, green: true, line: "1 skipped"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -25,7 +25,8 @@ import (
 func backupScenarios() []scenario {
 	return []scenario{{
 		name: "backups", nodes: 3, fresh: true, play: backedUp,
-		story: "the VM is backed up forty times, across migrations, restarts and power cuts of its node, the leader and the target; a new cluster restores every restore point",
+		story: "the VM is backed up forty times, across migrations, restarts and power cuts of its node, the leader and the target; " +
+			"a new cluster restores every restore point",
 	}}
 }
 
@@ -269,13 +270,15 @@ func (p *backupPlay) restoreAll(count int, file string) {
 		p.Must("s1", "backup", "restore", stage.Machine+"@"+point.ID, "--replace", "--yes")
 		f, err := os.Create(file)
 		p.Check(err)
-		_, err = p.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + stage.Machine + "/disk0.raw"}, box.Stdio{Out: f, Err: os.Stderr})
+		_, err = p.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + stage.Machine + "/disk0.raw"},
+			box.Stdio{Out: f, Err: os.Stderr})
 		p.Check(errors.Join(err, f.Close()))
 		disk, err := guest.Verify(file)
 		p.Check(err)
 		then := guest.Console{Ticks: slices.DeleteFunc(slices.Clone(said.Ticks), func(t guest.Tick) bool { return t.Seq > disk.Last })}
 		least, most := p.around(time.UnixMilli(point.AtMS))
-		p.Tell("%s: %-7s %6d KiB, %4d new records; the last is %d, between %d and %d: %s", point.ID, point.Disks[0].Method, point.Stored>>10, disk.Last-before, disk.Last, least, most, p.after[point.ID])
+		p.Tell("%s: %-7s %6d KiB, %4d new records; the last is %d, between %d and %d: %s",
+			point.ID, point.Disks[0].Method, point.Stored>>10, disk.Last-before, disk.Last, least, most, p.after[point.ID])
 		if lost := guest.Lost(then, disk); len(lost) > 0 || disk.Last < least || disk.Last > most {
 			p.Fatalf("%s does not have the records of its moment: %v", point.ID, lost)
 		}

@@ -14,14 +14,17 @@ import (
 func balanceScenarios() []scenario {
 	return []scenario{
 		{
-			name: "balance", story: "s1 is overloaded: the plan is shown but not executed; then load balancing is enabled, and the VM is migrated away automatically, once", nodes: 2,
+			name: "balance", story: "s1 is overloaded: the plan is shown but not executed; then load balancing is enabled, " +
+				"and the VM is migrated away automatically, once", nodes: 2,
 			play: balanced,
 		},
 		{
-			name: "update", story: "a command runs on three nodes in turn while the VM writes; clusterd on the first node is killed meanwhile", nodes: 3,
+			name: "update", story: "a command runs on three nodes in turn while the VM writes; clusterd on the first node is killed meanwhile",
+			nodes: 3,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
-				s.Must("s1", "update", "run", "--no-wait", "--node", "s2,s3,s1", "--patience", "3m", "sleep 5; echo updated >>/var/lib/quorate/mark; hostname")
+				s.Must("s1", "update", "run", "--no-wait", "--node", "s2,s3,s1", "--patience", "3m",
+					"sleep 5; echo updated >>/var/lib/quorate/mark; hostname")
 				s.Eventually("the command runs on s2", func() error { return atStep(s, "s1", "s2", "command") })
 				s.Signal("s2", "clusterd", syscall.SIGKILL)
 				s.StartDaemon("s2", "clusterd")
@@ -37,7 +40,8 @@ func balanceScenarios() []scenario {
 			},
 		},
 		{
-			name: "update-stops", story: "the command fails on the second node, so the third is not touched; then the fault is repaired, and the update resumes there", nodes: 3,
+			name: "update-stops", story: "the command fails on the second node, so the third is not touched; then the fault is repaired, " +
+				"and the update resumes there", nodes: 3,
 			play: func(s *stage.Stage) {
 				s.Home("s2")
 				command := "echo no room; test -e /var/lib/quorate/room || test $(hostname) != s2; s=$?; echo tried >>/var/lib/quorate/tried; exit $s"

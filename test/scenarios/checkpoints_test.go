@@ -15,10 +15,12 @@ import (
 
 func checkpointScenarios() []scenario {
 	return []scenario{{
-		name: "checkpoints", story: "a writing VM gets ten checkpoints while it migrates, and they are merged while its node loses power", nodes: 2, fresh: true,
+		name: "checkpoints", story: "a writing VM gets ten checkpoints while it migrates, and they are merged while its node loses power",
+		nodes: 2, fresh: true,
 		play: chainOfCheckpoints,
 	}, {
-		name: "checkpoint-revert", story: "a VM reverts to a checkpoint with memory on another node, and to one without memory", nodes: 2, fresh: true, quick: true,
+		name: "checkpoint-revert", story: "a VM reverts to a checkpoint with memory on another node, and to one without memory", nodes: 2,
+		fresh: true, quick: true,
 		play: revertToCheckpoints,
 	}}
 }
@@ -66,11 +68,13 @@ func checkpointsOn(s *stage.Stage, node string) (l checkpointList, err error) {
 func writeBulk(s *stage.Stage, node string, value int) {
 	script := fmt.Sprintf(`import json, socket
 c = socket.socket(socket.AF_UNIX); c.connect("/run/quorate/machines/%s/qmp-spare.sock"); f = c.makefile("rw")
-for command in {"execute": "qmp_capabilities"}, {"execute": "human-monitor-command", "arguments": {"command-line": "qemu-io -d disk301-dev \"write -P %d 0 64M\""}}:
+for command in {"execute": "qmp_capabilities"}, {"execute": "human-monitor-command", "arguments": {"command-line": "qemu-io -d `+
+		`disk301-dev \"write -P %d 0 64M\""}}:
     print(json.dumps(command), file=f, flush=True)
     while "return" not in (answer := json.loads(f.readline())): assert "error" not in answer, answer
     assert not answer["return"], answer`, stage.Machine, value)
-	if code, err := s.Lab.Exec(context.Background(), node, []string{"python3", "-c", script}, box.Stdio{Err: os.Stderr}); err != nil || code != 0 {
+	if code, err := s.Lab.Exec(context.Background(), node, []string{"python3", "-c", script}, box.Stdio{Err: os.Stderr}); err != nil ||
+		code != 0 {
 		s.Fatalf("write to the second disk: %v, exit status %d", err, code)
 	}
 }

@@ -17,7 +17,8 @@ func checkVMUnaffected(s *stage.Stage, node string, play func()) {
 	play()
 	s.Healthy()
 	if owner, _, epoch := s.MustStatus(node).Owner(); owner != node || epoch != before || len(s.Console().Boots) != boots {
-		s.Fatalf("the VM is on %s, epoch %d, with %d boots; it was on %s, epoch %d, with %d", owner, epoch, len(s.Console().Boots), node, before, boots)
+		s.Fatalf("the VM is on %s, epoch %d, with %d boots; it was on %s, epoch %d, with %d",
+			owner, epoch, len(s.Console().Boots), node, before, boots)
 	}
 }
 
@@ -59,8 +60,9 @@ func daemonScenarios() []scenario {
 			play: nodedUpgraded,
 		},
 		scenario{
-			name: "noded-away", story: "noded on the VM's node is down for longer than its lease; the VM is killed there, and starts elsewhere", nodes: 2,
-			play: nodedAway,
+			name: "noded-away", story: "noded on the VM's node is down for longer than its lease; the VM is killed there, and starts elsewhere",
+			nodes: 2,
+			play:  nodedAway,
 		},
 		scenario{
 			name: "noded-and-holder-killed", story: "noded and the mount holder on the VM's node die; the VM restarts", nodes: 2,
@@ -133,7 +135,8 @@ func hangScenarios() []scenario {
 			},
 		},
 		{
-			name: "noded-hangs", story: "noded on the VM's node hangs for longer than its lease; the mount holder kills the VM, which starts elsewhere", nodes: 2,
+			name:  "noded-hangs",
+			story: "noded on the VM's node hangs for longer than its lease; the mount holder kills the VM, which starts elsewhere", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				_, _, before := s.MustStatus("s2").Owner()

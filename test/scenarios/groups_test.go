@@ -37,7 +37,9 @@ func openShop(s *stage.Stage) {
 func shopOn(s *stage.Stage, node string) {
 	s.Eventually("the shop responds from "+node, func() error {
 		var out, errs bytes.Buffer
-		code, err := s.Lab.Exec(context.Background(), lab.Admin, []string{"sh", "-c", `printf 'GET /node HTTP/1.0\r\n\r\n' | busybox nc -w 1 ` + shopAddress + ` 80 | tail -n 1`}, box.Stdio{Out: &out, Err: &errs})
+		code, err := s.Lab.Exec(context.Background(), lab.Admin, []string{
+			"sh", "-c", `printf 'GET /node HTTP/1.0\r\n\r\n' | busybox nc -w 1 ` + shopAddress + ` 80 | tail -n 1`,
+		}, box.Stdio{Out: &out, Err: &errs})
 		s.Check(err)
 		if got := strings.TrimSpace(out.String()); code != 0 || got != node {
 			return fmt.Errorf("status %d, response %q: %s", code, got, strings.TrimSpace(errs.String()))
@@ -57,7 +59,9 @@ func shopOn(s *stage.Stage, node string) {
 func shopsOn(s *stage.Stage) (out []string) {
 	for _, n := range s.Lab.Nodes() {
 		var said bytes.Buffer
-		_, err := s.Lab.Exec(context.Background(), n, []string{"sh", "-c", "pgrep -f '[h]ttpd -p " + shopAddress[:4] + "'; ip -o addr show | grep -o ' " + shopAddress + "/'"}, box.Stdio{Out: &said})
+		_, err := s.Lab.Exec(context.Background(), n, []string{
+			"sh", "-c", "pgrep -f '[h]ttpd -p " + shopAddress[:4] + "'; ip -o addr show | grep -o ' " + shopAddress + "/'",
+		}, box.Stdio{Out: &said})
 		if err == nil && said.Len() > 0 {
 			out = append(out, n)
 		}
@@ -80,15 +84,18 @@ func allUp(s *stage.Stage, at string) {
 func groupScenarios() []scenario {
 	return []scenario{
 		{
-			name: "service-fails-over", story: "a web server and its address lose their node's power, then the next node hangs and wakes", nodes: 2, fresh: true, quick: true,
+			name: "service-fails-over", story: "a web server and its address lose their node's power, then the next node hangs and wakes", nodes: 2,
+			fresh: true, quick: true,
 			play: serviceFailsOver,
 		},
 		{
-			name: "service-noded-hangs", story: "noded hangs on the web server's node, which is otherwise healthy: the server stops there before it starts elsewhere", nodes: 2, fresh: true,
+			name: "service-noded-hangs", story: "noded hangs on the web server's node, which is otherwise healthy: " +
+				"the server stops there before it starts elsewhere", nodes: 2, fresh: true,
 			play: serviceNodedHangs,
 		},
 		{
-			name: "service-crashes", story: "a web server dies and is restarted in place; clusterd and noded are killed without affecting it; it dies again, and fails over to the other node", nodes: 2, fresh: true,
+			name: "service-crashes", story: "a web server dies and is restarted in place; clusterd and noded are killed without affecting it; " +
+				"it dies again, and fails over to the other node", nodes: 2, fresh: true,
 			play: serviceCrashes,
 		},
 	}
@@ -222,10 +229,12 @@ func checkJournal(s *stage.Stage, node string, said int) int {
 // databaseScenarios checks that acknowledged writes to a group's disk survive a failover.
 func databaseScenarios() []scenario {
 	return []scenario{{
-		name: "lun-fails-over", story: "a database on a LUN of its own loses its node's power; the next node hangs, and wakes when the first has the LUN again; then one loses its path there", nodes: 2, fresh: true,
+		name: "lun-fails-over", story: "a database on a LUN of its own loses its node's power; " +
+			"the next node hangs, and wakes when the first has the LUN again; then one loses its path there", nodes: 2, fresh: true,
 		play: lunFailsOver,
 	}, {
-		name: "disk-fails-over", story: "the node of a database with its own disk loses power; then the database is moved, and its node is isolated", nodes: 2, fresh: true,
+		name: "disk-fails-over", story: "the node of a database with its own disk loses power; then the database is moved, " +
+			"and its node is isolated", nodes: 2, fresh: true,
 		play: func(s *stage.Stage) {
 			s.Create()
 			s.Must("s1", "csv", "enable")

@@ -44,7 +44,8 @@ func countResets(s *stage.Stage) int {
 
 // watch enables health monitoring of the VM, with the given action after ten seconds and no limit on repeats.
 func watch(s *stage.Stage, what, action string) {
-	s.Must("s1", "group", "set", stage.Machine, "--watch", what, "--watch-action", action, "--watch-after", "10s", "--watch-limit", "20", "--failovers", "20")
+	s.Must("s1", "group", "set", stage.Machine, "--watch", what, "--watch-action", action,
+		"--watch-after", "10s", "--watch-limit", "20", "--failovers", "20")
 }
 
 // awaitRestart waits until the unhealthy VM was killed and runs again on this node, as exactly one new process.
@@ -56,7 +57,8 @@ func awaitRestart(s *stage.Stage, on string, before, boots int, pid string) {
 		return nil
 	})
 	s.Healthy() // also checks that only one instance runs
-	if owner, _, _ := s.MustStatus("s1").Owner(); owner != on || pidOf(s, on) == pid || countResets(s) != before+1 || len(s.Console().Boots) != boots+1 {
+	if owner, _, _ := s.MustStatus("s1").Owner(); owner != on || pidOf(s, on) == pid || countResets(s) != before+1 ||
+		len(s.Console().Boots) != boots+1 {
 		s.Fatalf("the VM was not killed exactly once to restart on %s: %s", on, s.Must("s1", "events"))
 	}
 }
@@ -135,13 +137,16 @@ func epochOf(s *stage.Stage) uint64 {
 // guestScenarios covers health monitoring through the guest agent.
 func guestScenarios() []scenario {
 	return []scenario{{
-		name: "qemu-hangs", story: "the VM's QEMU hangs briefly, and waits for its disk, which is tolerated; then it hangs permanently, is killed, and restarts on either node", nodes: 2,
+		name: "qemu-hangs", story: "the VM's QEMU hangs briefly, and waits for its disk, which is tolerated; then it hangs permanently, " +
+			"is killed, and restarts on either node", nodes: 2,
 		play: qemuHangs,
 	}, {
-		name: "guest-moves", story: "the VM's guest agent stalls, so the VM is live-migrated; that does not help, so it is restarted on another node", nodes: 2,
+		name:  "guest-moves",
+		story: "the VM's guest agent stalls, so the VM is live-migrated; that does not help, so it is restarted on another node", nodes: 2,
 		play: movesOn,
 	}, {
-		name: "guest-silent", story: "a VM with a monitored guest agent migrates, and stays saved for longer than the agent timeout, which is tolerated; then the agent stalls, and the VM is reset and runs again", nodes: 2,
+		name: "guest-silent", story: "a VM with a monitored guest agent migrates, and stays saved for longer than the agent timeout, " +
+			"which is tolerated; then the agent stalls, and the VM is reset and runs again", nodes: 2,
 		play: func(s *stage.Stage) {
 			const after = 10 * time.Second
 			s.Home("s1")

@@ -20,10 +20,12 @@ import (
 // contents.
 func hardwareScenarios() []scenario {
 	return []scenario{{
-		name: "hardware", story: "a VM with UEFI, Secure Boot, TPM, SATA and two NICs gets a disk and a NIC while it runs, migrates ten times, is saved, and fails over; its TPM keeps its state", nodes: 2, fresh: true,
+		name: "hardware", story: "a VM with UEFI, Secure Boot, TPM, SATA and two NICs gets a disk and a NIC while it runs, migrates ten times, " +
+			"is saved, and fails over; its TPM keeps its state", nodes: 2, fresh: true,
 		play: hardwareKept,
 	}, {
-		name: "change-cut", story: "clusterd dies while disks and NICs are added to and removed from the VM; every change is atomic, and the VM is unaffected", nodes: 2,
+		name: "change-cut", story: "clusterd dies while disks and NICs are added to and removed from the VM; " +
+			"every change is atomic, and the VM is unaffected", nodes: 2,
 		play: func(s *stage.Stage) {
 			checkVMUnaffected(s, "s1", func() { changesCut(s) })
 			s.Must("s2", "vm", "stop", stage.Machine) // for a change that was recorded but not yet applied
@@ -43,7 +45,8 @@ func hardwareKept(s *stage.Stage) {
 	s.Create()
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add")
-	s.Must("s1", "vm", "create", server, "--os", "windows", "--memory", "1GiB", "--image", signedImage(s), "--network", "br0", "--network", "br0")
+	s.Must("s1", "vm", "create", server, "--os", "windows", "--memory", "1GiB", "--image", signedImage(s),
+		"--network", "br0", "--network", "br0")
 	s.Must("s1", "vm", "add", server)
 	s.Must("s1", "vm", "start", server)
 	awaitTPMText(s, "s1")
@@ -82,7 +85,8 @@ func hasAll(s *stage.Stage, node string) {
 	if out := s.Must(node, "vm", "show", server); strings.Contains(out, "After the next start") {
 		s.Fatalf("something waits for the next start:\n%s", out)
 	}
-	if disks, cards := s.Must(node, "vm", "disk", "list", server), s.Must(node, "vm", "nic", "list", server); !strings.Contains(disks, "64 MiB") || strings.Count(cards, "br0") != 3 {
+	if disks, cards := s.Must(node, "vm", "disk", "list", server), s.Must(node, "vm", "nic", "list", server); !strings.Contains(disks,
+		"64 MiB") || strings.Count(cards, "br0") != 3 {
 		s.Fatalf("it has %s%s", disks, cards)
 	}
 }
@@ -136,13 +140,17 @@ func changesCut(s *stage.Stage) {
 		for _, kind := range []string{"disk", "nic"} {
 			before, added := list(kind), ""
 			add := map[string][]string{"disk": {"--size", "16MiB"}, "nic": {"--network", "br0"}}[kind]
-			cutOff(s, after*time.Millisecond, append([]string{"vm", kind, "add", stage.Machine}, add...), func() bool { return len(list(kind)) > len(before) })
+			cutOff(s, after*time.Millisecond, append([]string{"vm", kind, "add", stage.Machine}, add...), func() bool {
+				return len(list(kind)) > len(before)
+			})
 			for _, name := range list(kind) {
 				if !slices.Contains(before, name) {
 					added += name
 				}
 			}
-			cutOff(s, after*time.Millisecond, []string{"vm", kind, "remove", stage.Machine, added}, func() bool { return !slices.Contains(list(kind), added) })
+			cutOff(s, after*time.Millisecond, []string{"vm", kind, "remove", stage.Machine, added}, func() bool {
+				return !slices.Contains(list(kind), added)
+			})
 			if now := list(kind); !slices.Equal(now, before) {
 				s.Fatalf("the VM had %v, and now has %v", before, now)
 			}

@@ -12,7 +12,8 @@ import (
 func lunScenarios() []scenario {
 	return []scenario{
 		{
-			name: "lun-deleted", story: "the LUN of a second, empty volume is deleted at the SAN, and then the VM's node loses power: the VM starts on the other node, the failed node returns, and the volume can be removed",
+			name: "lun-deleted", story: "the LUN of a second, empty volume is deleted at the SAN, and then the VM's node loses power: " +
+				"the VM starts on the other node, the failed node returns, and the volume can be removed",
 			nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Must("s1", "csv", "add", "Cluster Disk 4")
@@ -38,7 +39,8 @@ func lunScenarios() []scenario {
 			},
 		},
 		{
-			name: "lun-unmapped", story: "the running VM's LUN is unmapped by mistake, and mapped again: the VM is paused once, and resumes without an error", nodes: 2,
+			name:  "lun-unmapped",
+			story: "the running VM's LUN is unmapped by mistake, and mapped again: the VM is paused once, and resumes without an error", nodes: 2,
 			play: func(s *stage.Stage) {
 				checkVMUnaffected(s, "s2", func() {
 					paused := func() int { return strings.Count(s.Must("s1", "events"), "is paused on s2: it waits for Volume1") }

@@ -64,15 +64,18 @@ func backHome(s *stage.Stage, at, node string) {
 func maintenanceScenarios() []scenario {
 	return []scenario{
 		{
-			name: "node-drained", story: "the VM's node, which is the leader, is drained while the VM writes, and its clusterd dies midway; then its groups fail back", nodes: 3,
+			name: "node-drained", story: "the VM's node, which is the leader, is drained while the VM writes, and its clusterd dies midway; " +
+				"then its groups fail back", nodes: 3,
 			play: func(s *stage.Stage) { killLeaderDuringDrain(s, leaderOf(s)) },
 		},
 		{
-			name: "node-drained-leader-dies", story: "the same with a node that does not lead; the one that leads loses power in the middle", nodes: 3,
-			play: nodeDrainedLeaderDies,
+			name: "node-drained-leader-dies", story: "the same with a node that does not lead; the one that leads loses power in the middle",
+			nodes: 3,
+			play:  nodeDrainedLeaderDies,
 		},
 		{
-			name: "drained-for-shutdown", story: "s1 drains itself as its shutdown would, loses power, and comes back, still drained; then it is resumed", nodes: 2,
+			name: "drained-for-shutdown", story: "s1 drains itself as its shutdown would, loses power, and comes back, still drained; " +
+				"then it is resumed", nodes: 2,
 			play: drainedForShutdown,
 		},
 		{
@@ -80,19 +83,23 @@ func maintenanceScenarios() []scenario {
 			nodes: 2, fresh: true, play: plannedActions,
 		},
 		{
-			name: "hung-node-is-switched-off", story: "the VM's node hangs permanently: its power is cut, the VM starts elsewhere, and the node returns by itself; then an administrator fences the VM's new node", nodes: 3,
+			name: "hung-node-is-switched-off", story: "the VM's node hangs permanently: its power is cut, the VM starts elsewhere, " +
+				"and the node returns by itself; then an administrator fences the VM's new node", nodes: 3,
 			play: hungNodeIsSwitchedOff,
 		},
 		{
-			name: "node-quarantined", story: "the same node loses power three times: it is quarantined and gets no groups, even manually, until an administrator clears the quarantine", nodes: 3,
+			name: "node-quarantined", story: "the same node loses power three times: it is quarantined and gets no groups, even manually, " +
+				"until an administrator clears the quarantine", nodes: 3,
 			play: nodeQuarantined,
 		},
 		{
-			name: "drain-saves", story: "both nodes are drained: no node can take the VM, so it is saved; when its node is resumed, the VM resumes from its saved state", nodes: 2,
+			name: "drain-saves", story: "both nodes are drained: no node can take the VM, so it is saved; when its node is resumed, " +
+				"the VM resumes from its saved state", nodes: 2,
 			play: drainSaves,
 		},
 		{
-			name: "disarmed", story: "the VM's node loses power while the cluster is disarmed: nothing is started until the cluster is rearmed, and then the VM fails over", nodes: 2,
+			name: "disarmed", story: "the VM's node loses power while the cluster is disarmed: nothing is started until the cluster is rearmed, " +
+				"and then the VM fails over", nodes: 2,
 			play: disarmed,
 		},
 	}
@@ -187,7 +194,8 @@ func drainSaves(s *stage.Stage) {
 	s.Home("s1")
 	boots := len(s.Console().Boots)
 	s.Must("s1", "node", "drain", "s2", "--timeout", "2m")
-	if out, errs, code := s.Ctl("s2", "node", "drain", "s1"); code != 4 || !strings.Contains(out, "CANNOT MOVE") || !strings.Contains(errs, stage.Machine) {
+	if out, errs, code := s.Ctl("s2", "node", "drain", "s1"); code != 4 || !strings.Contains(out, "CANNOT MOVE") ||
+		!strings.Contains(errs, stage.Machine) {
 		s.Fatalf("the drain of the last node: exit status %d, %s%s", code, out, errs)
 	}
 	s.Tell("%s", s.Must("s2", "node", "drain", "s1", "--force", "save", "--timeout", "3m"))

@@ -62,15 +62,18 @@ func membershipScenarios() []scenario {
 			play: emptyDisk,
 		},
 		{
-			name: "evicted-while-off", story: "s3 is evicted while it is off; when it returns, it learns of the eviction and belongs to no cluster", nodes: 3, fresh: true,
+			name: "evicted-while-off", story: "s3 is evicted while it is off; when it returns, it learns of the eviction and belongs to no cluster",
+			nodes: 3, fresh: true,
 			play: evictedWhileOff,
 		},
 		{
-			name: "three-off-two-on", story: "three nodes lose power one after the other; the two that were last up come back, then the third", nodes: 3, fresh: true,
+			name: "three-off-two-on", story: "three nodes lose power one after the other; the two that were last up come back, then the third",
+			nodes: 3, fresh: true,
 			play: func(s *stage.Stage) { restart(s, []string{"s3", "s1", "s2"}, []string{"s2", "s1", "s3"}) },
 		},
 		{
-			name: "three-off-first-on", story: "three nodes lose power one after the other; the one that was first off is first on, and waits for those that know more",
+			name:  "three-off-first-on",
+			story: "three nodes lose power one after the other; the one that was first off is first on, and waits for those that know more",
 			nodes: 3, fresh: true,
 			play: func(s *stage.Stage) { restart(s, []string{"s1", "s2", "s3"}, []string{"s1", "s2", "s3"}) },
 		},

@@ -54,19 +54,30 @@ func alone() []scenario {
 	}{
 		{
 			name: "move-source-clusterd-hangs", story: "clusterd on the source hangs during a migration until the target times out; then it resumes",
-			asked: "s2", do: func(s *stage.Stage) { s.Freeze("s1", "clusterd"); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.Thaw("s1", "clusterd") }, event: "migration-ended",
+			asked: "s2", do: func(s *stage.Stage) {
+				s.Freeze("s1", "clusterd")
+				nothingOn(s, "s2")
+			}, after: func(s *stage.Stage) { s.Thaw("s1", "clusterd") }, event: "migration-ended",
 		},
 		{
-			name: "move-source-clusterd-dies", story: "clusterd on the source is killed during a migration, restarts, and begins the migration again",
-			asked: "s2", do: func(s *stage.Stage) { s.Signal("s1", "clusterd", syscall.SIGKILL); nothingOn(s, "s2") }, after: func(s *stage.Stage) { s.StartDaemon("s1", "clusterd"); nothingOn(s, "s1") }, event: "migration-switched",
+			name:  "move-source-clusterd-dies",
+			story: "clusterd on the source is killed during a migration, restarts, and begins the migration again",
+			asked: "s2", do: func(s *stage.Stage) {
+				s.Signal("s1", "clusterd", syscall.SIGKILL)
+				nothingOn(s, "s2")
+			}, after: func(s *stage.Stage) { s.StartDaemon("s1", "clusterd"); nothingOn(s, "s1") }, event: "migration-switched",
 		},
 		{
 			name: "move-target-clusterd-hangs", story: "clusterd on the target hangs during a migration until the source times out; then it resumes",
-			asked: "s1", do: func(s *stage.Stage) { s.Freeze("s2", "clusterd") }, after: func(s *stage.Stage) { s.Thaw("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
+			asked: "s1", do: func(s *stage.Stage) {
+				s.Freeze("s2", "clusterd")
+			}, after: func(s *stage.Stage) { s.Thaw("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
 		},
 		{
 			name: "move-target-clusterd-dies", story: "clusterd on the target is killed during a migration, and restarts",
-			asked: "s1", do: func(s *stage.Stage) { s.Signal("s2", "clusterd", syscall.SIGKILL) }, after: func(s *stage.Stage) { s.StartDaemon("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
+			asked: "s1", do: func(s *stage.Stage) {
+				s.Signal("s2", "clusterd", syscall.SIGKILL)
+			}, after: func(s *stage.Stage) { s.StartDaemon("s2", "clusterd"); nothingOn(s, "s2") }, event: "migration-ended",
 		},
 		{
 			name: "move-stopped", story: "a request to stop the VM during a migration is refused; the migration continues",
@@ -127,7 +138,8 @@ func eventsOf(s *stage.Stage, kind string) (out []string) {
 func migrationScenarios() []scenario {
 	return append(alone(), []scenario{
 		{
-			name: "move-cancelled", story: "a migration in progress is cancelled: the VM keeps running unaffected, and migrates at the next request", nodes: 2,
+			name:  "move-cancelled",
+			story: "a migration in progress is cancelled: the VM keeps running unaffected, and migrates at the next request", nodes: 2,
 			play: func(s *stage.Stage) {
 				s.Home("s1")
 				s.Must("s1", "migration", "set", "--bandwidth", "8MiB")

@@ -58,7 +58,8 @@ func operationScenarios() []scenario {
 			play: volumeGrown,
 		},
 		{
-			name: "volume-maintenance", story: "the volume is closed for maintenance, with its VM stopped; a node boots meanwhile and leaves the volume alone; then both return to service", nodes: 2,
+			name: "volume-maintenance", story: "the volume is closed for maintenance, with its VM stopped; " +
+				"a node boots meanwhile and leaves the volume alone; then both return to service", nodes: 2,
 			play: volumeMaintenance,
 		},
 		{
@@ -66,11 +67,13 @@ func operationScenarios() []scenario {
 			play: volumeRemoved,
 		},
 		{
-			name: "volume-held-up", story: "a node with an open file loses only its connection to the coordinator: it keeps its lease and the LUN, so other users of the file wait; then the node is given up, and the volume continues", nodes: 2,
+			name: "volume-held-up", story: "a node with an open file loses only its connection to the coordinator: " +
+				"it keeps its lease and the LUN, so other users of the file wait; then the node is given up, and the volume continues", nodes: 2,
 			play: volumeHeldUp,
 		},
 		{
-			name: "volume-full", story: "the volume fills up under the running VM, which is paused, and resumes automatically when space is freed", nodes: 2, fresh: true,
+			name: "volume-full", story: "the volume fills up under the running VM, which is paused, and resumes automatically when space is freed",
+			nodes: 2, fresh: true,
 			play: volumeFull,
 		},
 	}
@@ -184,7 +187,8 @@ func volumeHeldUp(s *stage.Stage) {
 	const file = "/ClusterStorage/" + volume + "/held"
 	s.Home("s1")
 	makeCoordinator(s, "s1")
-	if out, code := s.Sh("s2", "(exec 3>"+file+"; echo s2 >&3; exec sleep 600) > /dev/null 2>&1 < /dev/null & until test -s "+file+"; do sleep 0.1; done"); code != 0 {
+	if out, code := s.Sh("s2", "(exec 3>"+file+"; echo s2 >&3; exec sleep 600) > /dev/null 2>&1 < /dev/null & until test -s "+file+
+		"; do sleep 0.1; done"); code != 0 {
 		s.Fatalf("opening a file on s2 failed: %s", out)
 	}
 	_, _, before := s.MustStatus("s1").Owner()
@@ -225,7 +229,8 @@ func volumeFull(s *stage.Stage) {
 	s.Must("s1", "csv", "add", smallestDisk(s), "--name", volume)
 	s.Run()
 	pid := pidOf(s, "s1")
-	if out, code := s.Sh("s2", "head -c 8M /dev/urandom > "+dir+"/other && sync "+dir+"/other && sha256sum "+dir+"/other > /run/other"); code != 0 {
+	if out, code := s.Sh("s2", "head -c 8M /dev/urandom > "+dir+"/other && sync "+dir+"/other && sha256sum "+dir+
+		"/other > /run/other"); code != 0 {
 		s.Fatalf("writing a file on s2 failed: %s", out)
 	}
 	if out, code := s.Sh("s2", "dd if=/dev/zero of="+dir+"/filler bs=1M"); code == 0 || !strings.Contains(out, "No space left") {

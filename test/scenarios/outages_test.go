@@ -17,16 +17,19 @@ const slowest = 100 * time.Millisecond
 func storageScenarios() []scenario {
 	return []scenario{
 		{
-			name: "slow-san", story: "every SAN response takes 100 ms, for the witness too: no node is declared dead, and the witness still arbitrates a real failure",
+			name: "slow-san", story: "every SAN response takes 100 ms, for the witness too: no node is declared dead, " +
+				"and the witness still arbitrates a real failure",
 			nodes: 2,
 			play:  slowSan,
 		},
 		{
-			name: "san-path-of-host", story: "one node hosts the witness, coordinates the volume and runs the VM; its path to the SAN is cut: the other node takes over witness and volume, and the VM continues with redirected I/O", nodes: 2,
+			name: "san-path-of-host", story: "one node hosts the witness, coordinates the volume and runs the VM; its path to the SAN is cut: " +
+				"the other node takes over witness and volume, and the VM continues with redirected I/O", nodes: 2,
 			play: sanPathOfHost,
 		},
 		{
-			name: "san-path-of-coordinator", story: "one node coordinates the volume, the other hosts the witness and runs the VM; the coordinator's path to the SAN is cut", nodes: 2,
+			name: "san-path-of-coordinator", story: "one node coordinates the volume, the other hosts the witness and runs the VM; " +
+				"the coordinator's path to the SAN is cut", nodes: 2,
 			play: sanPathOfCoordinator,
 		},
 		{
@@ -34,7 +37,8 @@ func storageScenarios() []scenario {
 			nodes: 2, fresh: true, play: systemDisk,
 		},
 		{
-			name: "log-disk-full", story: "the log disk of a follower fills up, and then the leader's: the node reports it and stops voting, the others continue, and it rejoins when space is freed",
+			name: "log-disk-full", story: "the log disk of a follower fills up, and then the leader's: the node reports it and stops voting, " +
+				"the others continue, and it rejoins when space is freed",
 			nodes: 3, fresh: true,
 			play: logDiskFull,
 		},
@@ -273,7 +277,8 @@ func powerScenarios() []scenario {
 func isolationScenarios() []scenario {
 	return []scenario{
 		{
-			name: "partition-in-time", story: "with s2 off something is changed on s1; s1 loses power and s2 starts alone: it has the change, through the witness",
+			name: "partition-in-time", story: "with s2 off something is changed on s1; s1 loses power and s2 starts alone: " +
+				"it has the change, through the witness",
 			nodes: 2, quick: true, fresh: true,
 			play: func(s *stage.Stage) {
 				s.Create()

@@ -21,19 +21,37 @@ var storageNetworks = map[string]string{lab.Portal: lab.Storage, lab.Portal2: la
 // sanPaths covers a SAN with two controllers, each on its own storage network.
 func sanPaths() []scenario {
 	all := []scenario{
-		{name: "paths-cable", story: "each storage cable of the VM's node is pulled and reconnected, while another node coordinates", play: func(s *stage.Stage) {
-			eachPath(s, "s2", "s1", []string{"s2"}, "s2")
-		}},
-		{name: "paths-controller", story: "each SAN controller stops responding and returns, while the VM's node coordinates", play: func(s *stage.Stage) {
-			eachPath(s, "s1", "s1", []string{"s1", "s2"}, lab.SANBox)
-		}},
+		{
+			name: "paths-cable", story: "each storage cable of the VM's node is pulled and reconnected, while another node coordinates",
+			play: func(s *stage.Stage) {
+				eachPath(s, "s2", "s1", []string{"s2"}, "s2")
+			},
+		},
+		{
+			name: "paths-controller", story: "each SAN controller stops responding and returns, while the VM's node coordinates",
+			play: func(s *stage.Stage) {
+				eachPath(s, "s1", "s1", []string{"s1", "s2"}, lab.SANBox)
+			},
+		},
 		{name: "paths-network", story: "each storage network fails and returns, while another node coordinates", play: func(s *stage.Stage) {
 			eachPath(s, "s2", "s1", []string{"s1", "s2"}, "s1", "s2", lab.SANBox)
 		}},
-		{name: "paths-slow-san", story: "every SAN response takes a second on both paths: no path is abandoned or reported as lost", play: slowOnBothPaths},
-		{name: "paths-all-lost", story: "the VM's node loses both paths and uses redirected I/O; when one path returns, I/O is direct again", play: allPathsLost},
-		{name: "paths-start", story: "the portal in the disks' URLs is dead: noded restarts under the VM, the node is fenced, and it starts again", play: startWithoutPortal},
-		{name: "paths-witness", story: "one node is left, with the witness, and loses each of its paths in turn: its VM keeps running", play: witnessOnOtherPath},
+		{
+			name: "paths-slow-san", story: "every SAN response takes a second on both paths: no path is abandoned or reported as lost",
+			play: slowOnBothPaths,
+		},
+		{
+			name: "paths-all-lost", story: "the VM's node loses both paths and uses redirected I/O; when one path returns, I/O is direct again",
+			play: allPathsLost,
+		},
+		{
+			name: "paths-start", story: "the portal in the disks' URLs is dead: noded restarts under the VM, the node is fenced, " +
+				"and it starts again", play: startWithoutPortal,
+		},
+		{
+			name: "paths-witness", story: "one node is left, with the witness, and loses each of its paths in turn: its VM keeps running",
+			play: witnessOnOtherPath,
+		},
 		{name: "paths-group", story: "a database on a LUN of its own loses each path there, and stays on its node", play: groupOnOtherPath},
 	}
 	for i := range all {
@@ -56,7 +74,8 @@ func awaitPaths(s *stage.Stage, nodes []string, portal string, losers ...string)
 	s.Eventually("the paths are reported", func() error {
 		paths, active := pathsShown(s, nodes[0]), 0
 		for _, p := range paths {
-			if lost := p.Portal == portal && slices.Contains(losers, p.Node); lost != (p.State == "lost") || !lost && p.State != "active" && p.State != "ready" {
+			if lost := p.Portal == portal && slices.Contains(losers, p.Node); lost != (p.State == "lost") ||
+				!lost && p.State != "active" && p.State != "ready" {
 				return fmt.Errorf("%+v", paths)
 			}
 			if p.State == "active" {
@@ -100,7 +119,8 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			awaitPaths(s, s.Lab.Nodes(), portal, losers...)
 			s.Counts()
 			lost := pulse.Longest()
-			if status := s.Must(node, "status"); !strings.Contains(status, "the path to the SAN over "+portal+" is lost on "+strings.Join(losers, ", ")) {
+			if status := s.Must(node, "status"); !strings.Contains(status,
+				"the path to the SAN over "+portal+" is lost on "+strings.Join(losers, ", ")) {
 				s.Fatalf("status says:\n%s", status)
 			}
 			s.Tell("\n%s", s.Must(node, "san", "paths"))
@@ -109,7 +129,8 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			}
 			awaitPaths(s, s.Lab.Nodes(), "")
 			back := pulse.Longest()
-			s.Tell("the VM's longest pause was %v when %s was lost, and %v when it came back", lost.Round(time.Millisecond), portal, back.Round(time.Millisecond))
+			s.Tell("the VM's longest pause was %v when %s was lost, and %v when it came back",
+				lost.Round(time.Millisecond), portal, back.Round(time.Millisecond))
 			if max(lost, back) >= pathPause {
 				s.Fatalf("that is not under %v", pathPause)
 			}

@@ -17,12 +17,14 @@ func votes() []scenario {
 			play: fiveToOne,
 		},
 		{
-			name: "force", story: "two of three nodes die at once, with the VM: quorum is forced on the third; the others return together, and follow it",
+			name: "force", story: "two of three nodes die at once, with the VM: quorum is forced on the third; the others return together, " +
+				"and follow it",
 			nodes: 3,
 			play:  force,
 		},
 		{
-			name: "last-two", story: "of three nodes without a witness one dies; of the two that are left one has the only vote, and the other may die too",
+			name: "last-two", story: "of three nodes without a witness one dies; of the two that are left one has the only vote, " +
+				"and the other may die too",
 			nodes: 3, fresh: true,
 			play: lastTwo,
 		},

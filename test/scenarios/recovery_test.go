@@ -13,10 +13,12 @@ import (
 // recoveryScenarios restores a lost cluster from its backup.
 func recoveryScenarios() []scenario {
 	return []scenario{{
-		name: "nodes-lost", story: "the disks of all servers are erased; the SAN survives, and a backup restores every VM, group and policy", nodes: 2, fresh: true,
+		name: "nodes-lost", story: "the disks of all servers are erased; the SAN survives, and a backup restores every VM, group and policy",
+		nodes: 2, fresh: true,
 		play: nodesLost,
 	}, {
-		name: "cluster-destroyed", story: "a cluster is renamed and then destroyed; its servers form a new cluster, which adopts the volume and its VM", nodes: 2, fresh: true,
+		name: "cluster-destroyed", story: "a cluster is renamed and then destroyed; its servers form a new cluster, " +
+			"which adopts the volume and its VM", nodes: 2, fresh: true,
 		play: clusterDestroyed,
 	}}
 }
@@ -47,7 +49,8 @@ func nodesLost(s *stage.Stage) {
 	s.Acknowledged()
 	for _, n := range []string{"s1", "s2"} {
 		s.Tell("%s: its disks are erased", n)
-		if out, code := s.Sh(n, "pkill -9 -x clusterd; find /var/lib/quorate -xdev -type f -delete; find /var/lib/quorate -xdev -type f"); out != "" || code != 0 {
+		if out, code := s.Sh(n,
+			"pkill -9 -x clusterd; find /var/lib/quorate -xdev -type f -delete; find /var/lib/quorate -xdev -type f"); out != "" || code != 0 {
 			s.Fatalf("exit status %d, and left is %q", code, out)
 		}
 		s.Kill(n)
@@ -71,7 +74,8 @@ func clusterDestroyed(s *stage.Stage) {
 	var disks []struct{ ID, Role string }
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "disk", "list", "-o", "json")), &disks))
 	s.Must("s2", "cluster", "rename", "old")
-	if _, errs, code := s.Ctl("s2", "cluster", "destroy", "--cluster-name", "old"); code == 0 || !strings.Contains(errs, "not off: "+stage.Machine) {
+	if _, errs, code := s.Ctl("s2", "cluster", "destroy", "--cluster-name", "old"); code == 0 ||
+		!strings.Contains(errs, "not off: "+stage.Machine) {
 		s.Fatalf("while a VM runs: exit status %d, %s", code, errs)
 	}
 	s.Must("s1", "vm", "stop", stage.Machine)

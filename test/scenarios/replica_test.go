@@ -16,13 +16,16 @@ import (
 
 func replicaScenarios() []scenario {
 	return []scenario{{
-		name: "replica-planned", story: "a writing VM is failed over to a second site and back, without data loss", nodes: 2, fresh: true, quick: true,
+		name: "replica-planned", story: "a writing VM is failed over to a second site and back, without data loss", nodes: 2,
+		fresh: true, quick: true,
 		play: plannedFailover,
 	}, {
-		name: "replica-test", story: "a replica is test-started at the second site during replication, also after its node has lost power with the link cut", nodes: 2, fresh: true,
+		name: "replica-test", story: "a replica is test-started at the second site during replication, also after its node has lost power with " +
+			"the link cut", nodes: 2, fresh: true,
 		play: testFailover,
 	}, {
-		name: "replica-unplanned", story: "a site is lost, its VM is started from an earlier restore point, and the site learns of that when it returns", nodes: 2, fresh: true,
+		name: "replica-unplanned", story: "a site is lost, its VM is started from an earlier restore point, and the site learns of that when " +
+			"it returns", nodes: 2, fresh: true,
 		play: unplannedFailover,
 	}}
 }
@@ -56,7 +59,8 @@ func recordsOf(s *stage.Stage, machine string) guest.Report {
 	f, err := os.CreateTemp("", "records-")
 	s.Check(err)
 	defer os.Remove(f.Name())
-	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + machine + "/disk0.raw"}, box.Stdio{Out: f, Err: os.Stderr})
+	_, err = s.Lab.Exec(context.Background(), "s1", []string{"cat", "/ClusterStorage/" + volume + "/" + machine + "/disk0.raw"},
+		box.Stdio{Out: f, Err: os.Stderr})
 	s.Check(errors.Join(err, f.Close()))
 	report, err := guest.Verify(f.Name())
 	s.Check(err)
@@ -231,7 +235,8 @@ func unplannedFailover(a *stage.Stage) {
 	a.Start("s1")
 	a.Start("s2")
 	a.Eventually("the VM waits for the other site", func() error {
-		if out, _, _ := a.Ctl("s1", "status"); !strings.Contains(out, "replica peer confirm "+siteB) || !strings.Contains(out, "does not answer") {
+		if out, _, _ := a.Ctl("s1", "status"); !strings.Contains(out, "replica peer confirm "+siteB) ||
+			!strings.Contains(out, "does not answer") {
 			return errors.New(out)
 		}
 		return nil

@@ -49,7 +49,11 @@ type scenario struct {
 
 // scenarios returns all scenarios in the order in which they run.
 func scenarios() []scenario {
-	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(), sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(), witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(), databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(), recoveryScenarios())
+	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(),
+		sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(),
+		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
+		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
+		recoveryScenarios())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.

@@ -60,8 +60,10 @@ func TestSoakLoad(t *testing.T) {
 			s.Fatalf("unexpected events: %s", e.Text)
 		}
 	}
-	s.Tell("%v with the CPUs busy %.0f %% of the time: no node was declared dead, %s led throughout, the slowest clusterctl response took %d ms",
-		time.Since(began).Round(time.Second), 100*float64(busyAfter-busyBefore)/float64(allAfter-allBefore), leader.Leader, slowest.Milliseconds())
+	s.Tell("%v with the CPUs busy %.0f %% of the time: no node was declared dead, %s led throughout, "+
+		"the slowest clusterctl response took %d ms",
+		time.Since(began).Round(time.Second), 100*float64(busyAfter-busyBefore)/float64(allAfter-allBefore), leader.Leader,
+		slowest.Milliseconds())
 }
 
 // busy starts the busy loops, and returns a function that stops them.

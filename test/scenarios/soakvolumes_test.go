@@ -156,7 +156,8 @@ func lose(s *stage.Stage, times int) {
 	for _, k := range slices.Sorted(maps.Keys(pauses)) {
 		ds := pauses[k]
 		slices.Sort(ds)
-		s.Tell("%s: %d times, the VM's writes paused for %d ms (p50) to %d ms", k, len(ds), ds[(len(ds)-1)/2].Milliseconds(), ds[len(ds)-1].Milliseconds())
+		s.Tell("%s: %d times, the VM's writes paused for %d ms (p50) to %d ms",
+			k, len(ds), ds[(len(ds)-1)/2].Milliseconds(), ds[len(ds)-1].Milliseconds())
 	}
 	s.Tell("%s", s.Must("s1", "csv", "show", volume))
 }

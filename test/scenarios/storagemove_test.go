@@ -14,7 +14,8 @@ const secondVolume = "Volume2"
 // storageMoves covers storage moves between volumes, and faults during them.
 func storageMoves() []scenario {
 	return []scenario{{
-		name: "move-storage", story: "the VM's storage moves to another volume and back while it writes; a storage move is cancelled, and clusterd, the VM and the node fail during one", nodes: 2, fresh: true,
+		name: "move-storage", story: "the VM's storage moves to another volume and back while it writes; a storage move is cancelled, " +
+			"and clusterd, the VM and the node fail during one", nodes: 2, fresh: true,
 		play: storageMoved,
 	}}
 }

@@ -29,7 +29,8 @@ func witnessScenarios() []scenario {
 			play: diskOnlyHostDies,
 		},
 		{
-			name: "witness-replaced", story: "another LUN becomes the witness while the VM writes; then a node dies, and the new witness arbitrates", nodes: 2,
+			name:  "witness-replaced",
+			story: "another LUN becomes the witness while the VM writes; then a node dies, and the new witness arbitrates", nodes: 2,
 			play: witnessReplaced,
 		},
 		{

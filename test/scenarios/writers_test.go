@@ -25,7 +25,8 @@ const writersEnd = 5 * time.Minute
 func writerScenarios() []scenario {
 	return []scenario{
 		{
-			name: "two-nodes-write", story: "fio writes to one file from both nodes at once and reads it back, first in halves and then in alternating blocks; then each node verifies the other's data", nodes: 2,
+			name: "two-nodes-write", story: "fio writes to one file from both nodes at once and reads it back, first in halves and then in " +
+				"alternating blocks; then each node verifies the other's data", nodes: 2,
 			play: func(s *stage.Stage) {
 				if _, err := exec.LookPath("fio"); err != nil {
 					s.Skip("fio is not installed (Debian: fio)")
@@ -34,7 +35,8 @@ func writerScenarios() []scenario {
 			},
 		},
 		{
-			name: "two-nodes-append", story: "programs on both nodes append lines to one file, under an OFD lock at the size that they see, and under flock with O_APPEND", nodes: 2,
+			name: "two-nodes-append", story: "programs on both nodes append lines to one file, under an OFD lock at the size that they see, " +
+				"and under flock with O_APPEND", nodes: 2,
 			play: func(s *stage.Stage) {
 				appendFromBothNodes(s, lockOFD, 3000)
 				appendFromBothNodes(s, lockFlock, 2000)
@@ -61,7 +63,8 @@ func fio(s *stage.Stage) {
 	}
 	between := func(i int) []string {
 		return []string{
-			"--zonemode=strided", "--zonesize=4k", "--zonerange=4k", "--zoneskip=4k", fmt.Sprintf("--offset=%dk", i*4), fmt.Sprintf("--size=%dm", half),
+			"--zonemode=strided", "--zonesize=4k", "--zonerange=4k", "--zoneskip=4k", fmt.Sprintf("--offset=%dk", i*4),
+			fmt.Sprintf("--size=%dm", half),
 		}
 	}
 	sums := func(int) []string { return []string{"--verify=crc32c"} }
@@ -78,9 +81,20 @@ func fio(s *stage.Stage) {
 		where, with func(i int) []string
 		write, read []string
 	}{
-		{"4 KiB at random, with checksums", at, sums, []string{"--rw=randwrite", "--bs=4k", "--verify_backlog=256"}, []string{"--rw=read", "--bs=64k"}},
-		{"4 to 256 KiB at random, with a pattern, flushed after each 64", at, pattern(2), append(mixed, "--fsync=64", "--do_verify=0"), []string{"--rw=randread", "--bs=4k"}},
-		{"every other 4 KiB of the whole file", between, pattern(3), []string{"--rw=write", "--bs=4k", "--do_verify=0"}, []string{"--rw=read", "--bs=4k"}},
+		{
+			"4 KiB at random, with checksums", at, sums,
+			[]string{"--rw=randwrite", "--bs=4k", "--verify_backlog=256"},
+			[]string{"--rw=read", "--bs=64k"},
+		},
+		{
+			"4 to 256 KiB at random, with a pattern, flushed after each 64", at, pattern(2), append(mixed, "--fsync=64", "--do_verify=0"),
+			[]string{"--rw=randread", "--bs=4k"},
+		},
+		{
+			"every other 4 KiB of the whole file", between, pattern(3),
+			[]string{"--rw=write", "--bs=4k", "--do_verify=0"},
+			[]string{"--rw=read", "--bs=4k"},
+		},
 		{"4 to 256 KiB at random, with checksums", at, sums, mixed, []string{"--rw=read", "--bs=1m"}},
 	} {
 		atOnce(s, p.what+": written", func(i int, _ string) []string {

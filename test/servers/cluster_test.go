@@ -85,14 +85,16 @@ func (b *bed) awaitHealthy(t *testing.T) {
 		}
 		return st.healthy()
 	})
-	b.s1.await(t, `for node in s1 s2; do clusterctl node show $node -o json >/run/node.json; if grep '"returning"' /run/node.json; then false; fi; done`)
+	b.s1.await(t,
+		`for node in s1 s2; do clusterctl node show $node -o json >/run/node.json; if grep '"returning"' /run/node.json; then false; fi; done`)
 	b.s2.await(t, "mountpoint /ClusterStorage/Volume1")
 }
 
 // install installs a package from the share on both servers.
 func (b *bed) install(t *testing.T, deb string) {
 	b.runOnBoth(t, "NEEDRESTART_SUSPEND=1 apt-get install -qq -y -o Dpkg::Use-Pty=0 --allow-downgrades --reinstall "+sharePath+"/"+deb+"\n"+
-		"grep -q '^profile' /etc/quorate/clusterd.yaml || { echo 'profile: wan' >>/etc/quorate/clusterd.yaml; systemctl restart clusterd; }\nsync")
+		"grep -q '^profile' /etc/quorate/clusterd.yaml || { echo 'profile: wan' >>/etc/quorate/clusterd.yaml; "+
+		"systemctl restart clusterd; }\nsync")
 }
 
 // create creates a cluster with a volume from servers that have the package installed.

@@ -17,7 +17,8 @@ func firstHour(t *testing.T, b *bed) {
 
 	var web *guest
 	var printed, pasted string
-	steps := regexp.MustCompile(`(?m)^s([12])# (.*)$|^Switch s2 (off|on)|Switch s2 (on) again`).FindAllStringSubmatch(readFile(t, "../../docs/first-hour.md"), -1)
+	steps := regexp.MustCompile(`(?m)^s([12])# (.*)$|^Switch s2 (off|on)|Switch s2 (on) again`).FindAllStringSubmatch(readFile(t,
+		"../../docs/first-hour.md"), -1)
 	for _, step := range steps {
 		switch command := step[2]; {
 		case step[3] == "off":

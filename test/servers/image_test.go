@@ -167,10 +167,13 @@ func serverFiles(t *testing.T) map[string]string {
 		"/etc/needrestart/conf.d/automatic.conf": "$nrconf{restart} = 'a';\n$nrconf{kernelhints} = 0;\n$nrconf{ucodehints} = 0;\n",
 	}
 	for i, nic := range nics {
-		files["/etc/systemd/network/05-"+nic.name+".link"] = fmt.Sprintf("[Match]\nPath=pci-0000:00:%02x.0\n[Link]\nName=%s\n", firstNICSlot+i, nic.name)
+		files["/etc/systemd/network/05-"+nic.name+".link"] = fmt.Sprintf("[Match]\nPath=pci-0000:00:%02x.0\n[Link]\nName=%s\n",
+			firstNICSlot+i, nic.name)
 		if subnet := switches[nic.network]; nic.network != "clients" {
-			files["/etc/systemd/network/30-"+nic.name+".network"] = fmt.Sprintf("[Match]\nName=%s\n[Network]\nAddress=%s.11/24\nLinkLocalAddressing=no\n", nic.name, subnet)
-			files["/etc/network/interfaces.d/"+nic.name] = fmt.Sprintf("auto %[1]s\niface %[1]s inet static\n  address %[2]s.12/24\n", nic.name, subnet)
+			files["/etc/systemd/network/30-"+nic.name+".network"] = fmt.Sprintf("[Match]\nName=%s\n[Network]\nAddress=%s.11/24\n"+
+				"LinkLocalAddressing=no\n", nic.name, subnet)
+			files["/etc/network/interfaces.d/"+nic.name] = fmt.Sprintf("auto %[1]s\niface %[1]s inet static\n  address %[2]s.12/24\n",
+				nic.name, subnet)
 		}
 	}
 	maps.Copy(files, networkRecipes(t))

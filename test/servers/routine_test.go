@@ -91,7 +91,8 @@ func removal(t *testing.T, b *bed) {
 	b.s1.awaitVM(t, "app", b.s1)
 	app.check(t, b.s1, 1)
 	noAlarms()
-	const leftovers = `pidof noded clusterd qemu-system-x86_64; grep -e quorate -e ClusterStorage /proc/mounts; grep -rli quorate /etc/needrestart /etc/apparmor.d/local`
+	const leftovers = `pidof noded clusterd qemu-system-x86_64; grep -e quorate -e ClusterStorage /proc/mounts; ` +
+		`grep -rli quorate /etc/needrestart /etc/apparmor.d/local`
 	b.s2.await(t, `set +e; left=$(`+leftovers+`); echo "$left"; test -z "$left"`)
 	b.s2.run(t, "test -e /var/lib/quorate/identity")
 }

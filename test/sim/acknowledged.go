@@ -46,7 +46,8 @@ func (c *acknowledgedCheck) decides(by *clusterd, applied uint64, followed time.
 	for i := len(acks) - 1; i >= 0; i-- {
 		if acks[i].when+slack < followed {
 			if acks[i].index > applied {
-				c.w.fail("acknowledged", "%s makes decisions with entries applied up to %d, but entry %d was acknowledged at %v", by.n.name, applied, acks[i].index, acks[i].when)
+				c.w.fail("acknowledged", "%s makes decisions with entries applied up to %d, but entry %d was acknowledged at %v",
+					by.n.name, applied, acks[i].index, acks[i].when)
 			}
 			return
 		}

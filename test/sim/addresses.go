@@ -92,5 +92,6 @@ func (a *admin) address(c *clusterd) {
 	if ip == "" && cluster.FormatOf(c.db.State()) < cluster.AddressFormat {
 		return // two nodes may hold an address that is then set again, as docs/maintenance.md says
 	}
-	a.proposeAndLog(c, fmt.Sprintf("gives the cluster the address %q", ip), &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
+	a.proposeAndLog(c, fmt.Sprintf("gives the cluster the address %q", ip),
+		&pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &ip}}})
 }

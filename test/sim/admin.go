@@ -171,14 +171,16 @@ func (a *admin) do(c *clusterd, client int) {
 		a.proposeAndLog(c, "saves "+g, &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g}}})
 	case "quick move":
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-		a.proposeAndLog(c, fmt.Sprintf("saves %s to go on at %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g, To: to.id}}})
+		a.proposeAndLog(c, fmt.Sprintf("saves %s to go on at %s", g, to.name),
+			&pb.Command{Kind: &pb.Command_GroupSave{GroupSave: &pb.GroupSave{Name: g, To: to.id}}})
 	case "discard":
 		a.proposeAndLog(c, "gives the state of "+g+" up", &pb.Command{Kind: &pb.Command_GroupDiscard{GroupDiscard: &pb.GroupDiscard{Name: g}}})
 		v := c.db.State().Groups[g].GetVolume()
 		_ = c.agent.SweepStates(filepath.Join(storageDir, v, g), g)
 	case "move off":
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
-		a.proposeAndLog(c, fmt.Sprintf("gives %s to %s", g, to.name), &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
+		a.proposeAndLog(c, fmt.Sprintf("gives %s to %s", g, to.name),
+			&pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
 	case "checkpoint":
 		a.checkpoint(c, g)
 	case "plug":
@@ -223,7 +225,8 @@ func (a *admin) doToCluster(c *clusterd, deed string) {
 }
 
 func (a *admin) cancel(c *clusterd, g string) {
-	a.proposeAndLog(c, "cancels the move of "+g, &pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: g, Reason: "the administrator wants it"}}})
+	a.proposeAndLog(c, "cancels the move of "+g,
+		&pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: g, Reason: "the administrator wants it"}}})
 }
 
 // cancelMoves cancels all incoming migrations of a node, by commands proposed on that node.
@@ -262,7 +265,9 @@ func (a *admin) wish(c *clusterd, client int, g string) {
 		want = pb.Desire_DESIRE_STOPPED
 	}
 	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: want})
-	res, err := c.propose(&pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: want, Hard: a.w.e.chance(2)}}})
+	res, err := c.propose(&pb.Command{
+		Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: want, Hard: a.w.e.chance(2)}},
+	})
 	a.w.tell("admin", "wants %s %v, at %s: %v", g, want, c.n.name, err)
 	if res != nil {
 		a.w.checks.history.end(i, want, err != nil)
@@ -272,7 +277,8 @@ func (a *admin) wish(c *clusterd, client int, g string) {
 func (a *admin) move(c *clusterd, g string) {
 	nodes := sorted(c.db.State().Nodes)
 	to := nodes[a.w.e.rand.IntN(len(nodes))]
-	a.proposeAndLog(c, fmt.Sprintf("moves %s to s%d", g, to), &pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g, To: to}}})
+	a.proposeAndLog(c, fmt.Sprintf("moves %s to s%d", g, to),
+		&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: g, To: to}}})
 }
 
 // maxNodes limits the size of the cluster.
@@ -336,7 +342,8 @@ func (w *world) removed(id uint64) {
 // mode sets the quorum's mode, one of those that the number of nodes allows.
 func (a *admin) mode(c *clusterd) {
 	modes := []pb.QuorumMode{
-		pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY, pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY,
+		pb.QuorumMode_QUORUM_MODE_NODE_MAJORITY, pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY,
+		pb.QuorumMode_QUORUM_MODE_NODE_AND_DISK_MAJORITY,
 		pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, pb.QuorumMode_QUORUM_MODE_NODE_AND_SHARE_MAJORITY, pb.QuorumMode_QUORUM_MODE_DISK_ONLY,
 	}
 	m := modes[a.w.e.rand.IntN(len(modes))]

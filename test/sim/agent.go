@@ -28,7 +28,8 @@ func (c *clusterd) startAgent(db *replica) error {
 		Cluster: clusterAdapter{c}, Server: &agent.Server{Opt: options.Node{Name: c.n.name, StorageDir: storageDir}},
 		ID: &trust.Identity{ClusterID: c.w.id, NodeID: c.n.id, NodeName: c.n.name}, DB: db.Database, Profile: c.w.profile, Log: zap.NewNop(),
 		World: agent.World{
-			Clock: clock{c}, Machines: machines{c}, Transfers: transfers{c}, Services: services{c}, Commands: updateCommands{c}, Guest: guestOf, Checkpoints: folders{c}, Backups: backupData{c},
+			Clock: clock{c}, Machines: machines{c}, Transfers: transfers{c}, Services: services{c}, Commands: updateCommands{c}, Guest: guestOf,
+			Checkpoints: folders{c}, Backups: backupData{c},
 			Power: func(p *pb.PowerSwitch) agent.PowerSwitch { return powerSwitch{c, p} },
 		},
 	})

@@ -50,7 +50,11 @@ func (w *world) addBackups(do func(*pb.Command)) {
 	if w.hasReplicas() {
 		w.addReplicas(do)
 	}
-	do(&pb.Command{Kind: &pb.Command_BackupTargetSet{BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: backupTarget, Directory: "/mnt/nas"}}}})
+	do(&pb.Command{
+		Kind: &pb.Command_BackupTargetSet{
+			BackupTargetSet: &pb.BackupTargetSet{Add: true, Target: &pb.BackupTarget{Name: backupTarget, Directory: "/mnt/nas"}},
+		},
+	})
 	do(&pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: &pb.BackupScheduleSet{Schedule: &pb.BackupSchedule{
 		Name: "often", Target: backupTarget, EveryMs: time.Minute.Milliseconds(), Keep: &pb.BackupKeep{Last: keptPoints},
 	}}}})
@@ -212,7 +216,9 @@ func (d backupData) Write(ctx context.Context, job backupjob.Job) (*pb.BackupPoi
 			d.c.w.fail("backup", "job %d stores %s, and has stored %s", id, job.Point, before)
 		}
 		check.stored[id] = job.Point
-		labels := map[string]string{backupjob.LabelCluster: job.Cluster, backupjob.LabelClusterID: job.ClusterID, backupjob.LabelSchedule: job.Schedule}
+		labels := map[string]string{
+			backupjob.LabelCluster: job.Cluster, backupjob.LabelClusterID: job.ClusterID, backupjob.LabelSchedule: job.Schedule,
+		}
 		stored := protection.Point{ID: job.Point, UUID: job.UUID, Time: time.UnixMilli(point.AtMs), Labels: labels}
 		check.points[job.Machine] = append(check.points[job.Machine], stored)
 		d.c.w.tell(d.c.n.name, "stores %s of %s", job.Point, job.Machine)
@@ -331,7 +337,8 @@ func (backupData) Archive(context.Context, *pb.BackupTarget, string) error {
 func (a *admin) backups(c *clusterd, deed, g string) {
 	switch deed {
 	case "back up":
-		a.proposeAndLog(c, "backs up "+g, &pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
+		a.proposeAndLog(c, "backs up "+g,
+			&pb.Command{Kind: &pb.Command_BackupRun{BackupRun: &pb.BackupRun{Machines: []string{g}, Target: backupTarget}}})
 	case "cancel backups":
 		a.proposeAndLog(c, "cancels the backups of "+g, &pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{Machine: g}}})
 	case "site failover":

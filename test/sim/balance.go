@@ -88,9 +88,14 @@ func (c *clusterd) loads() map[uint64]cluster.NodeLoad {
 
 // balance changes the load-balancing level, or turns load balancing off.
 func (a *admin) balance(c *clusterd) {
-	levels := []pb.BalanceLevel{pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_MEDIUM, pb.BalanceLevel_BALANCE_LEVEL_OFF}
+	levels := []pb.BalanceLevel{
+		pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_HIGH, pb.BalanceLevel_BALANCE_LEVEL_MEDIUM,
+		pb.BalanceLevel_BALANCE_LEVEL_OFF,
+	}
 	set := &pb.BalanceSettings{Level: levels[a.w.e.rand.IntN(len(levels))], AfterMs: 10_000}
-	a.proposeAndLog(c, fmt.Sprintf("sets the level of the balance to %s", cluster.BalanceLevelOf(set.Level)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: set, Fields: []string{"level", "after"}}}})
+	a.proposeAndLog(c, fmt.Sprintf("sets the level of the balance to %s", cluster.BalanceLevelOf(set.Level)), &pb.Command{
+		AtMs: c.n.wall(), Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: set, Fields: []string{"level", "after"}}},
+	})
 }
 
 // update starts, resumes or cancels a rolling update.
@@ -99,13 +104,15 @@ func (a *admin) update(c *clusterd) {
 	case r == 0:
 		a.proposeAndLog(c, "cancels the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateEnd{UpdateEnd: &pb.UpdateEnd{}}})
 	case r < 4:
-		a.proposeAndLog(c, "goes on with the update", &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateResume{UpdateResume: &pb.UpdateResume{Skip: r == 1}}})
+		a.proposeAndLog(c, "goes on with the update",
+			&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateResume{UpdateResume: &pb.UpdateResume{Skip: r == 1}}})
 	default:
 		u := &pb.Update{Command: "upgrade", LimitMs: 30_000, PatienceMs: 60_000, Force: pb.DrainForce(a.w.e.rand.IntN(3))}
 		for _, i := range a.w.e.rand.Perm(len(a.w.nodes))[:1+a.w.e.rand.IntN(len(a.w.nodes))] {
 			u.Nodes = append(u.Nodes, &pb.UpdateNode{Node: a.w.nodes[i].id})
 		}
-		a.proposeAndLog(c, fmt.Sprintf("updates %d nodes", len(u.Nodes)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}})
+		a.proposeAndLog(c, fmt.Sprintf("updates %d nodes", len(u.Nodes)),
+			&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_UpdateStart{UpdateStart: &pb.UpdateStart{Update: u}}})
 	}
 }
 

@@ -35,7 +35,9 @@ var checkpointsTheme = theme{"checkpoints", []chance{
 	{"QEMU hangs", 2, ""},
 	{"noded crashes", 2, ""},
 	{"network is slow", 2, ""},
-}, []chance{{"wish", 12, ""}, {"move", 12, ""}, {"save", 2, ""}, {"move off", 3, ""}, {"storage", 3, ""}, {"upgrade", 12, ""}, {"checkpoint", 56, ""}}}
+}, []chance{
+	{"wish", 12, ""}, {"move", 12, ""}, {"save", 2, ""}, {"move off", 3, ""}, {"storage", 3, ""}, {"upgrade", 12, ""}, {"checkpoint", 56, ""},
+}}
 
 // blocks holds the contents of a disk or layer: it maps each block to the sequence number of its last write.
 type blocks map[uint64]uint64
@@ -332,15 +334,18 @@ func (p layeredProcess) Resume(ctx context.Context) error {
 func (a *admin) checkpoint(c *clusterd, g string) {
 	have := cluster.UsableCheckpoints(c.db.State().Groups[g].GetCheckpoints())
 	if len(have) == 0 || a.w.e.chance(2) {
-		a.proposeAndLog(c, "makes a checkpoint of "+g, &pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: g, Memory: a.w.e.chance(3)}}})
+		a.proposeAndLog(c, "makes a checkpoint of "+g,
+			&pb.Command{Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: g, Memory: a.w.e.chance(3)}}})
 		return
 	}
 	one := have[a.w.e.rand.IntN(len(have))]
 	if a.w.e.chance(3) {
-		a.proposeAndLog(c, fmt.Sprintf("reverts %s to %s", g, one.Name), &pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: &pb.CheckpointRevert{Group: g, Id: one.Id}}})
+		a.proposeAndLog(c, fmt.Sprintf("reverts %s to %s", g, one.Name),
+			&pb.Command{Kind: &pb.Command_CheckpointRevert{CheckpointRevert: &pb.CheckpointRevert{Group: g, Id: one.Id}}})
 		return
 	}
-	a.proposeAndLog(c, fmt.Sprintf("deletes %s of %s", one.Name, g), &pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: &pb.CheckpointDelete{Group: g, Ids: []uint64{one.Id}}}})
+	a.proposeAndLog(c, fmt.Sprintf("deletes %s of %s", one.Name, g),
+		&pb.Command{Kind: &pb.Command_CheckpointDelete{CheckpointDelete: &pb.CheckpointDelete{Group: g, Ids: []uint64{one.Id}}}})
 }
 
 // layersIn returns the layers in the settings of a running VM.

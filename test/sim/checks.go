@@ -52,7 +52,10 @@ func (c *checks) init() {
 	c.leader = leaderCheck{w: w, of: map[uint64]string{}, last: map[*voter]uint64{}}
 	c.lease = leaseCheck{w: w}
 	c.log = logCheck{w: w, entries: map[uint64]logEntry{}, states: map[uint64]logState{}}
-	c.quorum = quorumCheck{w: w, votes: map[[2]uint64]uint64{}, elected: map[uint64]elected{}, lived: map[place]uint64{}, removed: map[uint64]uint64{}, logs: map[place]uint64{}}
+	c.quorum = quorumCheck{
+		w: w, votes: map[[2]uint64]uint64{}, elected: map[uint64]elected{}, lived: map[place]uint64{}, removed: map[uint64]uint64{},
+		logs: map[place]uint64{},
+	}
 	c.machine = machineCheck{w: w, current: map[inGroup]*machine{}, stints: map[inGroup]uint64{}, unborn: map[uint64]uint64{}}
 	c.volume = volumeCheck{w: w, epoch: map[*lun]coordinated{}, gone: map[fencedKey]coordinated{}}
 	c.key = keyCheck{w: w, held: map[*nexus]bool{}, removed: map[*nexus]string{}}
@@ -63,11 +66,17 @@ func (c *checks) init() {
 	c.address = addressCheck{w: w}
 	c.epochs = epochsCheck{w: w, have: map[string]owned{}}
 	c.force = forceCheck{w: w, said: map[uint64]said{}}
-	c.backup = backupCheck{w: w, points: map[string][]protection.Point{}, stored: map[uint64]string{}, queued: map[uint64]time.Duration{}, jobs: map[string]uint64{}}
+	c.backup = backupCheck{
+		w: w, points: map[string][]protection.Point{}, stored: map[uint64]string{}, queued: map[uint64]time.Duration{}, jobs: map[string]uint64{},
+	}
 	c.claims = claimCheck{w: w}
 	c.save = saveCheck{w: w}
-	c.drain = drainCheck{w: w, drained: map[[2]uint64]bool{}, volumes: map[inGroup]uint64{}, owners: map[inGroup]uint64{}, seen: map[uint64]bool{}}
-	c.policy = policyCheck{w: w, now: map[uint64]policies{}, seen: map[inGroup]policySeen{}, cutOff: map[uint64]time.Duration{}, moved: map[inGroup][]int64{}}
+	c.drain = drainCheck{
+		w: w, drained: map[[2]uint64]bool{}, volumes: map[inGroup]uint64{}, owners: map[inGroup]uint64{}, seen: map[uint64]bool{},
+	}
+	c.policy = policyCheck{
+		w: w, now: map[uint64]policies{}, seen: map[inGroup]policySeen{}, cutOff: map[uint64]time.Duration{}, moved: map[inGroup][]int64{},
+	}
 	c.balance = balanceCheck{w: w, moved: map[inGroup]int64{}, ran: map[[4]uint64]bool{}, seen: map[uint64]bool{}}
 	c.reserve = reserveCheck{w: w, last: map[uint64]reserved{}}
 	c.layers = layerCheck{w: w, disks: map[string]*layered{}}

@@ -84,7 +84,9 @@ func (c *claimCheck) left(s *pb.State) string {
 // restore stops a VM and replaces its disks, with the steps of the handler of `backup restore --replace`.
 func (a *admin) restore(c *clusterd, client int, g string) {
 	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: pb.Desire_DESIRE_STOPPED})
-	res, err := c.propose(&pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}}})
+	res, err := c.propose(&pb.Command{
+		Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}},
+	})
 	if res != nil {
 		a.w.checks.history.end(i, pb.Desire_DESIRE_STOPPED, err != nil)
 	}

@@ -86,7 +86,8 @@ func (c *clusterd) start() {
 	}
 	db := newReplica(c.w, c.incarnation, c.n.name)
 	c.db = db.db
-	c.v, err = c.startVoter(consensus.VoterConfig{CoreConfig: consensus.CoreConfig{ID: c.n.id, Log: log, State: state, Guard: guardTicks}}, db, c.observe)
+	c.v, err = c.startVoter(consensus.VoterConfig{CoreConfig: consensus.CoreConfig{ID: c.n.id, Log: log, State: state, Guard: guardTicks}},
+		db, c.observe)
 	if err != nil {
 		c.w.fail("log", "%s cannot start: %v", c.n.name, err)
 	}
@@ -303,7 +304,8 @@ func (c *clusterd) lead() time.Duration {
 		load = c.loads()
 	}
 	d := c.control.Step(cluster.Input{
-		Now: c.n.now(), WallMS: c.n.wall(), Self: c.n.id, State: s, Holdings: c.db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince, Leader: st.ID, Quiet: l.QuietBefore(c.w.profile),
+		Now: c.n.now(), WallMS: c.n.wall(), Self: c.n.id, State: s, Holdings: c.db.Holdings(), Term: st.Term, LeaderSince: st.LeaderSince,
+		Leader: st.ID, Quiet: l.QuietBefore(c.w.profile),
 		Heard: heard, Conf: configuration(st), CaughtUp: caughtUp(st), Changing: c.busy["change"] || st.Changing, Load: load,
 	})
 	for _, cmd := range d.Commands {

@@ -47,7 +47,8 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 		was, known := c.owners[key]
 		c.owners[key] = g.Owner
 		state := g.Status.GetState()
-		off := state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED || state == pb.GroupState_GROUP_STATE_UNSPECIFIED
+		off := state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED ||
+			state == pb.GroupState_GROUP_STATE_UNSPECIFIED
 		owner := c.drained[[2]uint64{incarnation, g.Owner}]
 		if owner && (!off || known && was != g.Owner) || c.drained[[2]uint64{incarnation, g.Migration.GetTo()}] {
 			c.w.fail("drain", "s%d or s%d is drained, and has or gets %s, which was s%d's: %v", g.Owner, g.Migration.GetTo(), name, was, g)
@@ -58,7 +59,8 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 		key := inGroup{incarnation, name}
 		was, known := c.volumes[key]
 		c.volumes[key] = v.Coordinator
-		if to := [2]uint64{incarnation, v.Coordinator}; c.drained[to] && known && was != v.Coordinator || c.drained[[2]uint64{incarnation, v.MoveTo}] {
+		if to := [2]uint64{incarnation, v.Coordinator}; c.drained[to] && known && was != v.Coordinator ||
+			c.drained[[2]uint64{incarnation, v.MoveTo}] {
 			c.w.fail("drain", "%s was coordinated by s%d, is by s%d, and goes to s%d, of which one is drained", name, was, v.Coordinator, v.MoveTo)
 		}
 	}
@@ -76,7 +78,8 @@ func (c *drainCheck) checkDisarmed(s *pb.State, cmd *pb.Command) {
 		c.w.fail("drain", "the cluster is disarmed, and %s goes to s%d", a.Name, a.To)
 	}
 	r := cmd.GetGroupReport()
-	if g := s.Groups[r.GetName()]; g != nil && g.Type != cluster.TypeCluster && r.Status.GetState() == pb.GroupState_GROUP_STATE_STARTING && g.Asked != x.Id {
+	if g := s.Groups[r.GetName()]; g != nil && g.Type != cluster.TypeCluster && r.Status.GetState() == pb.GroupState_GROUP_STATE_STARTING &&
+		g.Asked != x.Id {
 		c.w.fail("drain", "the cluster is disarmed, and %s starts: %v", g.Name, g)
 	}
 }
@@ -127,7 +130,8 @@ func (c *drainCheck) recordDesires(incarnation uint64, s *pb.State, cmd *pb.Comm
 // left describes a drain that is stuck without a reported reason, or a cluster that is still disarmed.
 func (c *drainCheck) left(s *pb.State) string {
 	for _, id := range sorted(s.Nodes) {
-		if d := s.Nodes[id].Drain; d != nil && d.DoneMs == 0 && d.Waits == "" && !strings.HasPrefix(cluster.UpdateWaits(s), s.Nodes[id].Name+" ") {
+		if d := s.Nodes[id].Drain; d != nil && d.DoneMs == 0 && d.Waits == "" &&
+			!strings.HasPrefix(cluster.UpdateWaits(s), s.Nodes[id].Name+" ") {
 			return fmt.Sprintf("the drain of %s is incomplete without a reported reason: %v", s.Nodes[id].Name, d)
 		}
 	}
@@ -156,14 +160,16 @@ func (c *drainCheck) excused(s *pb.State, g *pb.Group) bool {
 func (a *admin) drain(c *clusterd) {
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	force := pb.DrainForce(a.w.e.rand.IntN(3))
-	a.proposeAndLog(c, fmt.Sprintf("drains %s, %v", n.name, force), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: n.id, Force: force}}})
+	a.proposeAndLog(c, fmt.Sprintf("drains %s, %v", n.name, force),
+		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: n.id, Force: force}}})
 }
 
 // resume ends a drain.
 func (a *admin) resume(c *clusterd) {
 	n := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 	back := !a.w.e.chance(3)
-	a.proposeAndLog(c, fmt.Sprintf("resumes %s, with failback: %v", n.name, back), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: n.id, Failback: back}}})
+	a.proposeAndLog(c, fmt.Sprintf("resumes %s, with failback: %v", n.name, back),
+		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: n.id, Failback: back}}})
 }
 
 // disarm suspends the cluster's automatic actions for a while, or arms the cluster again.
@@ -173,5 +179,6 @@ func (a *admin) disarm(c *clusterd) {
 		return
 	}
 	length := a.w.e.between(time.Second, 40*time.Second)
-	a.proposeAndLog(c, fmt.Sprintf("disarms the cluster for %v", length), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds()}}})
+	a.proposeAndLog(c, fmt.Sprintf("disarms the cluster for %v", length),
+		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_Disarm{Disarm: &pb.Disarm{ForMs: length.Milliseconds()}}})
 }

@@ -105,7 +105,8 @@ func (k *commands) expired(c *scsiCommand) {
 	e := k.x.l.w.e
 	open := !k.x.closed // a closed session sends no more commands
 	if since := e.now - c.told; open && c.dropped && c.told != 0 && since > 2*probeAfter && k.x.l.reached(k.x.n) && k.x.p.awake() {
-		k.x.l.w.fail("reset", "%s timed out on a command to %s although it was notified %v earlier of the reset that dropped it", k.x.n.name, k.x.l.name, since)
+		k.x.l.w.fail("reset", "%s timed out on a command to %s although it was notified %v earlier of the reset that dropped it",
+			k.x.n.name, k.x.l.name, since)
 	}
 	delete(k.sent, c.id)
 	k.silent.Answered(c.id)

@@ -290,7 +290,8 @@ func (f *faults) do(n *node, x fault) (string, func()) {
 		return f.san(n, x)
 	case "one of two paths hangs", "controller hangs":
 		return f.hang(n, x)
-	case "path to the share is lost", "node is cut off, from the share too", "file server fails", "file server restarts", "file server loses power", "file server is slow":
+	case "path to the share is lost", "node is cut off, from the share too", "file server fails", "file server restarts",
+		"file server loses power", "file server is slow":
 		return f.share(n, x)
 	}
 	return f.network(n, x)

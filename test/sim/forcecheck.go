@@ -53,7 +53,8 @@ func (c *forceCheck) forced(n *node, before, applied uint64, state consensus.Sta
 		}
 		must := i <= applied || acked.incarnation == before && i <= acked.index && e.term <= acked.term
 		if kept = kept && has[i] == e.term; !kept && must {
-			w.fail("force", "entry %d of term %d was committed, and %s, which had it, begins incarnation %d without it", i, e.term, n.name, s.Cluster.Incarnation)
+			w.fail("force", "entry %d of term %d was committed, and %s, which had it, begins incarnation %d without it",
+				i, e.term, n.name, s.Cluster.Incarnation)
 		}
 		if !kept {
 			w.done.Lost++

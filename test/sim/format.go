@@ -46,7 +46,8 @@ func (c *clusterd) describe() bool {
 // upgrade requests the newest format, whether or not all nodes support it.
 func (a *admin) upgrade(c *clusterd) {
 	if cluster.FormatOf(c.db.State()) < cluster.Format {
-		a.proposeAndLog(c, "upgrades the cluster", &pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: cluster.Format}}})
+		a.proposeAndLog(c, "upgrades the cluster",
+			&pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: cluster.Format}}})
 	}
 }
 

@@ -170,7 +170,9 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 		}
 	})
 	c.p.spawn(func() {
-		cmd := &pb.Command{Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: c.n.id, Generation: w.Generation, Voter: h.voter}}}
+		cmd := &pb.Command{
+			Kind: &pb.Command_WitnessHosted{WitnessHosted: &pb.WitnessHosted{Node: c.n.id, Generation: w.Generation, Voter: h.voter}},
+		}
 		for end := c.w.e.now + 10*proposeTimeout; c.w.e.now < end; {
 			if _, err := c.propose(cmd); !errors.Is(err, errUnknown) {
 				return

@@ -45,7 +45,10 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 		return nil
 	}
 	n.w.qemus++
-	m := &machine{n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming, disks: n.w.checks.hardware.written[group]}
+	m := &machine{
+		n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming,
+		disks: n.w.checks.hardware.written[group],
+	}
 	m.layers = n.w.checks.layers.present(group)
 	n.machines = append(n.machines, m)
 	n.every(m.p, 700*time.Millisecond, func() bool { m.work(); return true })

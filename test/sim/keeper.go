@@ -70,15 +70,21 @@ func answerOf[T any](msg *T, err error) (*connect.Response[T], error) {
 }
 
 // Status implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Status(ctx context.Context, _ *connect.Request[keeperpb.StatusRequest]) (*connect.Response[keeperpb.StatusResponse], error) {
+func (k keeperClient) Status(
+	ctx context.Context, _ *connect.Request[keeperpb.StatusRequest],
+) (*connect.Response[keeperpb.StatusResponse], error) {
 	res := &keeperpb.StatusResponse{}
 	return answerOf(res, k.call(ctx, func(d *noded) error {
-		res.State, res.NodeEpoch, res.Lease = d.state, d.conf.epoch, &keeperpb.LeaseStatus{Valid: d.lease.Valid(d.n.mono()), SpanMs: d.lease.Span().Milliseconds()}
+		res.State, res.NodeEpoch, res.Lease = d.state, d.conf.epoch, &keeperpb.LeaseStatus{
+			Valid: d.lease.Valid(d.n.mono()), SpanMs: d.lease.Span().Milliseconds(),
+		}
 		res.LeaseMs, res.HeartbeatMs = d.conf.lease.Milliseconds(), d.conf.beat.Milliseconds()
 		res.Addresses = sorted(d.n.held)
 		for _, name := range sorted(d.volumes) {
 			a := d.volumes[name]
-			v := &keeperpb.VolumeStatus{Name: name, Epoch: a.epoch, Coordinator: a.coord != nil, Size: volumeSize, Free: volumeSize, ReleasedEpoch: d.conf.released[name]}
+			v := &keeperpb.VolumeStatus{
+				Name: name, Epoch: a.epoch, Coordinator: a.coord != nil, Size: volumeSize, Free: volumeSize, ReleasedEpoch: d.conf.released[name],
+			}
 			v.State, v.Reason = a.status()
 			res.Volumes = append(res.Volumes, v)
 		}
@@ -87,14 +93,18 @@ func (k keeperClient) Status(ctx context.Context, _ *connect.Request[keeperpb.St
 }
 
 // Configure implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Configure(ctx context.Context, r *connect.Request[keeperpb.ConfigureRequest]) (*connect.Response[keeperpb.ConfigureResponse], error) {
+func (k keeperClient) Configure(
+	ctx context.Context, r *connect.Request[keeperpb.ConfigureRequest],
+) (*connect.Response[keeperpb.ConfigureResponse], error) {
 	return answerOf(&keeperpb.ConfigureResponse{}, k.call(ctx, func(d *noded) error {
 		return d.configure(r.Msg.NodeEpoch, time.Duration(r.Msg.LeaseMs)*time.Millisecond, time.Duration(r.Msg.HeartbeatMs)*time.Millisecond)
 	}))
 }
 
 // Release implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Release(ctx context.Context, _ *connect.Request[keeperpb.ReleaseRequest]) (*connect.Response[keeperpb.ReleaseResponse], error) {
+func (k keeperClient) Release(
+	ctx context.Context, _ *connect.Request[keeperpb.ReleaseRequest],
+) (*connect.Response[keeperpb.ReleaseResponse], error) {
 	res := &keeperpb.ReleaseResponse{}
 	return answerOf(res, k.call(ctx, func(d *noded) (err error) {
 		res.Unsettled, err = d.release()
@@ -103,14 +113,18 @@ func (k keeperClient) Release(ctx context.Context, _ *connect.Request[keeperpb.R
 }
 
 // Attach implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Attach(ctx context.Context, r *connect.Request[keeperpb.AttachRequest]) (*connect.Response[keeperpb.AttachResponse], error) {
+func (k keeperClient) Attach(
+	ctx context.Context, r *connect.Request[keeperpb.AttachRequest],
+) (*connect.Response[keeperpb.AttachResponse], error) {
 	return answerOf(&keeperpb.AttachResponse{}, k.call(ctx, func(d *noded) error {
 		return d.attach(r.Msg.Volume, d.w.luns[r.Msg.Id], disk.Key(r.Msg.Key), r.Msg.Epoch)
 	}))
 }
 
 // Detach implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Detach(ctx context.Context, r *connect.Request[keeperpb.DetachRequest]) (*connect.Response[keeperpb.DetachResponse], error) {
+func (k keeperClient) Detach(
+	ctx context.Context, r *connect.Request[keeperpb.DetachRequest],
+) (*connect.Response[keeperpb.DetachResponse], error) {
 	return answerOf(&keeperpb.DetachResponse{}, k.call(ctx, func(d *noded) error {
 		switch {
 		case r.Msg.Forget:
@@ -139,17 +153,23 @@ func (k keeperClient) volume(ctx context.Context, name string, do func(*attached
 var errRefused = errors.New("that volume is not attached")
 
 // Coordinate implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Coordinate(ctx context.Context, r *connect.Request[keeperpb.CoordinateRequest]) (*connect.Response[keeperpb.CoordinateResponse], error) {
+func (k keeperClient) Coordinate(
+	ctx context.Context, r *connect.Request[keeperpb.CoordinateRequest],
+) (*connect.Response[keeperpb.CoordinateResponse], error) {
 	return answerOf(&keeperpb.CoordinateResponse{}, k.volume(ctx, r.Msg.Volume, func(a *attached) error { return a.coordinate(r.Msg.Epoch) }))
 }
 
 // Relinquish implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) Relinquish(ctx context.Context, r *connect.Request[keeperpb.RelinquishRequest]) (*connect.Response[keeperpb.RelinquishResponse], error) {
+func (k keeperClient) Relinquish(
+	ctx context.Context, r *connect.Request[keeperpb.RelinquishRequest],
+) (*connect.Response[keeperpb.RelinquishResponse], error) {
 	return answerOf(&keeperpb.RelinquishResponse{}, k.volume(ctx, r.Msg.Volume, func(a *attached) error { return a.letGo(r.Msg.Epoch) }))
 }
 
 // FenceKey implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) FenceKey(ctx context.Context, r *connect.Request[keeperpb.FenceKeyRequest]) (*connect.Response[keeperpb.FenceKeyResponse], error) {
+func (k keeperClient) FenceKey(
+	ctx context.Context, r *connect.Request[keeperpb.FenceKeyRequest],
+) (*connect.Response[keeperpb.FenceKeyResponse], error) {
 	res := &keeperpb.FenceKeyResponse{}
 	err := k.volume(ctx, r.Msg.Volume, func(a *attached) (err error) {
 		res.Generation, err = a.fenceKey(disk.Key(r.Msg.VictimKey))
@@ -163,13 +183,19 @@ func (k keeperClient) FenceKey(ctx context.Context, r *connect.Request[keeperpb.
 }
 
 // HoldAddress implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) HoldAddress(ctx context.Context, r *connect.Request[keeperpb.HoldAddressRequest]) (*connect.Response[keeperpb.HoldAddressResponse], error) {
+func (k keeperClient) HoldAddress(
+	ctx context.Context, r *connect.Request[keeperpb.HoldAddressRequest],
+) (*connect.Response[keeperpb.HoldAddressResponse], error) {
 	return answerOf(&keeperpb.HoldAddressResponse{}, k.call(ctx, func(d *noded) error {
-		return d.hold(cluster.HoldAddress{Address: r.Msg.Address, Subnet: r.Msg.Subnet, Tolerated: r.Msg.ToleratedMacs, NodeEpoch: r.Msg.NodeEpoch})
+		return d.hold(cluster.HoldAddress{
+			Address: r.Msg.Address, Subnet: r.Msg.Subnet, Tolerated: r.Msg.ToleratedMacs, NodeEpoch: r.Msg.NodeEpoch,
+		})
 	}))
 }
 
 // DropAddress implements keeperpbconnect.KeeperServiceClient.
-func (k keeperClient) DropAddress(ctx context.Context, r *connect.Request[keeperpb.DropAddressRequest]) (*connect.Response[keeperpb.DropAddressResponse], error) {
+func (k keeperClient) DropAddress(
+	ctx context.Context, r *connect.Request[keeperpb.DropAddressRequest],
+) (*connect.Response[keeperpb.DropAddressResponse], error) {
 	return answerOf(&keeperpb.DropAddressResponse{}, k.call(ctx, func(d *noded) error { return d.drop(r.Msg.Address) }))
 }

@@ -33,7 +33,8 @@ func (c *livenessCheck) judge() {
 func (c *livenessCheck) leader() (lead *clusterd) {
 	for _, n := range c.w.nodes {
 		if n.clusterd != nil && n.clusterd.v != nil && leadership(n.clusterd.leading()).MayDecide(n.now(), c.w.profile) {
-			if lead == nil || lead.incarnation < n.clusterd.incarnation || lead.incarnation == n.clusterd.incarnation && lead.leading().Term < n.clusterd.leading().Term {
+			if lead == nil || lead.incarnation < n.clusterd.incarnation || lead.incarnation == n.clusterd.incarnation &&
+				lead.leading().Term < n.clusterd.leading().Term {
 				lead = n.clusterd
 			}
 		}
@@ -48,7 +49,8 @@ func (c *livenessCheck) wrong() string {
 	}
 	for _, n := range c.w.nodes {
 		if n.clusterd == nil || n.clusterd.incarnation != c.w.incarnation {
-			return fmt.Sprintf("%s does not follow incarnation %d of the cluster (powered %v, frozen %v, clusterd %v, tool %v)", n.name, c.w.incarnation, n.powered, n.frozen, n.clusterd != nil, n.tool != nil)
+			return fmt.Sprintf("%s does not follow incarnation %d of the cluster (powered %v, frozen %v, clusterd %v, tool %v)",
+				n.name, c.w.incarnation, n.powered, n.frozen, n.clusterd != nil, n.tool != nil)
 		}
 	}
 	s := lead.db.State()
@@ -69,7 +71,8 @@ func (c *livenessCheck) wrong() string {
 		return wrong
 	}
 	for _, name := range sorted(s.Groups) {
-		if wrong := c.group(s.Groups[name]); wrong != "" && !c.w.checks.drain.excused(s, s.Groups[name]) && !c.w.checks.policy.excused(s, s.Groups[name]) && !balances(s.Groups[name]) {
+		if wrong := c.group(s.Groups[name]); wrong != "" && !c.w.checks.drain.excused(s, s.Groups[name]) &&
+			!c.w.checks.policy.excused(s, s.Groups[name]) && !balances(s.Groups[name]) {
 			return wrong
 		}
 	}

@@ -62,7 +62,8 @@ func (c *logCheck) applied(r *replica, index, term, command uint64, cmd *pb.Comm
 		c.w.checks.format.applied(r.db.State())
 		c.story(r)
 	} else if have.term != e.term || have.command != e.command {
-		c.w.fail("log", "entry %d is of term %d on %s, and was another of term %d on %s: what was committed has changed", index, term, r.by, have.term, have.by)
+		c.w.fail("log", "entry %d is of term %d on %s, and was another of term %d on %s: what was committed has changed",
+			index, term, r.by, have.term, have.by)
 	} else if have.result != e.result {
 		c.w.fail("log", "entry %d had another result on %s than on %s: %s", index, r.by, have.by, res)
 	}

@@ -64,7 +64,8 @@ func (c *machineCheck) begins(m *machine) {
 	// incarnation.
 	latest := c.current[m.key()]
 	if fresh := !m.incoming && m.stint == 0; !fresh && latest != nil && m.stint != c.stints[m.key()] {
-		c.w.fail("machine", "%s resumes as process %d on %s with memory from before process %d ran on %s", m.group, m.pid, m.n.name, latest.pid, latest.n.name)
+		c.w.fail("machine", "%s resumes as process %d on %s with memory from before process %d ran on %s",
+			m.group, m.pid, m.n.name, latest.pid, latest.n.name)
 	}
 	c.stints[m.key()]++
 	m.stint = c.stints[m.key()]
@@ -116,7 +117,8 @@ func (c *machineCheck) landed(x *nexus, s stamp) {
 		if now != nil {
 			pid, on = now.pid, now.n.name
 		}
-		c.w.fail("machine", "a write of %s's process %d on %s landed, but it runs as process %d on %s", groupName(int(s.group)), s.epoch, x.n.name, pid, on)
+		c.w.fail("machine", "a write of %s's process %d on %s landed, but it runs as process %d on %s",
+			groupName(int(s.group)), s.epoch, x.n.name, pid, on)
 	}
 }
 

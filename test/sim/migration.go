@@ -12,7 +12,8 @@ func (c *migrationCheck) ended(x *sourceEnd) {
 	t := x.k.target.m
 	switch {
 	case x.outcome == migration.Stayed && !here && !x.m.p.dead && x.started:
-		c.w.fail("migration", "the migration of %s reports that the VM stayed on %s, but its state there is %v", x.act.Group, x.c.n.name, x.m.runState())
+		c.w.fail("migration", "the migration of %s reports that the VM stayed on %s, but its state there is %v",
+			x.act.Group, x.c.n.name, x.m.runState())
 	case x.outcome == migration.Moved && here:
 		c.w.fail("migration", "%s is reported as migrated, but is still on %s", x.act.Group, x.c.n.name)
 	case x.outcome == migration.Moved && (t == nil || !t.ran):

@@ -382,7 +382,9 @@ func (t *targetEnd) ask() {
 const recoverEvery = 250 * time.Millisecond
 
 // Recover implements agent.Transfers.
-func (v transfers) Recover(ctx context.Context, mc agent.Machine, incoming bool, ownerOf func(context.Context) (migration.Owner, error)) (migration.Action, error) {
+func (v transfers) Recover(
+	ctx context.Context, mc agent.Machine, incoming bool, ownerOf func(context.Context) (migration.Owner, error),
+) (migration.Action, error) {
 	m := mc.(*handle).m
 	for ; ; v.c.w.e.sleep(recoverEvery) {
 		owner, err := ownerOf(ctx)

@@ -35,7 +35,10 @@ var mutants = []struct {
 	{"one proof is enough", "mixed", 0, 1, "a dead node can neither write nor answer: two proofs"},
 	{"lease forgotten", "votes", 0, 1, "a leader remembers until when each lease lasts that it has granted"},
 	{"yesterday's leader decides", "votes", 3, 1, "what a leader decided counts in its term alone, and only while a majority follows"},
-	{"vote right after the start", "old voters", 3, 1, "a voter that has just started gives no vote to a node of an earlier version: it may have acknowledged a leader just before"},
+	{
+		"vote right after the start", "old voters", 3, 1, "a voter that has just started gives no vote to a node of an earlier version: " +
+			"it may have acknowledged a leader just before",
+	},
 	{"own silence alone", "silences", 3, 1, "a new leader counts leases from the last time that any of its voters heard a leader"},
 	{"silent before the start", "silences", 3, 1, "a voter that has just started does not say that it heard no leader before"},
 	{"untimed vote ignored", "old voters", 3, 1, "a vote of an earlier version stands for no more silence than its timings promise"},
@@ -62,7 +65,10 @@ var mutants = []struct {
 	{"witness without database", "disks", 0, 1, "rule 6: the witness is a whole replica"},
 	{"lost lock not noticed", "share", 2, 9, "a host of a witness on a share says nothing that a write through its lock has not confirmed"},
 	{"witness without its lock", "share", 2, 1, "a witness on a share is its host's alone: the server's lock keeps the others out"},
-	{"node of the previous incarnation is believed", "disasters", 3, 1, "where quorum was forced, no node of the previous membership votes again"},
+	{
+		"node of the previous incarnation is believed", "disasters", 3, 1,
+		"where quorum was forced, no node of the previous membership votes again",
+	},
 	{"promise to follow forgotten", "disasters", 3, 1, "who has promised to follow an incarnation never uses its old log again"},
 	{"force forgets what is not committed", "disasters", 3, 4, "quorum is forced with all that the node had acknowledged"},
 	{"services outlive the lease", "roles", 0, 20, "a service ends with its node's lease, though noded hangs"},

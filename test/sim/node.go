@@ -236,7 +236,8 @@ func (n *node) described() *pb.Node {
 // found creates the cluster's first snapshot.
 func (w *world) found() *raftpb.Snapshot {
 	at := epoch.UnixMilli()
-	if w.folder != "" || w.opt.Theme == "saves" || w.opt.Theme == "balance" || w.hasBackups() { // these clusters start with the newest binaries
+	// these clusters start with the newest binaries
+	if w.folder != "" || w.opt.Theme == "saves" || w.opt.Theme == "balance" || w.hasBackups() {
 		for _, n := range w.nodes {
 			n.starts = cluster.Format
 		}

@@ -62,7 +62,8 @@ func (c *policyCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) 
 	for name, g := range s.Groups {
 		c.seen[inGroup{incarnation, name}] = policySeen{
 			owner: g.Owner, epoch: g.Epoch, desire: g.Desire,
-			failed: g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP && s.Nodes[g.Owner].Drain == nil,
+			failed: g.Status.GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Status.Epoch == g.Epoch &&
+				s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP && s.Nodes[g.Owner].Drain == nil,
 		}
 	}
 }
@@ -187,7 +188,8 @@ func (a *admin) policy(c *clusterd, g string) {
 		return out
 	}
 	p := &pb.GroupPolicy{
-		Priority: pb.Priority(r.IntN(4)), Possible: some(), MaxFailovers: uint32(r.IntN(3)), Failback: pb.Failback(r.IntN(3)), FailbackFrom: uint32(r.IntN(12)), FailbackUntil: uint32(12 + r.IntN(12)),
+		Priority: pb.Priority(r.IntN(4)), Possible: some(), MaxFailovers: uint32(r.IntN(3)), Failback: pb.Failback(r.IntN(3)),
+		FailbackFrom: uint32(r.IntN(12)), FailbackUntil: uint32(12 + r.IntN(12)),
 	}
 	if a.w.e.chance(2) {
 		p.FailoverPeriodMs = int64(10_000 + r.IntN(300_000))
@@ -201,7 +203,9 @@ func (a *admin) policy(c *clusterd, g string) {
 		}
 	}
 	fields := slices.DeleteFunc(slices.Clone(cluster.PolicyFields), func(string) bool { return a.w.e.chance(2) })
-	cmd := &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: g, Policy: p, Fields: fields}}}
+	cmd := &pb.Command{
+		AtMs: c.n.wall(), Kind: &pb.Command_GroupPolicySet{GroupPolicySet: &pb.GroupPolicySet{Name: g, Policy: p, Fields: fields}},
+	}
 	a.proposeAndLog(c, fmt.Sprintf("sets %v of the policy of %s: %s", fields, g, describe(p)), cmd)
 }
 
@@ -210,7 +214,8 @@ func (a *admin) rule(c *clusterd, g string) {
 	other := a.w.groups[a.w.e.rand.IntN(len(a.w.groups))]
 	name := "r" + g
 	if a.w.e.chance(4) {
-		a.proposeAndLog(c, "removes the rule "+name, &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinityRemove{AffinityRemove: &pb.AffinityRemove{Name: name}}})
+		a.proposeAndLog(c, "removes the rule "+name,
+			&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinityRemove{AffinityRemove: &pb.AffinityRemove{Name: name}}})
 		return
 	}
 	rule := &pb.Affinity{Name: name, Kind: pb.AffinityKind_AFFINITY_KIND_APART, Hard: !a.w.e.chance(3), Groups: []string{g, other}}
@@ -223,7 +228,8 @@ func (a *admin) rule(c *clusterd, g string) {
 			}
 		}
 	}
-	a.proposeAndLog(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule)), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: rule}}})
+	a.proposeAndLog(c, fmt.Sprintf("sets the rule %s: %s", name, cluster.DescribeAffinity(rule)),
+		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_AffinitySet{AffinitySet: &pb.AffinitySet{Affinity: rule}}})
 }
 
 // describe formats a policy deterministically.

@@ -22,7 +22,8 @@ func (a *admin) power(c *clusterd) {
 		return
 	}
 	p := &pb.PowerSwitch{Agent: "fence_sim", Options: map[string]string{"plug": n.name}, Always: a.w.e.chance(2), StayOff: a.w.e.chance(4)}
-	a.proposeAndLog(c, fmt.Sprintf("has %s switched off by an agent, always: %v", n.name, p.Always), &pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: n.id, Switch: p}}})
+	a.proposeAndLog(c, fmt.Sprintf("has %s switched off by an agent, always: %v", n.name, p.Always),
+		&pb.Command{AtMs: c.n.wall(), Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: n.id, Switch: p}}})
 }
 
 // powerSwitch is a node's power switch, behind a fence agent that is slow and often fails.

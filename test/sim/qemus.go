@@ -107,7 +107,9 @@ func (s machines) StartIncoming(ctx context.Context, settings vm.Settings, folde
 func (machines) StopTime(context.Context, string) time.Duration { return vm.DefaultStopTime }
 
 // NewHome implements agent.Machines.
-func (s machines) NewHome(_ context.Context, from, to string, act cluster.MoveStorage, running agent.Machine, _ func(int64)) (agent.Home, error) {
+func (s machines) NewHome(
+	_ context.Context, from, to string, act cluster.MoveStorage, running agent.Machine, _ func(int64),
+) (agent.Home, error) {
 	return newHome(s.c, from, to, act, running != nil), nil
 }
 
@@ -139,7 +141,8 @@ func (h *handle) Incoming() bool { return h.m.incoming }
 // Settings implements agent.Machine.
 func (h *handle) Settings() vm.Settings {
 	return vm.Settings{
-		Name: h.m.group, UUID: "00000000-0000-4000-8000-000000000001", MachineType: vm.DefaultMachineType, CPUModel: vm.DefaultCPUModel, MemoryMiB: machineMemory, CPUs: 1,
+		Name: h.m.group, UUID: "00000000-0000-4000-8000-000000000001", MachineType: vm.DefaultMachineType, CPUModel: vm.DefaultCPUModel,
+		MemoryMiB: machineMemory, CPUs: 1,
 		Disks: disksOf(h.m.disks), Overlays: overlay.Disks{All: disksOf(0)}.Overlays(h.m.layers),
 	}
 }

@@ -57,7 +57,8 @@ func (c *quorumCheck) sent(by *clusterd, m *raftpb.Message) {
 func (c *quorumCheck) vote(n *node, voter, term, who uint64) {
 	k := [2]uint64{voter, term}
 	if have, ok := c.votes[k]; ok && have != who {
-		c.w.fail("quorum", "%s, on %s, votes for %s in term %d, and has voted for %s", voterName(voter), n.name, voterName(who), term&(1<<48-1), voterName(have))
+		c.w.fail("quorum", "%s, on %s, votes for %s in term %d, and has voted for %s", voterName(voter), n.name, voterName(who), term&(1<<48-1),
+			voterName(have))
 	}
 	c.votes[k] = who
 }
@@ -86,7 +87,8 @@ func (c *quorumCheck) seen(v *voter) {
 	begun := v.c.n.when(st.LastQuorum)
 	for term, e := range c.elected {
 		if term > now && term>>48 == now>>48 && e.at+slack < begun {
-			c.w.fail("quorum", "a majority followed %s, of term %d, after %v; but since %v %s leads in term %d", v.db.by, st.Term, begun, e.at, e.by, term&(1<<48-1))
+			c.w.fail("quorum", "a majority followed %s, of term %d, after %v; but since %v %s leads in term %d",
+				v.db.by, st.Term, begun, e.at, e.by, term&(1<<48-1))
 		}
 	}
 }

@@ -58,7 +58,8 @@ type peerSite struct {
 // addReplicas replicates every VM to a new peer.
 func (w *world) addReplicas(do func(*pb.Command)) {
 	p := &peerSite{w: w, standby: map[string]bool{}}
-	p.db = cluster.Found(&pb.Cluster{Id: peerName, Name: peerName, Sensitivity: w.profile.Name, Format: cluster.Format}, w.nodes[0].described())
+	p.db = cluster.Found(&pb.Cluster{Id: peerName, Name: peerName, Sensitivity: w.profile.Name, Format: cluster.Format},
+		w.nodes[0].described())
 	w.checks.backup.peer = p
 	if err := p.apply(&pb.Command{Kind: &pb.Command_PeerAdd{PeerAdd: &pb.PeerAdd{Peer: &pb.Peer{Name: ownSite}}}}); err != nil {
 		panic(err)

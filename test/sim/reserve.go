@@ -140,7 +140,8 @@ func (c *reserveCheck) told(s *pb.State) string {
 	if !c.w.isShort() || n == 0 || n >= len(now.up) || now.carries(n) == (len(s.Cluster.Shortages) == 0) {
 		return ""
 	}
-	return fmt.Sprintf("capacity for the loss of %d nodes: computed %v, but the reported shortages are %v: %+v", n, now.carries(n), s.Cluster.Shortages, now.up)
+	return fmt.Sprintf("capacity for the loss of %d nodes: computed %v, but the reported shortages are %v: %+v",
+		n, now.carries(n), s.Cluster.Shortages, now.up)
 }
 
 // reserve configures the capacity reserve for node losses.

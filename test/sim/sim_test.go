@@ -23,7 +23,8 @@ func check(t *testing.T, opt Options) Result {
 	r := Run(opt)
 	if r.Violation != nil {
 		o, short := Shrink(opt, r, 20*time.Second)
-		t.Fatalf("seed %d violates %v\nthe shortest run that shows it lasts %v:\n%s%v", r.Seed, r.Violation, o.Until, short.Text(), short.Violation)
+		t.Fatalf("seed %d violates %v\nthe shortest run that shows it lasts %v:\n%s%v",
+			r.Seed, r.Violation, o.Until, short.Text(), short.Violation)
 	}
 	return r
 }
@@ -40,17 +41,30 @@ func TestSeeds(t *testing.T) {
 		runs = append(runs, Options{Seed: seed})
 	}
 	// Only a few storms cause a disaster.
-	runs = append(runs, Options{Seed: 4, Theme: "disasters"}, Options{Seed: 9, Theme: "disasters"}, Options{Seed: 1, Theme: "saves"}, Options{Seed: 2, Theme: "saves"}, Options{Seed: 1, Theme: "drains"}, Options{Seed: 2, Theme: "drains"}, Options{Seed: 1, Theme: "policies"}, Options{Seed: 32, Theme: "policies"}, Options{Seed: 44, Theme: "policies"}, Options{Seed: 57, Theme: "balance"}, Options{Seed: 60, Theme: "balance"}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"}, Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"})
+	runs = append(runs, Options{Seed: 4, Theme: "disasters"}, Options{Seed: 9, Theme: "disasters"}, Options{Seed: 1, Theme: "saves"},
+		Options{Seed: 2, Theme: "saves"}, Options{Seed: 1, Theme: "drains"}, Options{Seed: 2, Theme: "drains"}, Options{
+			Seed: 1, Theme: "policies",
+		}, Options{Seed: 32, Theme: "policies"}, Options{Seed: 44, Theme: "policies"}, Options{Seed: 57, Theme: "balance"}, Options{
+			Seed: 60, Theme: "balance",
+		}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"},
+		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"})
 	for _, opt := range runs {
 		r := check(t, opt)
 		t.Logf("seed %d: %d faults, %+v", r.Seed, r.Faults, r.Done)
 		all.add(r.Done)
 	}
 	for what, n := range map[string]int{
-		"commits": all.Commits, "elections": all.Elections, "takeovers of the witness": all.Takeovers, "takeovers of a witness on a share": all.OnShare, "locks that the file server broke": all.Broken,
+		"commits": all.Commits, "elections": all.Elections, "takeovers of the witness": all.Takeovers,
+		"takeovers of a witness on a share": all.OnShare, "locks that the file server broke": all.Broken,
 		"times that quorum was forced": all.Forced, "nodes that gave their state up": all.Superseded, "dead nodes": all.NodesDown,
-		"fences": all.Fences, "starts": all.Starts, "moves": all.Moves, "saves": all.Saves, "nodes that were drained": all.Drained, "policies that were set": all.Policies, "machines whose guests hung, and that were reset or moved": all.Answers, "machines that were ended since QEMU hung": all.Unhung, "starts for which room was kept": all.Admitted, "moves for the load of nodes": all.Balanced, "commands of updates": all.Commands, "machines that went elsewhere since they failed": all.Failovers, "rules that were found kept together": all.Together, "machines that went on from a saved state": all.Restores, "moves that failed": all.MovesFailed, "late writes": all.LateWrites,
-		"reads": all.Reads, "addresses of the cluster that came up": all.Addresses, "judgements of a calm": all.Settled, "formats after the first": int(all.Format) - cluster.OldestFormat,
+		"fences": all.Fences, "starts": all.Starts, "moves": all.Moves, "saves": all.Saves, "nodes that were drained": all.Drained,
+		"policies that were set": all.Policies, "machines whose guests hung, and that were reset or moved": all.Answers,
+		"machines that were ended since QEMU hung": all.Unhung, "starts for which room was kept": all.Admitted,
+		"moves for the load of nodes": all.Balanced, "commands of updates": all.Commands,
+		"machines that went elsewhere since they failed": all.Failovers, "rules that were found kept together": all.Together,
+		"machines that went on from a saved state": all.Restores, "moves that failed": all.MovesFailed, "late writes": all.LateWrites,
+		"reads": all.Reads, "addresses of the cluster that came up": all.Addresses, "judgements of a calm": all.Settled,
+		"formats after the first": int(all.Format) - cluster.OldestFormat,
 	} {
 		if n == 0 {
 			t.Errorf("in all seeds there were no %s", what)
@@ -73,7 +87,8 @@ func TestFreshSeeds(t *testing.T) {
 	for n := range uint64(count) {
 		simulated += check(t, Options{Seed: first + n}).Simulated
 	}
-	t.Logf("%d fresh seeds from %d on, %.1f hours simulated, %.1f per real minute", count, first, simulated.Hours(), simulated.Hours()/time.Since(began).Minutes())
+	t.Logf("%d fresh seeds from %d on, %.1f hours simulated, %.1f per real minute",
+		count, first, simulated.Hours(), simulated.Hours()/time.Since(began).Minutes())
 }
 
 // TestSameSeedSameRun checks that two runs of one seed are identical, and that different seeds differ.

@@ -221,5 +221,6 @@ func (a *admin) storage(c *clusterd, g string) {
 		return
 	}
 	to := a.w.volumes[a.w.e.rand.IntN(len(a.w.volumes))].name
-	a.proposeAndLog(c, fmt.Sprintf("moves %s to %s", g, to), &pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: g, To: to}}})
+	a.proposeAndLog(c, fmt.Sprintf("moves %s to %s", g, to),
+		&pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: &pb.StorageMoveStart{Group: g, To: to}}})
 }

@@ -164,7 +164,11 @@ var themes = []theme{
 		{"power fails", 10, ""}, {"node is cut off", 4, ""}, {"clusterd restarts", 6, ""}, {"network is slow", 6, ""}, {"disk is slow", 4, ""},
 	}, []chance{{"wish", 10, ""}, {"add", 30, ""}, {"evict", 50, ""}}},
 	{"witnesses", []chance{
-		{"node is cut off", 12, ""}, {"node hangs, and wakes cut off", 6, ""}, {"power fails", 8, ""}, {"clusterd restarts", 4, ""}, {"target loses power", 2, ""},
+		{"node is cut off", 12, ""},
+		{"node hangs, and wakes cut off", 6, ""},
+		{"power fails", 8, ""},
+		{"clusterd restarts", 4, ""},
+		{"target loses power", 2, ""},
 	}, []chance{{"wish", 10, ""}, {"mode", 60, ""}}},
 	{"fences", []chance{
 		{"writes linger", 10, ""}, {"node is cut off", 14, ""}, {"node is not heard", 4, ""}, {"power fails", 2, ""},
@@ -173,7 +177,14 @@ var themes = []theme{
 		{"node hangs", 10, ""}, {"noded hangs", 6, ""}, {"target restarts", 14, ""},
 	}, mixture},
 	{"starts", []chance{
-		{"machines do not start", 8, ""}, {"machines start slowly", 14, ""}, {"node is cut off", 10, ""}, {"network is slow", 8, ""}, {"QEMU crashes", 10, ""}, {"power fails", 2, ""}, {"clusterd hangs", 2, ""}, {"noded crashes", 2, ""},
+		{"machines do not start", 8, ""},
+		{"machines start slowly", 14, ""},
+		{"node is cut off", 10, ""},
+		{"network is slow", 8, ""},
+		{"QEMU crashes", 10, ""},
+		{"power fails", 2, ""},
+		{"clusterd hangs", 2, ""},
+		{"noded crashes", 2, ""},
 	}, []chance{{"read", 10, ""}, {"wish", 60, ""}, {"move", 30, ""}}},
 	{"votes", []chance{
 		{"leader is not heard by one, and others restart", 10, ""},
@@ -212,7 +223,9 @@ var themes = []theme{
 		{"node hangs", 2, ""},
 		{"QEMU crashes", 2, ""},
 		{"noded crashes", 1, ""},
-	}, []chance{{"read", 5, ""}, {"wish", 30, ""}, {"save", 30, ""}, {"quick move", 20, ""}, {"move", 5, ""}, {"discard", 2, ""}, {"move off", 5, ""}}},
+	}, []chance{
+		{"read", 5, ""}, {"wish", 30, ""}, {"save", 30, ""}, {"quick move", 20, ""}, {"move", 5, ""}, {"discard", 2, ""}, {"move off", 5, ""},
+	}},
 	{"drains", []chance{
 		{"clusterd restarts", 8, ""},
 		{"clusterd hangs", 5, ""},
@@ -343,7 +356,8 @@ func Themes() []string {
 	for _, t := range themes {
 		names = append(names, t.name)
 	}
-	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name, pathsTheme.name, claimsTheme.name)
+	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name,
+		pathsTheme.name, claimsTheme.name)
 }
 
 // rolesTheme uses resource groups instead of VMs. It runs only when selected by name.
@@ -391,7 +405,9 @@ var hardwareTheme = theme{"hardware", []chance{
 // pickTheme returns the theme of a storm: the named one, or else the mixed theme half of the time and a
 // random one otherwise.
 func pickTheme(r *rand.Rand, name string) *theme {
-	for _, t := range []*theme{&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme} {
+	for _, t := range []*theme{
+		&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme,
+	} {
 		if name == t.name {
 			return t
 		}

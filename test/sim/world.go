@@ -345,7 +345,8 @@ func (w *world) begin() {
 
 // newest reports whether the cluster starts with the newest format, because the run needs its features.
 func (w *world) newest() bool {
-	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() || w.opt.script != nil
+	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() ||
+		w.opt.script != nil
 }
 
 // locate assigns the nodes to sites, depending on their number and the seed.

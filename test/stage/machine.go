@@ -28,7 +28,8 @@ func (s *Stage) watch(node string) {
 	s.Check(err)
 	s.wg.Go(func() {
 		defer out.Close()
-		_, _ = s.Lab.Exec(ctx, node, []string{"tail", "-q", "-s", "0.05", "-c", "+1", "-F", "/run/quorate/machines/" + Machine + "/console.log"}, box.Stdio{Out: out})
+		_, _ = s.Lab.Exec(ctx, node, []string{"tail", "-q", "-s", "0.05", "-c", "+1", "-F", "/run/quorate/machines/" + Machine + "/console.log"},
+			box.Stdio{Out: out})
 	})
 }
 

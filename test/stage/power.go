@@ -14,7 +14,8 @@ const FenceAgent = "fence_lab"
 
 const fenceAgent = `#!/bin/sh
 if [ "$1" = -o ]; then
-	echo '<resource-agent name="fence_lab"><parameters><parameter name="action"/><parameter name="plug"/><parameter name="strip"/></parameters></resource-agent>'
+	echo '<resource-agent name="fence_lab"><parameters><parameter name="action"/><parameter name="plug"/><parameter name="strip"/>` +
+	`</parameters></resource-agent>'
 	exit
 fi
 while read -r line; do

@@ -40,14 +40,16 @@ func TestOnSystemd(t *testing.T) {
 	}
 	kernel.Run(ctx, t, memoryMiB, minivm.Initrd{
 		Modules: []string{"dummy", "fuse"}, Files: files(ctx, t, root),
-		Script: "ip link add eth0 type dummy; ip addr add " + address + "/24 dev eth0; ip link set eth0 up; ip link set lo up; chmod 600 /etc/quorate/enroll.key; exec /lib/systemd/systemd",
+		Script: "ip link add eth0 type dummy; ip addr add " + address + "/24 dev eth0; ip link set eth0 up; ip link set lo up; " +
+			"chmod 600 /etc/quorate/enroll.key; exec /lib/systemd/systemd",
 	})
 }
 
 // packaged lists the files that are copied unchanged from the package; a star is a wildcard. Other boot-time
 // units are omitted.
 var packaged = []string{
-	"lib/systemd/systemd", "lib/systemd/systemd-journald", "lib/systemd/systemd-shutdown", "bin/systemctl", "bin/journalctl", "bin/systemd-notify",
+	"lib/systemd/systemd", "lib/systemd/systemd-journald", "lib/systemd/systemd-shutdown", "bin/systemctl", "bin/journalctl",
+	"bin/systemd-notify",
 	"lib/systemd/system/*.target", "lib/systemd/system/*.slice", "lib/systemd/system/systemd-journald*.s*",
 }
 
@@ -97,21 +99,27 @@ var units = map[string]string{
 	"default.target": "[Unit]\nWants=systemd-journald.service tests.service\n",
 	// The unit's output goes to the console, which the host reads.
 	"tests.service": "[Service]\nStandardOutput=tty\nTTYPath=/dev/ttyS0\nEnvironment=" + insideEnv + "=1 HOME=/\n" +
-		fmt.Sprintf(`ExecStart=/bin/busybox sh -c "/bin/systemd.test -test.v -test.run '^TestOnSystemd$$' -test.timeout %v; echo %s $?; poweroff -f"`, bootLimit-time.Minute, minivm.Ended) + "\n",
+		fmt.Sprintf(
+			`ExecStart=/bin/busybox sh -c "/bin/systemd.test -test.v -test.run '^TestOnSystemd$$' -test.timeout %v; echo %s $?; poweroff -f"`,
+			bootLimit-time.Minute, minivm.Ended) + "\n",
 
 	// The units that groups use. The first has systemd's automatic restart enabled.
 	"web.service": "[Service]\nExecStart=/bin/sleep 100000\nRestart=always\nRestartSec=50ms\n[Install]\nWantedBy=multi-user.target\n",
 	"web.timer":   "[Timer]\nOnActiveSec=100ms\nAccuracySec=1ms\n",
 	"pg@.service": "[Service]\nType=forking\nExecStart=/bin/busybox sh -c 'echo %i >/run/pg; sleep 100000 &'\n",
 	// As in Debian's PostgreSQL units, the first unit only starts, reloads and stops the others.
-	"db.service": "[Service]\nType=oneshot\nExecStart=/bin/true\nExecReload=/bin/true\nRemainAfterExit=on\n[Install]\nWantedBy=multi-user.target\n",
+	"db.service": "[Service]\nType=oneshot\nExecStart=/bin/true\nExecReload=/bin/true\nRemainAfterExit=on\n[Install]\n" +
+		"WantedBy=multi-user.target\n",
 	"db@.service": "[Unit]\nPartOf=db.service\nReloadPropagatedFrom=db.service\nBefore=db.service\n" +
 		"[Service]\nType=forking\nExecStart=-/bin/busybox sh -c 'sleep 100000 &'\n[Install]\nWantedBy=multi-user.target\n",
-	"ready.service": "[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/busybox sh -c 'sleep 0.2; systemd-notify --ready; exec sleep 100000'\n" +
+	"ready.service": "[Service]\nType=notify\nNotifyAccess=all\nExecStart=/bin/busybox sh -c 'sleep 0.2; systemd-notify --ready; " +
+		"exec sleep 100000'\n" +
 		"ExecStop=/bin/busybox touch /run/stopped-in-good-order\n",
-	"table.service":  "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/busybox touch /run/table\nExecStop=/bin/busybox rm /run/table\n",
+	"table.service": "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/bin/busybox touch /run/table\n" +
+		"ExecStop=/bin/busybox rm /run/table\n",
 	"once.service":   "[Service]\nType=oneshot\nExecStart=/bin/true\n",
 	"broken.service": "[Service]\nType=notify\nExecStart=/bin/busybox sh -c 'echo no such database; exit 4'\n",
 	// This unit starts slowly, and notifies systemd when it is ready.
-	"slow.service": "[Service]\nExecStartPre=/bin/busybox sh -c 'touch /run/begins; while ! test -e /run/go; do sleep 0.05; done'\nExecStart=/bin/busybox sh -c 'touch /run/ran; exec sleep 100000'\n",
+	"slow.service": "[Service]\nExecStartPre=/bin/busybox sh -c 'touch /run/begins; while ! test -e /run/go; do sleep 0.05; done'\n" +
+		"ExecStart=/bin/busybox sh -c 'touch /run/ran; exec sleep 100000'\n",
 }

@@ -57,7 +57,8 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 	began := time.Now()
 	if !wait.True(patience, ok) {
 		groups, _ := run("/usr/bin/clusterctl", "group", "show", "shop")
-		journal, _ := run("journalctl", "--no-pager", "--lines=40", "--output=short-monotonic", "--identifier=systemd", "--identifier=noded", "--identifier=clusterd")
+		journal, _ := run("journalctl", "--no-pager", "--lines=40", "--output=short-monotonic", "--identifier=systemd", "--identifier=noded",
+			"--identifier=clusterd")
 		t.Fatalf("not so: %s\n%s\n%s", what, groups, journal)
 	}
 	return time.Since(began)
@@ -149,11 +150,13 @@ func unfit(t *testing.T) {
 	defer mustRun(t, "systemctl", "unmask", "ready.service")
 	mustRun(t, "systemctl", "mask", "ready.service")
 	for unit, want := range map[string]string{
-		"web.service":   "on s1: web.service runs and starts at boot, but only the cluster may start it: run `systemctl disable --now web.service`",
+		"web.service": "on s1: web.service runs and starts at boot, but only the cluster may start it: " +
+			"run `systemctl disable --now web.service`",
 		"ready.service": "ready.service is masked: run `systemctl unmask ready.service`",
 		"none.service":  "there is no unit none.service: install the package that contains it",
 		"once.service":  "exits immediately after its start",
-		"db.service":    "db.service does not run a service itself: it only makes systemd start and stop other units, and stays active when the service fails; use unit=db@15-main.service",
+		"db.service": "db.service does not run a service itself: it only makes systemd start and stop other units, " +
+			"and stays active when the service fails; use unit=db@15-main.service",
 		"noded.service": "a part of the cluster software",
 		"pg@.service":   "name one of its instances",
 	} {
@@ -165,7 +168,9 @@ func unfit(t *testing.T) {
 }
 
 func startAndStop(t *testing.T) {
-	for name, unit := range map[string]string{"web": "web.service", "pg": "pg@main.service", "ready": "ready.service", "table": "table.service", "db": "db@15-main.service"} {
+	for name, unit := range map[string]string{
+		"web": "web.service", "pg": "pg@main.service", "ready": "ready.service", "table": "table.service", "db": "db@15-main.service",
+	} {
 		ctl(t, "resource", "add", "shop", name, "--type", "service", "--looks-alive", "1s", "--restarts", "3", "unit="+unit)
 	}
 	until(t, "systemd was told", func() bool {
@@ -180,7 +185,8 @@ func startAndStop(t *testing.T) {
 	ctl(t, "group", "start", "shop")
 	t.Log("they run after ", awaitShopRunning(t))
 	for _, unit := range []string{"web.service", "pg@main.service", "ready.service", "table.service", "db@15-main.service"} {
-		if state, at := property(t, unit, "ActiveState"), property(t, unit, "ControlGroup"); state != "active" || unit != "table.service" && at != "/quorate.slice/"+unit {
+		if state, at := property(t, unit, "ActiveState"), property(t, unit, "ControlGroup"); state != "active" ||
+			unit != "table.service" && at != "/quorate.slice/"+unit {
 			t.Errorf("%s is %s in %q", unit, state, at)
 		}
 	}

@@ -145,7 +145,8 @@ func TestRenamedVMKeepsItsPointsAndItsIncrements(t *testing.T) {
 	b.must(nil, b.restore("www", "", &apipb.BackupRestoreRequest{}))
 	b.wantContent("www", "one.")
 	b.create("web", "two.")
-	if err := b.restore("web", first.Id, &apipb.BackupRestoreRequest{Replace: true}); err == nil || !strings.Contains(err.Error(), "now named www") {
+	if err := b.restore("web", first.Id, &apipb.BackupRestoreRequest{Replace: true}); err == nil ||
+		!strings.Contains(err.Error(), "now named www") {
 		t.Errorf("replacing the new web by a point of www: got %v, want a refusal", err)
 	}
 	other := b.night("web")
@@ -174,7 +175,8 @@ func TestRetentionContinuesBesideADamagedIndex(t *testing.T) {
 		t.Errorf("the list has the faults %q, want one for %s, by which `backup list` fails", list.Msg.Faults, bad.Id)
 	}
 	b.Until("the damaged point is removed", func() bool { // the removal of the expired restore point may still hold the lock
-		_, err := b.api.BackupRemove(t.Context(), connect.NewRequest(&apipb.BackupRemoveRequest{Point: &apipb.BackupChoice{Machine: "m", Point: bad.Id}}))
+		_, err := b.api.BackupRemove(t.Context(),
+			connect.NewRequest(&apipb.BackupRemoveRequest{Point: &apipb.BackupChoice{Machine: "m", Point: bad.Id}}))
 		return err == nil
 	})
 	b.awaitPoints("m", third, fourth)

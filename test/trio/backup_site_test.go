@@ -18,7 +18,8 @@ func twoSites(t *testing.T) (a, b *backupBench) {
 	b.must(b.api.ClusterSet(t.Context(), connect.NewRequest(&apipb.ClusterSetRequest{Name: "far"})))
 	invitation, err := b.api.PeerEnroll(t.Context(), connect.NewRequest(&apipb.PeerEnrollRequest{Addresses: []string{b.Nodes[0].opt.Listen}}))
 	b.must(nil, err)
-	a.must(a.api.PeerAdd(t.Context(), connect.NewRequest(&apipb.PeerAddRequest{Line: invitation.Msg.Line, Addresses: []string{a.Nodes[0].opt.Listen}})))
+	a.must(a.api.PeerAdd(t.Context(),
+		connect.NewRequest(&apipb.PeerAddRequest{Line: invitation.Msg.Line, Addresses: []string{a.Nodes[0].opt.Listen}})))
 	a.create("m", "old.")
 	a.must(nil, a.replicate("m"))
 	return a, b

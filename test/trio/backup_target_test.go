@@ -86,7 +86,9 @@ func TestRenamedVMIsFetchedByItsNewName(t *testing.T) {
 	b.must(nil, objects.CreateBucket("far"))
 	server := httptest.NewServer(gofakes3.New(objects).Server())
 	defer server.Close()
-	settings := &apipb.BackupTargetSettings{Archive: &apipb.BackupArchive{Url: "s3://far", Endpoint: server.URL, AccessKey: "access", SecretKey: "secret"}}
+	settings := &apipb.BackupTargetSettings{
+		Archive: &apipb.BackupArchive{Url: "s3://far", Endpoint: server.URL, AccessKey: "access", SecretKey: "secret"},
+	}
 	b.create("web", "data")
 	b.night("web")
 	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "web", NewName: "www"})))

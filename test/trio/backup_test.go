@@ -28,7 +28,9 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 		}
 	}
 	add := func(dir string) *connect.Request[apipb.BackupTargetAddRequest] {
-		return connect.NewRequest(&apipb.BackupTargetAddRequest{Name: "Хранилище", Directory: dir, Settings: &apipb.BackupTargetSettings{HoldMs: new(int64(60_000))}})
+		return connect.NewRequest(&apipb.BackupTargetAddRequest{
+			Name: "Хранилище", Directory: dir, Settings: &apipb.BackupTargetSettings{HoldMs: new(int64(60_000))},
+		})
 	}
 	want(connect.CodePermissionDenied, "only root")(admin.BackupTargetAdd(t.Context(), add(dir)))
 	if made, _ := os.ReadDir(dir); len(made) > 0 {
@@ -41,14 +43,19 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	set := func(s *apipb.BackupTargetSettings) *connect.Request[apipb.BackupTargetSetRequest] {
 		return connect.NewRequest(&apipb.BackupTargetSetRequest{Name: "хранилище", Settings: s})
 	}
-	for _, s := range []*apipb.BackupTargetSettings{{HoldMs: new(int64(0))}, {AppendOnly: new(false)}, {EncryptTo: []string{"none"}}, {Archive: &apipb.BackupArchive{Url: "none"}}} {
+	for _, s := range []*apipb.BackupTargetSettings{
+		{HoldMs: new(int64(0))}, {AppendOnly: new(false)}, {EncryptTo: []string{"none"}}, {Archive: &apipb.BackupArchive{Url: "none"}},
+	} {
 		want(connect.CodePermissionDenied, "only root")(admin.BackupTargetSet(t.Context(), set(s)))
 	}
-	want(connect.CodeInvalidArgument, "private key")(root.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{EncryptTo: []string{"AGE-SECRET-KEY-1ABC"}})))
-	if res, err := admin.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{AtOnce: new(uint32(1))})); err != nil || res.Msg.HoldMs != 60_000 || res.Msg.AtOnce != 1 {
+	want(connect.CodeInvalidArgument, "private key")(root.BackupTargetSet(t.Context(),
+		set(&apipb.BackupTargetSettings{EncryptTo: []string{"AGE-SECRET-KEY-1ABC"}})))
+	if res, err := admin.BackupTargetSet(t.Context(), set(&apipb.BackupTargetSettings{AtOnce: new(uint32(1))})); err != nil ||
+		res.Msg.HoldMs != 60_000 || res.Msg.AtOnce != 1 {
 		t.Errorf("BackupTargetSet = %v, %v, want a hold of 60000 ms and one job at once", res, err)
 	}
-	want(connect.CodeNotFound, "no backup of")(admin.BackupShow(t.Context(), connect.NewRequest(&apipb.BackupShowRequest{Point: &apipb.BackupChoice{Machine: "..", Point: "../x"}})))
+	want(connect.CodeNotFound, "no backup of")(admin.BackupShow(t.Context(),
+		connect.NewRequest(&apipb.BackupShowRequest{Point: &apipb.BackupChoice{Machine: "..", Point: "../x"}})))
 
 	for text, r := range map[string]*apipb.BackupScheduleSetRequest{
 		"--every":         {Keep: new("7d")},
@@ -59,8 +66,10 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	} {
 		want(connect.CodeInvalidArgument, text)(admin.BackupScheduleSet(t.Context(), connect.NewRequest(r)))
 	}
-	want(0, "")(admin.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Every: new("daily"), Except: []string{"WEB"}, CallersTimeZone: "Europe/Berlin"})))
-	res, err := admin.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Keep: new("7 days"), CallersTimeZone: "Asia/Tokyo"}))
+	want(0, "")(admin.BackupScheduleSet(t.Context(),
+		connect.NewRequest(&apipb.BackupScheduleSetRequest{Every: new("daily"), Except: []string{"WEB"}, CallersTimeZone: "Europe/Berlin"})))
+	res, err := admin.BackupScheduleSet(t.Context(),
+		connect.NewRequest(&apipb.BackupScheduleSetRequest{Keep: new("7 days"), CallersTimeZone: "Asia/Tokyo"}))
 	if err != nil || res.Msg.Every != "1d" || res.Msg.Keep != "7d" || res.Msg.TimeZone != "Europe/Berlin" || res.Msg.Except[0] != "web" {
 		t.Errorf("schedule = %v, %v, want every 1d, keep 7d, Europe/Berlin, except web", res, err)
 	}
@@ -90,13 +99,16 @@ func TestVMIsRestoredFromAnArchive(t *testing.T) {
 	defer os.RemoveAll(dir)
 	renamed, ran := filepath.Join(dir, "qemu-kvm"), filepath.Join(dir, "ran")
 	must(nil, os.Chmod(dir, 0o777))
-	must(nil, os.WriteFile(renamed, []byte("#!/bin/sh\ncase \"$*\" in *quorate-backup*) touch "+ran+";; esac\nexec "+program+" \"$@\"\n"), 0o755))
+	must(nil,
+		os.WriteFile(renamed, []byte("#!/bin/sh\ncase \"$*\" in *quorate-backup*) touch "+ran+";; esac\nexec "+program+" \"$@\"\n"), 0o755))
 	defer func() { must(os.Stat(ran)) }()
 	c, ctx := StartWithQEMU(t, renamed), t.Context()
 	api := c.Nodes[0].Root().Cluster
 	addTarget := func() (any, error) {
 		archive := &apipb.BackupArchive{Url: "s3://far/trio", Endpoint: server.URL, AccessKey: "access", SecretKey: "secret"}
-		return api.BackupTargetAdd(ctx, connect.NewRequest(&apipb.BackupTargetAddRequest{Name: "nas", Directory: t.TempDir(), Settings: &apipb.BackupTargetSettings{Archive: archive}}))
+		return api.BackupTargetAdd(ctx, connect.NewRequest(&apipb.BackupTargetAddRequest{
+			Name: "nas", Directory: t.TempDir(), Settings: &apipb.BackupTargetSettings{Archive: archive},
+		}))
 	}
 	must(addTarget())
 	must(api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{Name: "web", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20})))
@@ -109,7 +121,8 @@ func TestVMIsRestoredFromAnArchive(t *testing.T) {
 		res, err := api.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: web, List: true}))
 		return err == nil && len(res.Msg.Archived) == 1
 	})
-	if _, err := api.BackupFetch(ctx, connect.NewRequest(&apipb.BackupFetchRequest{Point: web})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
+	if _, err := api.BackupFetch(ctx,
+		connect.NewRequest(&apipb.BackupFetchRequest{Point: web})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("into a target with points: %v", err)
 	}
 

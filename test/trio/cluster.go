@@ -149,7 +149,8 @@ func (c *Cluster) Administrator(n *Node) *client.Client {
 func (c *Cluster) Machine(by *Node, name string) {
 	c.t.Helper()
 	api, ctx := by.Root().Cluster, c.t.Context()
-	_, err := api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: Volume, MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20}))
+	_, err := api.VmCreate(ctx,
+		connect.NewRequest(&apipb.VmCreateRequest{Name: name, Volume: Volume, MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20}))
 	if err == nil {
 		_, err = api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name}))
 	}

@@ -31,11 +31,14 @@ func consoleIsReachedFromElsewhere(t *testing.T, c *Cluster, machine string) {
 		api := c.Administrator(n).Cluster
 		// A VNC server offers its security types after it has received the client's version (RFC 6143, 7.1).
 		const version = "RFB 003.008\n"
-		for want, open := range map[string]func(context.Context) *connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]{version + "\x01\x01": api.VmVnc, "xxx": api.VmConsole} {
+		for want, open := range map[string]func(context.Context) *connect.BidiStreamForClient[apipb.Chunk, apipb.Chunk]{
+			version + "\x01\x01": api.VmVnc, "xxx": api.VmConsole,
+		} {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			s := open(ctx)
 			ended := make(chan struct{})
-			context.AfterFunc(ctx, func() { defer close(ended); _ = s.CloseRequest() }) // HTTP/2 does not notice the end of ctx while it waits for more of a request
+			// HTTP/2 does not notice the end of ctx while it waits for more of a request
+			context.AfterFunc(ctx, func() { defer close(ended); _ = s.CloseRequest() })
 			err := s.Send(&apipb.Chunk{Name: strings.ToUpper(machine), Data: []byte(version)})
 			got := ""
 			for err == nil && !strings.Contains(got, want) {
@@ -65,7 +68,8 @@ func screenIsInAPage(t *testing.T, c *Cluster, n *Node, machine string) {
 	b.page(b.PostForm(address+"/signin", url.Values{"code": {res.Msg.Code}}))
 	// A WebSocket has a connection of its own, with HTTP/1.1 (RFC 6455, section 4.1).
 	b.Transport = &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
-	ws, _, err := websocket.Dial(t.Context(), address+"/screen/data?name="+machine, &websocket.DialOptions{HTTPClient: &b.Client}) //nolint:bodyclose // it needs not be closed
+	ws, _, err := websocket.Dial(t.Context(), address+"/screen/data?name="+machine,
+		&websocket.DialOptions{HTTPClient: &b.Client}) //nolint:bodyclose // it needs not be closed
 	if err != nil {
 		t.Fatal(err)
 	}

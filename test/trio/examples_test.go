@@ -26,10 +26,12 @@ func examplesRun(t *testing.T, n *Node, machine string) {
 	if out, err := run(examples, []string{"SOCKET=" + socket + "x"}, "sh", "problems.sh"); err == nil || !strings.Contains(out, "curl") {
 		t.Errorf("problems.sh without clusterd: %v: %s", err, out)
 	}
-	if out, err := run(examples, nil, "python3", "machines.py", socket); err != nil || !regexp.MustCompile(`(?m)^`+machine+`,online,s\d$`).MatchString(out) {
+	if out, err := run(examples, nil, "python3", "machines.py", socket); err != nil ||
+		!regexp.MustCompile(`(?m)^`+machine+`,online,s\d$`).MatchString(out) {
 		t.Errorf("machines.py: %v: %s", err, out)
 	}
-	out, err := run(copyOutOfCheckout(t, examples+"/note"), []string{"GOFLAGS=-mod=mod"}, "go", "run", ".", "-socket", socket, "an example's note")
+	out, err := run(copyOutOfCheckout(t, examples+"/note"), []string{"GOFLAGS=-mod=mod"}, "go", "run", ".", "-socket", socket,
+		"an example's note")
 	if err != nil || !strings.Contains(out, "info: an example's note") {
 		t.Errorf("note: %v: %s", err, out)
 	}

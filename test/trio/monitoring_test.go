@@ -51,8 +51,10 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 			t.Fatalf("GET on %s returned status %d, want 200: %s", n.Name, status, text)
 		}
 		for _, line := range []string{
-			"quorate_member 1", "quorate_quorum 1", "quorate_votes 3", "quorate_votes_needed 2", `quorate_node_up{node="s3"} 1`, "quorate_noded_up 1", "quorate_lease_valid 1",
-			`quorate_groups_wanted{type="vm"} 1`, `quorate_groups_online{type="vm"} 1`, `quorate_volume_state{state="direct",volume="Volume1"} 1`, `quorate_moves_total{result="failed"} 0`,
+			"quorate_member 1", "quorate_quorum 1", "quorate_votes 3", "quorate_votes_needed 2", `quorate_node_up{node="s3"} 1`,
+			"quorate_noded_up 1", "quorate_lease_valid 1",
+			`quorate_groups_wanted{type="vm"} 1`, `quorate_groups_online{type="vm"} 1`, `quorate_volume_state{state="direct",volume="Volume1"} 1`,
+			`quorate_moves_total{result="failed"} 0`,
 		} {
 			if !strings.Contains(text, "\n"+line+"\n") {
 				t.Errorf("%s does not say %s", n.Name, line)
@@ -119,7 +121,8 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 		}
 	}
 	test, err := api.NotifyTest(t.Context(), connect.NewRequest(&apipb.NotifyTestRequest{Name: "hook"}))
-	if err != nil || len(test.Msg.Results) != len(c.Nodes) || slices.ContainsFunc(test.Msg.Results, func(r *apipb.SentTest) bool { return r.Error != "" }) {
+	if err != nil || len(test.Msg.Results) != len(c.Nodes) ||
+		slices.ContainsFunc(test.Msg.Results, func(r *apipb.SentTest) bool { return r.Error != "" }) {
 		t.Fatalf("test notification = %v, %v, want a success from each node", test, err)
 	}
 	leads := c.Status(c.Nodes[0]).Quorum.Leader
@@ -135,7 +138,11 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 		return slices.ContainsFunc(c.Status(third).Nodes, func(n *apipb.NodeInfo) bool { return n.Name == lost && n.State == "up" && n.Vote })
 	})
 	leader.PowerOff()
-	c.Until("the next leader sends the remaining notifications", func() bool { mu.Lock(); defer mu.Unlock(); return len(ids) > 1 && told[leader.Name] })
+	c.Until("the next leader sends the remaining notifications", func() bool {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(ids) > 1 && told[leader.Name]
+	})
 	if len(slices.Compact(ids)) != 1 || ids[0] == "" {
 		t.Errorf("the repeat has another ID: %q", ids)
 	}
@@ -169,7 +176,8 @@ func logsComeFromEveryNode(t *testing.T, c *Cluster) {
 	if files, err := ask(c.Nodes[0].Root()); err != nil || !slices.Contains(files, "clusterd.log") || !slices.Contains(files, "noded.log") {
 		t.Errorf("logs of s2: %v, %v", files, err)
 	}
-	if _, err := ask(c.Administrator(c.Nodes[0])); connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "log collect") {
+	if _, err := ask(c.Administrator(c.Nodes[0])); connect.CodeOf(err) != connect.CodePermissionDenied ||
+		!strings.Contains(err.Error(), "log collect") {
 		t.Errorf("as a user other than root: %v", err)
 	}
 }

@@ -120,7 +120,9 @@ func diskComesBack(t trashTest) {
 	t.create("app", "system")
 	change(&apipb.VmChangeRequest{Name: "app", Change: add})
 	t.write("app/disk1.raw", "removed")
-	change(&apipb.VmChangeRequest{Name: "app", Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: &apipb.VmDiskRemove{Disk: "disk1", Delete: true}}})
+	change(&apipb.VmChangeRequest{
+		Name: "app", Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: &apipb.VmDiskRemove{Disk: "disk1", Delete: true}},
+	})
 	change(&apipb.VmChangeRequest{Name: "app", Change: add})
 	t.must(t.root.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "app", NewName: "shop"})))
 	t.create("app", "namesake")

@@ -44,7 +44,8 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 		t.Errorf("with a running VM: %v", err)
 	}
 	if _, err := api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{
-		Name: "debian", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n"), Hostname: "first"},
+		Name: "debian", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20,
+		CloudInit: &apipb.CloudInit{UserData: []byte("#cloud-config\npackages: [nginx]\n"), Hostname: "first"},
 	})); err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +55,8 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	if _, err := api.VmTemplate(ctx, connect.NewRequest(&apipb.VmTemplateRequest{Name: "debian"})); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: "debian"})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
+	if _, err := api.VmAdd(ctx,
+		connect.NewRequest(&apipb.VmAddRequest{Name: "debian"})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
 		t.Errorf("a template is added: %v", err)
 	}
 	made, err := clone("debian", "clone")
@@ -80,7 +82,8 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 	if err := rename(running, "other"); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "vm stop") {
 		t.Errorf("with a running VM: %v", err)
 	}
-	if err := rename(machine, running); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "choose another name") {
+	if err := rename(machine, running); connect.CodeOf(err) != connect.CodeFailedPrecondition ||
+		!strings.Contains(err.Error(), "choose another name") {
 		t.Errorf("a name that is in use: %v", err)
 	}
 	if err := rename(machine, "copy"); err != nil {
@@ -93,7 +96,8 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 	if err := rename("copy", "shop"); err != nil {
 		t.Fatalf("after the directory was already renamed: %v", err)
 	}
-	if settings, err := vm.Load(filepath.Join(volume, "shop")); err != nil || settings.Name != "shop" || vm.IsRenamed(filepath.Join(volume, "shop"), "copy") {
+	if settings, err := vm.Load(filepath.Join(volume, "shop")); err != nil || settings.Name != "shop" ||
+		vm.IsRenamed(filepath.Join(volume, "shop"), "copy") {
 		t.Errorf("settings after the rename = %+v, %v, want the name shop and no pending rename", settings, err)
 	}
 	if _, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: "shop", Wait: true})); err != nil {
@@ -144,7 +148,8 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 		}
 		return res.Msg, nil
 	}
-	if _, err := remove(false); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "clusterctl vm stop "+machine) {
+	if _, err := remove(false); connect.CodeOf(err) != connect.CodeFailedPrecondition ||
+		!strings.Contains(err.Error(), "clusterctl vm stop "+machine) {
 		t.Fatalf("with a running VM: %v", err)
 	}
 	if _, err := api.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: machine, Hard: true, Wait: true})); err != nil {

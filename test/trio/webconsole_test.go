@@ -61,7 +61,8 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 		return url.Values{"code": {res.Msg.Code}}
 	}
 	root, admin := newBrowser(t), newBrowser(t)
-	if text := root.page(root.PostForm(used+"/signin", code(made.Root()))); !strings.Contains(text, "<bdi>root@s1</bdi>") || !strings.Contains(text, machine) {
+	if text := root.page(root.PostForm(used+"/signin", code(made.Root()))); !strings.Contains(text, "<bdi>root@s1</bdi>") ||
+		!strings.Contains(text, machine) {
 		t.Errorf("root sees:\n%s", text)
 	}
 	anna := c.Administrator(made)

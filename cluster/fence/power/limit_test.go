@@ -31,7 +31,11 @@ func TestAgentHasTheTimeThatItNeeds(t *testing.T) {
 		{"fence_ipmilan", "off", options("5", "3", "2", "20", "1"), nil, 36 * time.Second},
 		{"fence_ipmilan", "on", options("5", "3", "2", "20", "1"), nil, 61 * time.Second},
 		{"fence_azure_arm", "off", options("5", "3", "0", "150", "1"), nil, 164 * time.Second},
-		{"fence_azure_arm", "off", options("5", "3", "0", "150", "1"), map[string]string{"power_timeout": "240", "delay": "2.5", "power_wait": "x"}, 256*time.Second + 500*time.Millisecond},
+		{
+			"fence_azure_arm", "off", options("5", "3", "0", "150", "1"),
+			map[string]string{"power_timeout": "240", "delay": "2.5", "power_wait": "x"},
+			256*time.Second + 500*time.Millisecond,
+		},
 		{"fence_xvm", "off", []Option{{Name: "timeout", Default: "30"}}, map[string]string{"power_timeout": "60"}, 0},
 	} {
 		if got := requiredTime(c.action, c.options, c.told); got != c.want {

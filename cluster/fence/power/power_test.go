@@ -33,7 +33,8 @@ const metadata = `<resource-agent name="fence_strip"><parameters>
 <parameter name="action" required="1"><shortdesc>Fencing action</shortdesc></parameter>
 <parameter name="plug" required="1"><shortdesc>Outlet</shortdesc></parameter>
 <parameter name="password" required="0"><shortdesc>Password</shortdesc></parameter>
-<parameter name="power_timeout" required="0"><content type="second" default="1"/><shortdesc>Test X seconds for status change after ON/OFF</shortdesc></parameter>
+<parameter name="power_timeout" required="0"><content type="second" default="1"/><shortdesc>Test X seconds for status change after ` +
+	`ON/OFF</shortdesc></parameter>
 </parameters></resource-agent>`
 
 func newStrip(t *testing.T) (Switch, func(fault string)) {

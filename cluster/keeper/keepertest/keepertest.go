@@ -43,7 +43,9 @@ func (k *LUN) Status(context.Context, *connect.Request[keeperpb.StatusRequest]) 
 }
 
 // AttachDisk implements keeperpbconnect.KeeperServiceClient.
-func (k *LUN) AttachDisk(_ context.Context, r *connect.Request[keeperpb.AttachDiskRequest]) (*connect.Response[keeperpb.AttachDiskResponse], error) {
+func (k *LUN) AttachDisk(
+	_ context.Context, r *connect.Request[keeperpb.AttachDiskRequest],
+) (*connect.Response[keeperpb.AttachDiskResponse], error) {
 	if k.Asked = r.Msg; k.Refuse != nil {
 		return nil, k.Refuse
 	}
@@ -52,7 +54,9 @@ func (k *LUN) AttachDisk(_ context.Context, r *connect.Request[keeperpb.AttachDi
 }
 
 // DetachDisk implements keeperpbconnect.KeeperServiceClient.
-func (k *LUN) DetachDisk(_ context.Context, r *connect.Request[keeperpb.DetachDiskRequest]) (*connect.Response[keeperpb.DetachDiskResponse], error) {
+func (k *LUN) DetachDisk(
+	_ context.Context, r *connect.Request[keeperpb.DetachDiskRequest],
+) (*connect.Response[keeperpb.DetachDiskResponse], error) {
 	k.Disk, k.Forced = nil, r.Msg.Force
 	return connect.NewResponse(&keeperpb.DetachDiskResponse{}), nil
 }

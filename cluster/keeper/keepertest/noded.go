@@ -153,15 +153,19 @@ func (n *Noded) Leased() bool {
 func (n *Noded) leased() bool { return n.state == active && time.Now().Before(n.until) }
 
 // Configure implements keeperpbconnect.KeeperServiceHandler.
-func (n *Noded) Configure(_ context.Context, r *connect.Request[keeperpb.ConfigureRequest]) (*connect.Response[keeperpb.ConfigureResponse], error) {
+func (n *Noded) Configure(
+	_ context.Context, r *connect.Request[keeperpb.ConfigureRequest],
+) (*connect.Response[keeperpb.ConfigureResponse], error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	had := n.conf.GetNodeEpoch()
 	switch {
 	case r.Msg.NodeEpoch < had:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("epoch %d of this node is over: it is at epoch %d", r.Msg.NodeEpoch, had))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("epoch %d of this node is over: it is at epoch %d", r.Msg.NodeEpoch, had))
 	case r.Msg.NodeEpoch > had && len(n.volumes) > 0:
-		return nil, connect.NewError(connect.CodeFailedPrecondition, fmt.Errorf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", r.Msg.NodeEpoch, had))
+		return nil, connect.NewError(connect.CodeFailedPrecondition,
+			fmt.Errorf("epoch %d cannot begin while volumes are attached in epoch %d: release them first", r.Msg.NodeEpoch, had))
 	case r.Msg.NodeEpoch > had || n.conf == nil:
 		n.state, n.reason, n.until, n.leader = waiting, "waiting for a lease", time.Time{}, nil
 	}
@@ -172,7 +176,8 @@ func (n *Noded) Configure(_ context.Context, r *connect.Request[keeperpb.Configu
 // Attach implements keeperpbconnect.KeeperServiceHandler, for directories.
 func (n *Noded) Attach(_ context.Context, r *connect.Request[keeperpb.AttachRequest]) (*connect.Response[keeperpb.AttachResponse], error) {
 	if r.Msg.Directory == "" || r.Msg.Directory != r.Msg.Path {
-		return nil, connect.NewError(connect.CodeUnimplemented, errors.New("this noded mounts nothing: a volume must be a directory that already exists at its path"))
+		return nil, connect.NewError(connect.CodeUnimplemented,
+			errors.New("this noded mounts nothing: a volume must be a directory that already exists at its path"))
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -219,7 +224,8 @@ func (n *Noded) Status(context.Context, *connect.Request[keeperpb.StatusRequest]
 	defer n.mu.Unlock()
 	s := &keeperpb.StatusResponse{
 		State: n.state, Reason: n.reason, Listen: n.Listen, Lease: &keeperpb.LeaseStatus{Valid: n.leased()},
-		NodeId: n.conf.GetNodeId(), NodeEpoch: n.conf.GetNodeEpoch(), LeasePeers: n.conf.GetLeasePeers(), LeaseMs: n.conf.GetLeaseMs(), HeartbeatMs: n.conf.GetHeartbeatMs(),
+		NodeId: n.conf.GetNodeId(), NodeEpoch: n.conf.GetNodeEpoch(), LeasePeers: n.conf.GetLeasePeers(), LeaseMs: n.conf.GetLeaseMs(),
+		HeartbeatMs: n.conf.GetHeartbeatMs(),
 	}
 	if !n.started.IsZero() {
 		s.UptimeMs = time.Since(n.started).Milliseconds()

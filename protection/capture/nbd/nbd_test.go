@@ -54,7 +54,8 @@ func talk(t *testing.T, said string) (read []byte, end int64, err error) {
 }
 
 func TestAnswersInAnyOrder(t *testing.T) {
-	if read, end, err := talk(t, handshake+second+first+status); err != nil || !slices.Equal(read, []byte("data\x00\x00\x00\x00")) || end != 8 {
+	if read, end, err := talk(t, handshake+second+first+status); err != nil || !slices.Equal(read, []byte("data\x00\x00\x00\x00")) ||
+		end != 8 {
 		t.Errorf("exchange = %q, end %d, %v, want \"data\" with four zeros and end 8", read, end, err)
 	}
 }

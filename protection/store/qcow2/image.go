@@ -118,7 +118,9 @@ func Open(file io.ReaderAt) (*Image, error) {
 		return nil, err
 	}
 	h, err := qcow2header.Parse(b)
-	m := &Image{file: file, l1At: int64(h.L1Offset), countTableAt: int64(h.RefcountTableOffset), countTableLength: int64(h.RefcountTableClusters)}
+	m := &Image{
+		file: file, l1At: int64(h.L1Offset), countTableAt: int64(h.RefcountTableOffset), countTableLength: int64(h.RefcountTableClusters),
+	}
 	m.Size = int64(h.Size)
 	var backingErr error
 	m.Backing, _, backingErr = h.Backing()

@@ -192,7 +192,8 @@ func (m *compaction) moveTopTables() error {
 	if err := m.syncCounts(); err != nil {
 		return err
 	}
-	err := errors.Join(writeAt(m.file, encodeTable(m.base.l1, copied), l1At), writeAt(m.file, encodeTable(m.countTable, 0), countTableAt), m.file.Sync())
+	err := errors.Join(writeAt(m.file, encodeTable(m.base.l1, copied), l1At), writeAt(m.file, encodeTable(m.countTable, 0), countTableAt),
+		m.file.Sync())
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,8 @@ func Pick(machine string, taken map[uint32]bool) (uint32, error) {
 			return user, nil
 		}
 	}
-	return 0, fmt.Errorf("%w: %d to %d; find their users with `ps -eo uid,args` and in /etc/passwd", errNoUser, firstUser, firstUser+userCount-1)
+	return 0, fmt.Errorf("%w: %d to %d; find their users with `ps -eo uid,args` and in /etc/passwd",
+		errNoUser, firstUser, firstUser+userCount-1)
 }
 
 // IsMachine reports whether an ID is in the range for VMs.

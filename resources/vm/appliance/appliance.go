@@ -120,7 +120,8 @@ func (m Machine) checked() (Machine, error) {
 		}
 	}
 	if m.MemoryMiB < 0 || m.MemoryMiB > maxMiB || m.CPUs < 0 || m.Sockets < 0 || len(m.Disks)+len(m.Cards) > maxItems {
-		return Machine{}, fmt.Errorf("the description has impossible numbers: %d MiB of memory, %d vCPUs, %d disks, %d NICs", m.MemoryMiB, m.CPUs, len(m.Disks), len(m.Cards))
+		return Machine{}, fmt.Errorf("the description has impossible numbers: %d MiB of memory, %d vCPUs, %d disks, %d NICs",
+			m.MemoryMiB, m.CPUs, len(m.Disks), len(m.Cards))
 	}
 	if m.Sockets > 0 && (m.CPUs == 0 || m.CPUs%m.Sockets != 0) {
 		m.Sockets = 0
@@ -157,7 +158,8 @@ func systemOf(name string) string {
 		return ""
 	case strings.HasPrefix(name, "win"), has("windows", "microsoft", "/win/"):
 		return Windows
-	case has("linux", "ubuntu", "debian", "centos", "rhel", "redhat", "fedora", "suse", "sles", "rocky", "alma", "oracle", "amazon", "photon", "coreos", "arch", "gentoo", "mandr", "astra", "altlinux"):
+	case has("linux", "ubuntu", "debian", "centos", "rhel", "redhat", "fedora", "suse", "sles", "rocky", "alma", "oracle", "amazon", "photon",
+		"coreos", "arch", "gentoo", "mandr", "astra", "altlinux"):
 		return Linux
 	}
 	return Other

@@ -143,7 +143,8 @@ func TestDescriptionsOfOtherPrograms(t *testing.T) {
 	}
 	for text, want := range map[string]Machine{
 		vmwareOVF: {
-			Source: "VMware", Name: "SQL & reports", Description: "The accounts.", MemoryMiB: 8192, CPUs: 4, Sockets: 2, System: Windows, UEFI: true, SecureBoot: true, LocalClock: true,
+			Source: "VMware", Name: "SQL & reports", Description: "The accounts.", MemoryMiB: 8192, CPUs: 4, Sockets: 2, System: Windows,
+			UEFI: true, SecureBoot: true, LocalClock: true,
 			Disks: []Disk{{File: "sql-disk1.vmdk", Size: 40 << 30}, {File: "sql-disk2.vmdk", Size: 1 << 20}, {Size: 5 << 20}},
 			Cards: []Card{{Network: "VM Network", MAC: "00:50:56:01:02:03"}}, Left: []string{`the device "Parallel port"`},
 		},
@@ -159,7 +160,8 @@ func TestDescriptionsOfOtherPrograms(t *testing.T) {
 			Left:  []string{tpmLost, "the device of the host that was passed through as pcipassthru0"},
 		},
 		domainXML: {
-			Source: "libvirt", Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: Windows, UEFI: true, SecureBoot: true, TPM: true, LocalClock: true,
+			Source: "libvirt", Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: Windows,
+			UEFI: true, SecureBoot: true, TPM: true, LocalClock: true,
 			Disks: []Disk{{File: "/var/lib/libvirt/images/web 1.qcow2", Bus: "virtio"}, {File: "/srv/data.raw", Bus: "scsi"}, {File: "/dev/vg/old"}},
 			Cards: []Card{{Network: "br0", MAC: "52:54:00:8f:89:c1", VirtIO: true, VLAN: 42}, {Network: "default", MAC: "52:54:00:8f:89:c2"}},
 			Left:  []string{tpmLost, "a device of the host that was passed through (pci)"},
@@ -228,19 +230,31 @@ func TestInvalidDescriptionsAreRefused(t *testing.T) {
 		"<VirtualBox/>":            "export the VM as an appliance",
 		"<Envelope/>":              "has no VM",
 		"<Envelope><VirtualSystem": "damaged",
-		"<Envelope><VirtualSystemCollection><VirtualSystem/><VirtualSystem/></VirtualSystemCollection></Envelope>":                                      "several VMs",
-		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file1" ovf:parentRef="vmdisk2"`, 1):                                             "without snapshots",
-		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file9"`, 1):                                                                     "without its image",
-		strings.Replace(vmwareOVF, `>8192<`, `>99999999999999999999<`, 1):                                                                               "impossible numbers",
-		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`, `ovf:capacity="5" ovf:capacityAllocationUnits="?"`, 1): "without its image",
-		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`, `ovf:capacity="5" ovf:capacityAllocationUnits="B"`, 1): "",
-		strings.Replace(domainXML, "x86_64", "aarch64", 1):                                                                                              `"aarch64"`,
-		strings.Replace(domainXML, ">hvm<", ">exe<", 1):                                                                                                 `"exe"`,
-		"config.version = \"8\"\nencryption.data = \"x\"":                                                                                               "is encrypted",
-		"config.version = \"8\"\n.encoding = \"klingon\"":                                                                                               `"klingon"`,
-		"config.version = \"8\"\nmemsize = \"-3\"":                                                                                                      "impossible numbers",
-		strings.Repeat(" ", MaxText) + "<domain/>":                                                                                                      "at most 4194304",
-		"<domain><name>" + strings.Repeat("a", 5000) + "</name></domain>":                                                                               "5000 bytes",
+		"<Envelope><VirtualSystemCollection><VirtualSystem/><VirtualSystem/></VirtualSystemCollection></Envelope>": "several VMs",
+		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file1" ovf:parentRef="vmdisk2"`,
+			1): "without snapshots",
+		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file9"`,
+			1): "without its image",
+		strings.Replace(vmwareOVF, `>8192<`, `>99999999999999999999<`,
+			1): "impossible numbers",
+		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`,
+			`ovf:capacity="5" ovf:capacityAllocationUnits="?"`, 1): "without its image",
+		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`,
+			`ovf:capacity="5" ovf:capacityAllocationUnits="B"`, 1): "",
+		strings.Replace(domainXML,
+			"x86_64", "aarch64", 1): `"aarch64"`,
+		strings.Replace(domainXML,
+			">hvm<", ">exe<", 1): `"exe"`,
+		"config.version = \"8\"\n" +
+			"encryption.data = \"x\"": "is encrypted",
+		"config.version = \"8\"\n" +
+			".encoding = \"klingon\"": `"klingon"`,
+		"config.version = \"8\"\nmemsize " +
+			"= \"-3\"": "impossible numbers",
+		strings.Repeat(" ", MaxText) +
+			"<domain/>": "at most 4194304",
+		"<domain><name>" + strings.Repeat("a", 5000) +
+			"</name></domain>": "5000 bytes",
 	} {
 		_, err := Parse([]byte(text))
 		if part == "" && err != nil || part != "" && (err == nil || !strings.Contains(err.Error(), part)) {
@@ -260,7 +274,8 @@ func asDomain(m Machine) string {
 		_ = xml.EscapeText(&out, []byte(text))
 		return out.String()
 	}
-	fmt.Fprintf(&b, "<domain><name>%s</name><memory unit='MiB'>%d</memory><vcpu>%d</vcpu><os><type>hvm</type></os><devices>", word(m.Name), m.MemoryMiB, m.CPUs)
+	fmt.Fprintf(&b, "<domain><name>%s</name><memory unit='MiB'>%d</memory><vcpu>%d</vcpu><os><type>hvm</type></os><devices>",
+		word(m.Name), m.MemoryMiB, m.CPUs)
 	for _, d := range m.Disks {
 		fmt.Fprintf(&b, "<disk><source file='%s'/></disk>", word(d.File))
 	}
@@ -278,7 +293,8 @@ func asVMX(m Machine) string {
 		fmt.Fprintf(&b, "scsi%d:%d.fileName = \"%s\"\n", i/15, i%15, word(d.File))
 	}
 	for i, c := range m.Cards {
-		fmt.Fprintf(&b, "ethernet%d.present = \"TRUE\"\nethernet%d.networkName = \"%s\"\nethernet%d.generatedAddress = \"%s\"\n", i, i, word(c.Network), i, c.MAC)
+		fmt.Fprintf(&b, "ethernet%d.present = \"TRUE\"\nethernet%d.networkName = \"%s\"\nethernet%d.generatedAddress = \"%s\"\n",
+			i, i, word(c.Network), i, c.MAC)
 	}
 	return b.String()
 }
@@ -293,14 +309,18 @@ func asOVF(m Machine) string {
 	for i, d := range m.Disks {
 		fmt.Fprintf(&files, "<File id='f%d' href='%s'/>", i, word(d.File))
 		fmt.Fprintf(&disks, "<Disk diskId='d%d' fileRef='f%d' capacity='0'/>", i, i)
-		fmt.Fprintf(&items, "<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/d%d</HostResource><AddressOnParent>%d</AddressOnParent></Item>", i, i)
+		fmt.Fprintf(&items,
+			"<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/d%d</HostResource><AddressOnParent>%d</AddressOnParent></Item>", i, i)
 	}
 	for _, c := range m.Cards {
-		fmt.Fprintf(&items, "<Item><ResourceType>10</ResourceType><Address>%s</Address><Connection>%s</Connection></Item>", c.MAC, word(c.Network))
+		fmt.Fprintf(&items, "<Item><ResourceType>10</ResourceType><Address>%s</Address><Connection>%s</Connection></Item>",
+			c.MAC, word(c.Network))
 	}
-	return fmt.Sprintf("<Envelope><References>%s</References><DiskSection>%s</DiskSection><VirtualSystem><Name>%s</Name><VirtualHardwareSection>"+
-		"<Item><ResourceType>3</ResourceType><VirtualQuantity>%d</VirtualQuantity></Item><Item><ResourceType>4</ResourceType><AllocationUnits>byte * 2^20</AllocationUnits><VirtualQuantity>%d</VirtualQuantity></Item>%s"+
-		"</VirtualHardwareSection></VirtualSystem></Envelope>", files.String(), disks.String(), word(m.Name), m.CPUs, m.MemoryMiB, items.String())
+	return fmt.Sprintf(
+		"<Envelope><References>%s</References><DiskSection>%s</DiskSection><VirtualSystem><Name>%s</Name><VirtualHardwareSection>"+
+			"<Item><ResourceType>3</ResourceType><VirtualQuantity>%d</VirtualQuantity></Item><Item><ResourceType>4</ResourceType><AllocationUnits>byte * 2^20</AllocationUnits><VirtualQuantity>%d</VirtualQuantity></Item>%s"+
+			"</VirtualHardwareSection></VirtualSystem></Envelope>", files.String(), disks.String(), word(m.Name), m.CPUs, m.MemoryMiB,
+		items.String())
 }
 
 // TestDescriptionsRoundTrip checks that any VM parses identically from all three description formats.

@@ -111,7 +111,8 @@ func parseDomain(text []byte) (Machine, error) {
 		return Machine{}, fmt.Errorf("the VM has a CPU of the type %q, but VMs of this cluster have x86_64", arch)
 	}
 	if kind := strings.TrimSpace(d.OS.Type.Kind); kind != "" && kind != "hvm" {
-		return Machine{}, fmt.Errorf("the VM is a container or paravirtualised (%q), and only complete virtual machines (hvm) can be imported", kind)
+		return Machine{}, fmt.Errorf("the VM is a container or paravirtualised (%q), and only complete virtual machines (hvm) can be imported",
+			kind)
 	}
 	m := Machine{
 		Source: "libvirt", Name: strings.TrimSpace(d.Name), UUID: strings.ToLower(strings.TrimSpace(d.UUID)),

@@ -77,7 +77,10 @@ func TestChangePreservesOtherSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, part := range []string{"# The shop's machine", "memory_mib: 4096 # was 1 GB until May", "# the system", "size: 40 GiB", "# the data", "# enough for years", "52-54-00-8F-89-C1", "stop_timeout: 20m0s", "- shop"} {
+	for _, part := range []string{
+		"# The shop's machine", "memory_mib: 4096 # was 1 GB until May", "# the system", "size: 40 GiB", "# the data", "# enough for years",
+		"52-54-00-8F-89-C1", "stop_timeout: 20m0s", "- shop",
+	} {
 		if strings.Count(string(text), part) != 1 {
 			t.Errorf("%q is not there once:\n%s", part, text)
 		}
@@ -118,8 +121,12 @@ func TestFileIsPutBack(t *testing.T) {
 // keeps its comments.
 func TestEveryChangeIsWritten(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		s := vm.Settings{Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MachineType: vm.DefaultMachineType, MemoryMiB: 64, CPUs: 1, CPUModel: "host", Kernel: "k"}
-		text := "# first\nuuid: " + s.UUID + "\nmachine_type: " + s.MachineType + "\nmemory_mib: 64 # second\ncpus: 1\ncpu_model: host\nkernel: k\n"
+		s := vm.Settings{
+			Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MachineType: vm.DefaultMachineType, MemoryMiB: 64, CPUs: 1,
+			CPUModel: "host", Kernel: "k",
+		}
+		text := "# first\nuuid: " + s.UUID + "\nmachine_type: " + s.MachineType + "\nmemory_mib: 64 # second\ncpus: 1\ncpu_model: " +
+			"host\nkernel: k\n"
 		for range rapid.IntRange(1, 4).Draw(t, "changes") {
 			was, err := vm.Parse([]byte("name: web1\n" + text))
 			if err != nil {

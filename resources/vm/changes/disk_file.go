@@ -38,7 +38,8 @@ func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	}
 	c.Path = filepath.Clean(c.Path)
 	base := filepath.Base(c.Path)
-	if !filepath.IsLocal(c.Path) || strings.HasPrefix(base, ".") || base == filepath.Base(vm.SettingsPath(folder)) || filepath.Ext(base) == ".state" {
+	if !filepath.IsLocal(c.Path) || strings.HasPrefix(base, ".") || base == filepath.Base(vm.SettingsPath(folder)) ||
+		filepath.Ext(base) == ".state" {
 		return c, fmt.Errorf("%w: %q is not a disk in its directory: move the file to %s, and give its name", ErrRefused, named, folder)
 	}
 	root, err := os.OpenRoot(folder)
@@ -133,7 +134,8 @@ func refuseWithCheckpoints(folder string, c Change) error {
 	}
 	overlays, err := vm.OverlaysIn(folder)
 	if err == nil && len(overlays) > 0 {
-		err = fmt.Errorf("%w: it has checkpoints, which depend on its current disks: delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
+		err = fmt.Errorf("%w: it has checkpoints, which depend on its current disks: "+
+			"delete them first with `clusterctl checkpoint delete %s --all`", ErrRefused, shell.Quote(filepath.Base(folder)))
 	}
 	return err
 }

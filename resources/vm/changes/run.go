@@ -36,7 +36,9 @@ type run struct {
 //
 // The file is written first. So after a crash at any point the VM has the change at its next
 // start at the latest.
-func Run(ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change, allowed func(was, next vm.Settings) error) (out Result, err error) {
+func Run(
+	ctx context.Context, h *vm.Host, folder string, m *vm.Machine, c Change, allowed func(was, next vm.Settings) error,
+) (out Result, err error) {
 	r := &run{host: h, folder: folder, m: m}
 	if r.was, err = vm.Load(folder); err != nil {
 		return out, err

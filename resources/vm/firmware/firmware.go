@@ -47,7 +47,8 @@ type File struct {
 // Boot, the variables must already contain the keys, because otherwise any OS could boot.
 func (f Description) serves(machine string, secure bool) bool {
 	has := func(feature string) bool { return slices.Contains(f.Features, feature) }
-	if !slices.Contains(f.Interfaces, "uefi") || f.Mapping.Device != "flash" || f.Mapping.Executable.Format != "raw" || f.Mapping.Template.Format != "raw" {
+	if !slices.Contains(f.Interfaces, "uefi") || f.Mapping.Device != "flash" || f.Mapping.Executable.Format != "raw" ||
+		f.Mapping.Template.Format != "raw" {
 		return false
 	}
 	if secure != (has("secure-boot") && has("enrolled-keys")) || !secure && has("requires-smm") {

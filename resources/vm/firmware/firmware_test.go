@@ -14,7 +14,8 @@ func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	own, usual := t.TempDir(), t.TempDir()
 	write := func(dir, name, code, features string) {
 		text := `{"interface-types": ["uefi"], "mapping": {"device": "flash", "executable": {"filename": "` + code + `", "format": "raw"},
-			"nvram-template": {"filename": "/vars", "format": "raw"}}, "targets": [{"architecture": "x86_64", "machines": ["pc-q35-*"]}], "features": [` + features + `]}`
+			"nvram-template": {"filename": "/vars", "format": "raw"}}, "targets": [{"architecture": "x86_64", "machines": ["pc-q35-*"]}], ` +
+			`"features": [` + features + `]}`
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -81,12 +81,14 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 		return Disks{}, errors.New("the VM has no disks")
 	}
 	if bases := place.Bases(); len(bases) > 0 {
-		return Disks{}, fmt.Errorf("a disk is based on another image, %s: make it independent with `qemu-img rebase -b \"\"` while the VM is off", bases[0])
+		return Disks{}, fmt.Errorf("a disk is based on another image, %s: make it independent with `qemu-img rebase -b \"\"` while the "+
+			"VM is off", bases[0])
 	}
 	d := Disks{folder, slices.Clone(s.Disks)}
 	for i, disk := range d.All {
 		if !filepath.IsLocal(disk.Path) {
-			return Disks{}, fmt.Errorf("the path of the disk %s is not relative to the VM's directory: move it there, and change its path in %s", disk.Path, vm.SettingsPath(folder))
+			return Disks{}, fmt.Errorf("the path of the disk %s is not relative to the VM's directory: move it there, and change its path in %s",
+				disk.Path, vm.SettingsPath(folder))
 		}
 		f, err := d.open(disk.Path, os.O_RDONLY)
 		if err == nil {

@@ -35,7 +35,10 @@ func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64,
 		if len(chain) == 0 {
 			return fmt.Errorf("the VM runs without its disk %s", disk.Path)
 		}
-		c := qmp.Commit{Job: fmt.Sprint(vm.MergeJob, i), Device: chain[len(chain)-1], Top: vm.NodeOf(chain[0], d.path(i, upper)), Base: vm.NodeOf(chain[0], d.path(i, lower))}
+		c := qmp.Commit{
+			Job: fmt.Sprint(vm.MergeJob, i), Device: chain[len(chain)-1], Top: vm.NodeOf(chain[0], d.path(i, upper)),
+			Base: vm.NodeOf(chain[0], d.path(i, lower)),
+		}
 		if !slices.Contains(chain, c.Top) {
 			continue // an earlier attempt has merged the layer
 		}
@@ -66,7 +69,9 @@ func (d Disks) MergeRunning(ctx context.Context, m *vm.Machine, layers []uint64,
 }
 
 // await waits until all merges are in a state.
-func await(ctx context.Context, q *qmp.Monitor, want qmp.JobStatus, every time.Duration, progress func(done, total int64)) ([]qmp.Job, error) {
+func await(
+	ctx context.Context, q *qmp.Monitor, want qmp.JobStatus, every time.Duration, progress func(done, total int64),
+) ([]qmp.Job, error) {
 	tick := time.NewTicker(every)
 	defer tick.Stop()
 	for {
@@ -108,7 +113,8 @@ func EndSave(ctx context.Context, m *vm.Machine) error {
 		if err != nil {
 			return err
 		}
-		if slices.Contains([]qmp.MigrationStatus{"", qmp.MigrationNone, qmp.MigrationCompleted, qmp.MigrationFailed, qmp.MigrationCancelled}, i.Status) {
+		if slices.Contains([]qmp.MigrationStatus{"", qmp.MigrationNone, qmp.MigrationCompleted, qmp.MigrationFailed, qmp.MigrationCancelled},
+			i.Status) {
 			break
 		}
 		if err := q.MigrateCancel(ctx); err != nil {

@@ -30,7 +30,9 @@ func TestSectorIsItsSource(t *testing.T) {
 func TestOutput(t *testing.T) {
 	ended := 0
 	o := &Output{Broken: func() { ended++ }}
-	for _, part := range []string{"qemu: warning: something\nKVM inter", "nal error. Suberror: 1\nextra data", strings.Repeat("x", maxOutput)} {
+	for _, part := range []string{
+		"qemu: warning: something\nKVM inter", "nal error. Suberror: 1\nextra data", strings.Repeat("x", maxOutput),
+	} {
 		if n, err := o.Write([]byte(part)); n != len(part) || err != nil {
 			t.Fatalf("Write = %d, %v; want %d, nil", n, err, len(part))
 		}

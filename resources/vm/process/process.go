@@ -41,7 +41,8 @@ const kernelThread = 0x00200000
 func (p *Process) Ends() bool {
 	var state string
 	var flags uint64
-	if _, err := fmt.Sscanf(stat(filepath.Join("/proc", strconv.Itoa(p.PID))), "%s %d %d %d %d %d %d", &state, new(int), new(int), new(int), new(int), new(int), &flags); err != nil || flags&kernelThread != 0 {
+	if _, err := fmt.Sscanf(stat(filepath.Join("/proc", strconv.Itoa(p.PID))), "%s %d %d %d %d %d %d",
+		&state, new(int), new(int), new(int), new(int), new(int), &flags); err != nil || flags&kernelThread != 0 {
 		return false
 	}
 	gone, err := p.Gone(0)

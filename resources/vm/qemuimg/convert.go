@@ -39,7 +39,8 @@ func (s *Source) options() string {
 	if s.length == 0 {
 		opts += ",file.driver=" + protocol + ",file.filename=/" + imageName
 	} else { // an archive's files begin and end at multiples of 512 bytes, which QEMU asks for
-		opts += fmt.Sprintf(",file.driver=raw,file.offset=%d,file.size=%d,file.file.driver=%s,file.file.filename=/%s", s.offset, (s.length+511)/512*512, protocol, imageName)
+		opts += fmt.Sprintf(",file.driver=raw,file.offset=%d,file.size=%d,file.file.driver=%s,file.file.filename=/%s",
+			s.offset, (s.length+511)/512*512, protocol, imageName)
 	}
 	if s.driver == "vpc" {
 		// Otherwise the size of some images would follow from their geometry, which truncates them

@@ -31,7 +31,8 @@ func TestImageLeadsQEMUToNoOtherFile(t *testing.T) {
 		}
 		refused(t, at(name), map[string]string{"outside": "qcow2"}[name])
 	}
-	description := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n\n# Extent description\nRW 2048 FLAT \"" + secret + "\" 0\n"
+	description := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"monolithicFlat\"\n\n" +
+		"# Extent description\nRW 2048 FLAT \"" + secret + "\" 0\n"
 	if err := os.WriteFile(at("flat"), []byte(description), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -78,7 +78,9 @@ func (c Command) Run(ctx context.Context) error {
 			return err
 		}
 		var limits error
-		for what, most := range map[int]uint64{unix.RLIMIT_AS: maxMemory, unix.RLIMIT_NOFILE: maxFiles + uint64(len(c.Files)), unix.RLIMIT_CORE: 0} {
+		for what, most := range map[int]uint64{
+			unix.RLIMIT_AS: maxMemory, unix.RLIMIT_NOFILE: maxFiles + uint64(len(c.Files)), unix.RLIMIT_CORE: 0,
+		} {
 			limits = errors.Join(limits, unix.Prlimit(cmd.Process.Pid, what, &unix.Rlimit{Cur: most, Max: most}, nil))
 		}
 		if limits != nil && !errors.Is(limits, unix.ESRCH) {
@@ -197,7 +199,8 @@ func (c Command) clone() (trees []tree, links map[string]string, err error) {
 		if f.File == nil {
 			continue
 		}
-		if err := take(tree{name: f.Name, file: true, ro: !f.Writable, dev: IsDevice(f.File)}, int(f.File.Fd()), "", unix.AT_EMPTY_PATH); err != nil {
+		if err := take(tree{name: f.Name, file: true, ro: !f.Writable, dev: IsDevice(f.File)}, int(f.File.Fd()),
+			"", unix.AT_EMPTY_PATH); err != nil {
 			return trees, nil, &os.PathError{Op: "open_tree", Path: f.File.Name(), Err: err}
 		}
 	}
@@ -263,7 +266,8 @@ func dropCapabilities() error {
 		if c == unix.CAP_DAC_OVERRIDE {
 			continue
 		}
-		if err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) { // older kernels have fewer capabilities
+		// older kernels have fewer capabilities
+		if err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0); err != nil && !errors.Is(err, unix.EINVAL) {
 			return err
 		}
 	}

@@ -35,7 +35,8 @@ func (s *Source) join(size int64, beside func(name string) (*os.File, error)) er
 func openPart(p image.Part, beside func(name string) (*os.File, error)) (*os.File, error) {
 	named, err := beside(p.Name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: its data is in %q, which is not in the same directory: copy all files of the disk there", image.ErrUnfit, p.Name)
+		return nil, fmt.Errorf("%w: its data is in %q, which is not in the same directory: copy all files of the disk there",
+			image.ErrUnfit, p.Name)
 	} else if err != nil {
 		return nil, err
 	}
@@ -45,7 +46,8 @@ func openPart(p image.Part, beside func(name string) (*os.File, error)) (*os.Fil
 		return nil, err
 	}
 	if info, err := f.Stat(); err != nil || info.Size() < p.Least {
-		return nil, errors.Join(fmt.Errorf("%w: %s is incomplete: it should have %d bytes. Transfer it again", image.ErrUnfit, p.Name, p.Least), err, f.Close())
+		return nil, errors.Join(fmt.Errorf("%w: %s is incomplete: it should have %d bytes. Transfer it again", image.ErrUnfit, p.Name, p.Least),
+			err, f.Close())
 	}
 	return f, nil
 }

@@ -104,7 +104,9 @@ func Start(dir, log *os.File, user uint32) (*os.File, error) {
 	cmd.Dir, cmd.Env = "/", child.MinimalEnv()
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{own, dir}
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: syscall.CLONE_NEWNET}
+	cmd.SysProcAttr = &syscall.SysProcAttr{
+		Setsid: true, Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: syscall.CLONE_NEWNET,
+	}
 	if err := child.Start(cmd); err != nil {
 		return nil, errors.Join(fmt.Errorf("start the TPM as user %d: %w", user, err), qemu.Close())
 	}
@@ -133,7 +135,8 @@ func State(folder string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(folder, Folder, strconv.Itoa(n), filepath.Base(StateFile)), unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	f, err := os.OpenFile(filepath.Join(folder, Folder, strconv.Itoa(n), filepath.Base(StateFile)),
+		unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {

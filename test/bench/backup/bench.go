@@ -81,7 +81,8 @@ func (b *bench) start(ctx context.Context) (err error) {
 	}
 	b.settings.Kernel, b.settings.Initrd, b.settings.Append = kernel.Image, b.path("initrd"), "console=ttyS0 quiet"
 	script := fmt.Sprintf("until [ -b /dev/vda ]; do sleep 0.1; done; /bin/writer random /dev/vda %d %d", b.dataMiB, b.rate)
-	if err := kernel.Write(b.settings.Initrd, minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk"}, Files: files.All, Script: script}); err != nil {
+	if err := kernel.Write(b.settings.Initrd,
+		minivm.Initrd{Modules: []string{"virtio_pci", "virtio_blk"}, Files: files.All, Script: script}); err != nil {
 		return err
 	}
 	host, err := vm.NewHost(vm.Options{RunDir: b.path("run"), QMPTimeout: time.Minute})

@@ -92,7 +92,10 @@ func (b *bench) others(ctx context.Context) error {
 	full, next := b.path("images", "full.qcow2"), b.path("images", "next.qcow2")
 	// Like Quorate, this job bypasses the page cache when reading, and syncs its writes.
 	err := b.steps(ctx, b.path("images"),
-		step{"qemu-img convert, full", commands(ctx, []string{"qemu-img", "convert", "-U", "-T", "none", "-t", "writeback", "-f", "raw", "-O", "qcow2", b.disk(), full})},
+		step{
+			"qemu-img convert, full",
+			commands(ctx, []string{"qemu-img", "convert", "-U", "-T", "none", "-t", "writeback", "-f", "raw", "-O", "qcow2", b.disk(), full}),
+		},
 		step{"qemu-img rebase, increment", commands(ctx,
 			[]string{"qemu-img", "create", "-u", "-f", "qcow2", "-b", b.disk(), "-F", "raw", next, fmt.Sprint(b.settings.Disks[0].Size)},
 			[]string{"qemu-img", "rebase", "-U", "-T", "none", "-t", "writeback", "-f", "qcow2", "-b", full, "-F", "qcow2", next})},
@@ -110,5 +113,6 @@ func (b *bench) others(ctx context.Context) error {
 	if err := restic("init")(); err != nil {
 		return err
 	}
-	return b.steps(ctx, b.path("restic"), step{"restic, full", restic("backup", b.disk())}, step{"restic, increment", restic("backup", b.disk())})
+	return b.steps(ctx, b.path("restic"), step{"restic, full", restic("backup", b.disk())},
+		step{"restic, increment", restic("backup", b.disk())})
 }

@@ -63,7 +63,8 @@ func (b *bench) sickTarget(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	server, err := fs.Mount(folder, &sickNode{root.(*fs.LoopbackNode), state}, &fs.Options{MountOptions: fuse.MountOptions{DirectMount: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}})
+	server, err := fs.Mount(folder, &sickNode{root.(*fs.LoopbackNode), state},
+		&fs.Options{MountOptions: fuse.MountOptions{DirectMount: true, DisabledCapabilities: fuse.CAP_PASSTHROUGH}})
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,8 @@ func (b *bench) sickRound(ctx context.Context, folder, behind string, state *ato
 	state.Store(slow)
 	ended := make(chan error, 1)
 	go func() {
-		_, err := store.New(store.Options{Dir: folder, Stall: 2*b.phase + time.Minute}).Write(ctx, store.Request{Machine: "m", ID: "1"}, b.source())
+		_, err := store.New(store.Options{Dir: folder, Stall: 2*b.phase + time.Minute}).Write(ctx, store.Request{Machine: "m", ID: "1"},
+			b.source())
 		ended <- err
 	}()
 	for now, what := range sickRows {
@@ -106,7 +108,8 @@ func (b *bench) printRounds() {
 			}
 		}
 		if slices.Sort(all); len(all) > 0 {
-			fmt.Printf("%s: the median ratio of %d rounds is %.2f, the lowest %.2f and the highest %.2f\n", what, len(all), all[len(all)/2], all[0], all[len(all)-1])
+			fmt.Printf("%s: the median ratio of %d rounds is %.2f, the lowest %.2f and the highest %.2f\n",
+				what, len(all), all[len(all)/2], all[0], all[len(all)-1])
 		}
 	}
 }

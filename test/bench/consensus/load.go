@@ -73,7 +73,8 @@ func committer(system string, n, value int) (commit, error) {
 
 // etcdLeads reports whether the node's etcd is the leader.
 func etcdLeads(ctx context.Context) (bool, error) {
-	c := connect.NewClient[etcdpb.StatusRequest, etcdpb.StatusResponse](etcdClient(), etcdURL+"/etcdserverpb.Maintenance/Status", connect.WithGRPC())
+	c := connect.NewClient[etcdpb.StatusRequest, etcdpb.StatusResponse](etcdClient(), etcdURL+"/etcdserverpb.Maintenance/Status",
+		connect.WithGRPC())
 	res, err := c.CallUnary(ctx, connect.NewRequest(&etcdpb.StatusRequest{}))
 	if err != nil {
 		return false, err

@@ -104,7 +104,8 @@ func (b *bench) startEtcd(ctx context.Context, node string, t timing, state stri
 	}
 	return b.Run(ctx, node,
 		"etcd", "--name", node, "--data-dir", filepath.Join(b.Lab.NodeDir(node), "etcd"), "--log-level", "error",
-		"--listen-peer-urls", "https://"+address(node)+":2380", "--initial-advertise-peer-urls", "https://"+address(node)+":2380", "--peer-auto-tls",
+		"--listen-peer-urls", "https://"+address(node)+":2380", "--initial-advertise-peer-urls", "https://"+address(node)+
+			":2380", "--peer-auto-tls",
 		"--listen-client-urls", etcdURL, "--advertise-client-urls", etcdURL,
 		"--initial-cluster", strings.Join(peers, ","), "--initial-cluster-state", state,
 		"--heartbeat-interval", fmt.Sprint(t.beat), "--election-timeout", fmt.Sprint(t.election), "--quota-backend-bytes", fmt.Sprint(4<<30),
@@ -198,7 +199,8 @@ func (b *bench) commits(ctx context.Context) error {
 				if err != nil {
 					return err
 				}
-				r, err := b.load(ctx, lead, "-system", system, "-clients", fmt.Sprint(kind.clients), "-rate", fmt.Sprint(kind.rate), "-value", fmt.Sprint(b.value), "-each", b.each.String())
+				r, err := b.load(ctx, lead, "-system", system, "-clients", fmt.Sprint(kind.clients), "-rate", fmt.Sprint(kind.rate),
+					"-value", fmt.Sprint(b.value), "-each", b.each.String())
 				if err != nil {
 					return err
 				}
@@ -215,7 +217,8 @@ func (b *bench) commits(ctx context.Context) error {
 			f := got[system]
 			fmt.Printf("%-16s %-10s %10.2f %10.2f %12.0f\n", clients, system, median(f.p50), median(f.p99), median(f.rate))
 		}
-		fmt.Printf("%-16s %-10s %10.2f %10.2f %12.2f\n", clients, "ratio", median(q.p50)/median(e.p50), median(q.p99)/median(e.p99), median(q.rate)/median(e.rate))
+		fmt.Printf("%-16s %-10s %10.2f %10.2f %12.2f\n", clients, "ratio", median(q.p50)/median(e.p50), median(q.p99)/median(e.p99),
+			median(q.rate)/median(e.rate))
 	}
 	return nil
 }

@@ -146,7 +146,8 @@ func one(ctx context.Context, name, image string, o options) (took map[string][]
 	took = map[string][]time.Duration{}
 	for i := range o.cuts {
 		var v victim
-		if err := testbed.Eventually(ctx, "the cluster is healthy", func() (err error) { v, err = s.owner(ctx, i%2 == 0); return err }); err != nil {
+		if err := testbed.Eventually(ctx, "the cluster is healthy",
+			func() (err error) { v, err = s.owner(ctx, i%2 == 0); return err }); err != nil {
 			return nil, err
 		}
 		t, err := cut(ctx, bed, s, v.node)

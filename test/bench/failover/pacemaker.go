@@ -75,7 +75,8 @@ func (p *pacemaker) back(ctx context.Context, node string) error {
 	if err := p.Run(ctx, node, "corosync", "-f"); err != nil {
 		return err
 	}
-	if err := testbed.Eventually(ctx, "corosync answers", func() error { _, err := p.Exec(ctx, node, "corosync-cfgtool", "-s"); return err }); err != nil {
+	if err := testbed.Eventually(ctx, "corosync answers",
+		func() error { _, err := p.Exec(ctx, node, "corosync-cfgtool", "-s"); return err }); err != nil {
 		return err
 	}
 	return p.Run(ctx, node, "pacemakerd")
@@ -108,7 +109,8 @@ to_stderr: yes
 // power makes Pacemaker's fence agent confirm that a fenced node is off.
 func power(nodes []string) string {
 	return `<primitive id="power" class="stonith" type="fence_dummy"><instance_attributes id="power-with">
-<nvpair id="power-hosts" name="pcmk_host_list" value="` + strings.Join(nodes, " ") + `"/><nvpair id="power-check" name="pcmk_host_check" value="static-list"/>
+<nvpair id="power-hosts" name="pcmk_host_list" value="` + strings.Join(nodes, " ") +
+		`"/><nvpair id="power-check" name="pcmk_host_check" value="static-list"/>
 <nvpair id="power-file" name="status_file" value="/run/power"/></instance_attributes></primitive>`
 }
 

@@ -48,7 +48,9 @@ func newBench(ctx context.Context, memory int64, image string, networks ...strin
 	}
 	b.folder = filepath.Join(b.dir, "guest")
 	for i := range b.hosts {
-		b.hosts[i], err = vm.NewHost(vm.Options{RunDir: filepath.Join(b.dir, fmt.Sprintf("n%d", i)), Bridges: func(string) (string, error) { return bridgeName, nil }})
+		b.hosts[i], err = vm.NewHost(vm.Options{
+			RunDir: filepath.Join(b.dir, fmt.Sprintf("n%d", i)), Bridges: func(string) (string, error) { return bridgeName, nil },
+		})
 		if err != nil {
 			return nil, err
 		}

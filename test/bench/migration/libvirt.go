@@ -58,12 +58,15 @@ const domain = `<domain type='%s'><name>guest</name><uuid>6c1b7b52-0000-4000-800
 <memory unit='MiB'>%d</memory><vcpu>1</vcpu>
 <os><type arch='x86_64' machine='%s'>hvm</type></os><features><acpi/></features>
 <cpu mode='custom' match='exact'><model fallback='allow'>qemu64</model></cpu>
-<devices><disk type='file' device='disk'><driver name='qemu' type='raw' cache='none'/><source file='%s'/><target dev='vda' bus='virtio'/></disk>
+<devices><disk type='file' device='disk'><driver name='qemu' type='raw' cache='none'/><source file='%s'/><target dev='vda' ` +
+	`bus='virtio'/></disk>
 <serial type='unix'><source mode='bind' path='/run/console'/><target port='0'/></serial>
 <memballoon model='none'/><rng model='virtio'><backend model='random'>/dev/urandom</backend></rng></devices></domain>`
 
 // libvirtMoves measures libvirt's two encrypted migration methods, as often as the other methods.
-func libvirtMoves(ctx context.Context, b *bench, rounds int, memory int64, trust bool, image string) (moves []move, all [][]figures, err error) {
+func libvirtMoves(
+	ctx context.Context, b *bench, rounds int, memory int64, trust bool, image string,
+) (moves []move, all [][]figures, err error) {
 	v, err := startLibvirt(ctx, b, memory, image)
 	if err != nil {
 		return nil, nil, err

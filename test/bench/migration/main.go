@@ -43,7 +43,8 @@ const room = 1 << 10
 func main() {
 	rounds := flag.Int("rounds", 2, "moves of each kind")
 	sizes := flag.String("sizes", "1,4", "the guests' memory in GiB; twice as much must be free")
-	moves := flag.Int("pauses", 0, "measure only pauses, by so many moves by QEMU and by the agents of small guests at rest, dirtying and busy")
+	moves := flag.Int("pauses", 0,
+		"measure only pauses, by so many moves by QEMU and by the agents of small guests at rest, dirtying and busy")
 	trust := flag.Bool("trust", false, "let the guest run while it is copied, even where QEMU loses changes")
 	inside := flag.Int64("inside", -1, "for itself: measure here, over a loopback of so many bits a second")
 	flag.Parse()

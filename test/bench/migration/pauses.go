@@ -31,7 +31,8 @@ func pauses(ctx context.Context, n int, trust bool) error {
 	}
 	moves := []move{{"QEMU, TCP", plain(trust, false)}, {"agents", agents(trust, migration.Carriage{})}}
 	all := make([][]figures, len(moves))
-	fmt.Printf("%-32s %24s %24s %24s %8s %8s %8s\n%-32s", "seconds", "pause told", "pause shown", "no answer to a client", "before", "after", "without", "")
+	fmt.Printf("%-32s %24s %24s %24s %8s %8s %8s\n%-32s", "seconds", "pause told", "pause shown", "no answer to a client",
+		"before", "after", "without", "")
 	for range 3 {
 		fmt.Printf(" %8s %7s %7s", "p50", "p99", "most")
 	}

@@ -34,7 +34,9 @@ func plain(trust, encrypted bool) func(context.Context, *bench) (figures, error)
 		if err != nil {
 			return figures{}, err
 		}
-		caps := map[string]bool{"events": true, "return-path": true, "late-block-activate": true, "pause-before-switchover": false, "multifd": false}
+		caps := map[string]bool{
+			"events": true, "return-path": true, "late-block-activate": true, "pause-before-switchover": false, "multifd": false,
+		}
 		params := map[string]any{"max-bandwidth": int64(1) << 40, "downtime-limit": 15, "tls-creds": "", "tls-hostname": ""}
 		const at = "fd:" + streamName
 		if err := connect(ctx, from, to); err != nil {
@@ -116,7 +118,8 @@ func encrypt(ctx context.Context, b *bench, params map[string]any, from, to *qmp
 		return map[string]any{"qom-type": "tls-creds-x509", "id": id, "dir": b.dir, "endpoint": end, "verify-peer": true}
 	}
 	params["tls-creds"], params["tls-hostname"] = "leaving", hostname
-	return errors.Join(from.Execute(ctx, "object-add", creds("leaving", "client"), nil), to.Execute(ctx, "object-add", creds("arriving", "server"), nil),
+	return errors.Join(from.Execute(ctx, "object-add", creds("leaving", "client"), nil),
+		to.Execute(ctx, "object-add", creds("arriving", "server"), nil),
 		to.MigrateSetParameters(ctx, map[string]any{"tls-creds": "arriving"}))
 }
 

@@ -109,7 +109,8 @@ func besidePacemaker(ctx context.Context, l layout, rounds int) error {
 	}
 	fmt.Printf("\n%s\n", l)
 	fmt.Printf("a node is lost, its %3d groups are placed  %8.1f ms\n", placed, ms(median(ours)))
-	fmt.Printf("  Pacemaker's scheduler                    %8.1f ms  %.0f times as long\n", ms(median(theirs)), float64(median(theirs))/float64(median(ours)))
+	fmt.Printf("  Pacemaker's scheduler                    %8.1f ms  %.0f times as long\n",
+		ms(median(theirs)), float64(median(theirs))/float64(median(ours)))
 	return nil
 }
 

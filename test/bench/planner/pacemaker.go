@@ -67,7 +67,9 @@ func (p *pacemaker) simulate(ctx context.Context, args ...string) (time.Duration
 func (l layout) cib() []byte {
 	var b bytes.Buffer
 	e := element{&b}
-	e.in("cib", attrs{"validate-with", "pacemaker-3.0", "epoch", "1", "num_updates", "0", "admin_epoch", "0", "have-quorum", "1", "dc-uuid", "2"}, func() {
+	e.in("cib", attrs{
+		"validate-with", "pacemaker-3.0", "epoch", "1", "num_updates", "0", "admin_epoch", "0", "have-quorum", "1", "dc-uuid", "2",
+	}, func() {
 		e.in("configuration", nil, func() {
 			e.in("crm_config", nil, func() {
 				e.in("cluster_property_set", attrs{"id", "options"}, func() {
@@ -78,12 +80,16 @@ func (l layout) cib() []byte {
 			})
 			e.in("nodes", nil, func() {
 				for i := 1; i <= l.nodes; i++ {
-					e.in("node", attrs{"id", fmt.Sprint(i), "uname", fmt.Sprintf("s%d", i)}, func() { e.utilization(fmt.Sprintf("s%d", i), nodeMiB, nodeCPUs) })
+					e.in("node", attrs{"id", fmt.Sprint(i), "uname", fmt.Sprintf("s%d", i)}, func() {
+						e.utilization(fmt.Sprintf("s%d", i), nodeMiB, nodeCPUs)
+					})
 				}
 			})
 			e.in("resources", nil, func() {
 				for i := range l.groups {
-					e.in("primitive", attrs{"id", groupName(i), "class", "ocf", "provider", "pacemaker", "type", "Dummy"}, func() { e.utilization(groupName(i), groupMiB, groupCPUs) })
+					e.in("primitive", attrs{"id", groupName(i), "class", "ocf", "provider", "pacemaker", "type", "Dummy"}, func() {
+						e.utilization(groupName(i), groupMiB, groupCPUs)
+					})
 				}
 			})
 			e.in("rsc_defaults", nil, func() { // running resources stay on their nodes
@@ -96,7 +102,9 @@ func (l layout) cib() []byte {
 					names := l.together(i)
 					for a := range names {
 						for b := range a {
-							e.in("rsc_colocation", attrs{"id", fmt.Sprintf("apart%d-%d-%d", i, a, b), "score", "-INFINITY", "rsc", names[a], "with-rsc", names[b]}, nil)
+							e.in("rsc_colocation", attrs{
+								"id", fmt.Sprintf("apart%d-%d-%d", i, a, b), "score", "-INFINITY", "rsc", names[a], "with-rsc", names[b],
+							}, nil)
 						}
 					}
 				}
@@ -113,7 +121,9 @@ func (l layout) cib() []byte {
 
 // status describes an online node, with the operation history of its resources.
 func (l layout) status(e element, id int) {
-	e.in("node_state", attrs{"id", fmt.Sprint(id), "uname", fmt.Sprintf("s%d", id), "in_ccm", "true", "crmd", "online", "join", "member", "expected", "member"}, func() {
+	e.in("node_state", attrs{
+		"id", fmt.Sprint(id), "uname", fmt.Sprintf("s%d", id), "in_ccm", "true", "crmd", "online", "join", "member", "expected", "member",
+	}, func() {
 		e.in("lrm", attrs{"id", fmt.Sprint(id)}, func() {
 			e.in("lrm_resources", nil, func() {
 				for i := id - 1; i < l.groups; i += l.nodes {

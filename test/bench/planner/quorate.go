@@ -55,11 +55,23 @@ func (l layout) database() (*cluster.Database, error) {
 	d.do(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
 	d.do(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Disk: "v", Coordinator: 1}}})
 	for i := 1; i <= l.nodes; i++ {
-		d.do(&pb.Command{Kind: &pb.Command_VolumeReport{VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: uint64(i), NodeEpoch: 1, ServingEpoch: 1, Status: &pb.VolumeStatus{State: "direct"}}}})
+		d.do(&pb.Command{
+			Kind: &pb.Command_VolumeReport{
+				VolumeReport: &pb.VolumeReport{
+					Name: "Volume1", Node: uint64(i), NodeEpoch: 1, ServingEpoch: 1, Status: &pb.VolumeStatus{State: "direct"},
+				},
+			},
+		})
 	}
 	for i := range l.groups {
 		name := groupName(i)
-		d.do(&pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: l.owner(i), MemoryMib: groupMiB, Cpus: groupCPUs}}}})
+		d.do(&pb.Command{
+			Kind: &pb.Command_GroupAdd{
+				GroupAdd: &pb.GroupAdd{
+					Group: &pb.Group{Name: name, Type: "vm", Volume: "Volume1", Owner: l.owner(i), MemoryMib: groupMiB, Cpus: groupCPUs},
+				},
+			},
+		})
 		d.do(&pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: name, Desire: pb.Desire_DESIRE_STARTED}}})
 		d.do(status(name, l.owner(i), pb.GroupState_GROUP_STATE_ONLINE))
 	}
@@ -93,7 +105,9 @@ func (a *applier) do(c *pb.Command) {
 }
 
 func status(name string, node uint64, s pb.GroupState) *pb.Command {
-	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: s, Node: node, Epoch: 1}}}}
+	return &pb.Command{
+		Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: &pb.GroupStatus{State: s, Node: node, Epoch: 1}}},
+	}
 }
 
 // planLoss returns the CPU time to plan for a node loss, and the number of groups.

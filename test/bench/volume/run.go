@@ -40,12 +40,17 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.Stop()) }()
-	b := &bench{dir: dir, profiles: o.profiles, bare: map[string][]float64{}, rates: map[string][]float64{}, ratios: map[string][]float64{}, costs: map[string][]float64{}}
+	b := &bench{
+		dir: dir, profiles: o.profiles, bare: map[string][]float64{}, rates: map[string][]float64{}, ratios: map[string][]float64{},
+		costs: map[string][]float64{},
+	}
 	defer func() { err = errors.Join(err, b.stop()) }()
 	if err := b.start(ctx, t.File(lunQEMU)); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return o.only != "" && !slices.Contains(strings.Split(o.only, ","), l.Name) })
+	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool {
+		return o.only != "" && !slices.Contains(strings.Split(o.only, ","), l.Name)
+	})
 	for range o.rounds {
 		for _, l := range chosen {
 			for _, w := range b.ways {
@@ -187,7 +192,8 @@ func (b *bench) stop() error {
 // print shows medians: MiB/s for large blocks and IOPS for small ones, each with its speed and CPU cost
 // relative to the bare LUN.
 func (b *bench) print(chosen []load) {
-	fmt.Printf("volumes over tgt on the loopback network; MiB/s of 1 MiB, thousands of I/O each second of 4 KiB; (ratio to the bare LUN; times its processor time)\n%-12s %10s", "", b.alone.name)
+	fmt.Printf("volumes over tgt on the loopback network; MiB/s of 1 MiB, thousands of I/O each second of 4 KiB; (ratio to the bare LUN; "+
+		"times its processor time)\n%-12s %10s", "", b.alone.name)
 	for _, w := range b.ways {
 		fmt.Printf(" %21s", w.name)
 	}

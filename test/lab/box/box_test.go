@@ -32,7 +32,8 @@ func startBox(t *testing.T) Box {
 	if err := os.Mkdir(own, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := Start(context.Background(), Spec{Dir: filepath.Join(dir, "x"), Hostname: "x", Binds: map[string]string{"/ClusterStorage": own, "/etc/quorate": own}}, nil)
+	b, err := Start(context.Background(),
+		Spec{Dir: filepath.Join(dir, "x"), Hostname: "x", Binds: map[string]string{"/ClusterStorage": own, "/etc/quorate": own}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -33,7 +33,10 @@ func makeDisk(ctx context.Context, img Image, p parts) error {
 	defer func() { _ = os.Remove(config) }()
 	fat := fmt.Sprintf("%s@@%d", tmp, fatStart)
 	for _, c := range [][]string{
-		{"mformat", "-i", fat, "-H", fmt.Sprint(fatStart / sector), "-T", fmt.Sprint((regionStart - fatStart) / sector), "-h", "255", "-s", "63", "::"},
+		{
+			"mformat", "-i", fat, "-H", fmt.Sprint(fatStart / sector), "-T", fmt.Sprint((regionStart - fatStart) / sector),
+			"-h", "255", "-s", "63", "::",
+		},
 		{"mcopy", "-i", fat, img.Kernel, "::vmlinuz"},
 		{"mcopy", "-i", fat, img.Initrd, "::initrd.img"},
 		{"mcopy", "-i", fat, config, "::syslinux.cfg"},

@@ -54,7 +54,8 @@ type Options struct {
 func (o Options) Validate() error {
 	var faults []error
 	if o.DirtyMiB < 0 || o.HotMiB < 0 || o.FillMiB < 0 || o.EveryMS < 0 {
-		faults = append(faults, fmt.Errorf("guest: DirtyMiB %d, HotMiB %d, FillMiB %d and EveryMS %d must not be negative", o.DirtyMiB, o.HotMiB, o.FillMiB, o.EveryMS))
+		faults = append(faults, fmt.Errorf("guest: DirtyMiB %d, HotMiB %d, FillMiB %d and EveryMS %d must not be negative",
+			o.DirtyMiB, o.HotMiB, o.FillMiB, o.EveryMS))
 	}
 	if o.DirtyMiB > 0 && o.HotMiB == 0 {
 		faults = append(faults, errors.New("guest: DirtyMiB without HotMiB changes nothing; set both"))

@@ -96,7 +96,8 @@ func second(o tgt.Options) string {
 		p("c=$t/core/iblock_%d/%s; mkdir $c/alua/second; echo 1 > $c/alua/second/tg_pt_gp_id", i, lun.Name)
 		p("l=$q/lun/lun_%d; mkdir -p $l; ln -s $c $l/%s; echo second > $l/alua_tg_pt_gp", lun.Number, lun.Name)
 	}
-	p("a=$q/attrib; echo 0 > $a/authentication; echo 1 > $a/generate_node_acls; echo 0 > $a/demo_mode_write_protect; echo 1 > $a/cache_dynamic_acls")
+	p("a=$q/attrib; echo 0 > $a/authentication; echo 1 > $a/generate_node_acls; echo 0 > $a/demo_mode_write_protect; " +
+		"echo 1 > $a/cache_dynamic_acls")
 	p("mkdir -p $q/np/%s; echo 1 > $q/enable", o.Second)
 	return s.String()
 }
@@ -116,7 +117,8 @@ func script(o tgt.Options) string {
 			p("echo 0 > $c/attrib/emulate_tas")
 		}
 		// The kernel stores the registrations, but user space must restore them before the LUN is exported.
-		p(`[ -f /var/target/pr/aptpl_%[1]s ] && awk '/PR_REG_START/{s="";next} /PR_REG_END/{print s;next} {s=s (s==""?"":",") $0}' /var/target/pr/aptpl_%[1]s | while read r; do echo "$r" > $c/pr/res_aptpl_metadata; done`, lun.Serial)
+		p(`[ -f /var/target/pr/aptpl_%[1]s ] && awk '/PR_REG_START/{s="";next} /PR_REG_END/{print s;next} {s=s (s==""?"":",") $0}' `+
+			`/var/target/pr/aptpl_%[1]s | while read r; do echo "$r" > $c/pr/res_aptpl_metadata; done`, lun.Serial)
 		p("mkdir -p $p/lun/lun_%d; ln -s $c $p/lun/lun_%d/%s", lun.Number, lun.Number, lun.Name)
 	}
 	auth := 0
@@ -124,7 +126,8 @@ func script(o tgt.Options) string {
 		auth = 1
 		p("echo -n %s > $p/auth/userid; echo -n %s > $p/auth/password", o.User, o.Password)
 	}
-	p("a=$p/attrib; echo %d > $a/authentication; echo 1 > $a/generate_node_acls; echo 0 > $a/demo_mode_write_protect; echo 1 > $a/cache_dynamic_acls", auth)
+	p("a=$p/attrib; echo %d > $a/authentication; echo 1 > $a/generate_node_acls; echo 0 > $a/demo_mode_write_protect; "+
+		"echo 1 > $a/cache_dynamic_acls", auth)
 	p("mkdir -p $p/np/%s; echo 1 > $p/enable", o.Portal)
 	s.WriteString(second(o))
 	p("echo %s", Ready)

@@ -48,7 +48,8 @@ func Start(ctx context.Context, o tgt.Options) (*Target, error) {
 	}
 	// The VM uses the portal's loopback address itself, because a target advertises its own addresses. Its
 	// loopback interface stays down, so that it responds through its NIC.
-	network := fmt.Sprintf("echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet; ip link set eth0 up; ip addr add 10.0.2.15/24 dev eth0; ip addr add %s/32 dev eth0", host)
+	network := fmt.Sprintf("echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet; ip link set eth0 up; ip addr add 10.0.2.15/24 dev eth0; "+
+		"ip addr add %s/32 dev eth0", host)
 	forward := fmt.Sprintf("hostfwd=tcp:%s-%[1]s", o.Portal)
 	if second, _, err := net.SplitHostPort(o.Second); err == nil {
 		network += fmt.Sprintf("; ip addr add %s/32 dev eth0", second)

@@ -159,7 +159,9 @@ func lock(path string) (unlock func(), err error) {
 // Missing returns an error that names missing prerequisites, or nil.
 func Missing() error {
 	var faults []error
-	for program, pkg := range map[string]string{"qemu-system-x86_64": "qemu-system-x86", "apt-get": "apt", "dpkg-deb": "dpkg", "busybox": "busybox-static"} {
+	for program, pkg := range map[string]string{
+		"qemu-system-x86_64": "qemu-system-x86", "apt-get": "apt", "dpkg-deb": "dpkg", "busybox": "busybox-static",
+	} {
 		if _, err := exec.LookPath(program); err != nil {
 			faults = append(faults, fmt.Errorf("%s is not installed: apt-get install %s", program, pkg))
 		}

@@ -32,11 +32,15 @@ func FetchRecent(ctx context.Context, cache string) (Kernel, error) {
 func unpackRecent(ctx context.Context, root string) error {
 	apt := root + ".apt"
 	sources := filepath.Join(apt, "sources.list")
-	if err := errors.Join(os.MkdirAll(filepath.Join(apt, "lists", "partial"), 0o755), os.WriteFile(sources, []byte(recentSource), 0o644)); err != nil {
+	if err := errors.Join(os.MkdirAll(filepath.Join(apt, "lists", "partial"), 0o755),
+		os.WriteFile(sources, []byte(recentSource), 0o644)); err != nil {
 		return err
 	}
 	with := func(args ...string) []string {
-		return append([]string{"-o", "Dir::Etc::SourceList=" + sources, "-o", "Dir::Etc::SourceParts=/dev/null", "-o", "Dir::State::Lists=" + filepath.Join(apt, "lists"), "-o", "Dir::Cache=" + apt}, args...)
+		return append([]string{
+			"-o", "Dir::Etc::SourceList=" + sources,
+			"-o", "Dir::Etc::SourceParts=/dev/null", "-o", "Dir::State::Lists=" + filepath.Join(apt, "lists"), "-o", "Dir::Cache=" + apt,
+		}, args...)
 	}
 	if _, err := run(ctx, "", "apt-get", with("-q", "update")...); err != nil {
 		return err

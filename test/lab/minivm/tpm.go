@@ -10,7 +10,8 @@ index='\001\120\0\026'
 have() { ask "\200\002\0\0\0\043\0\0\001\116\100\0\0\001$index$auth\0\010\0\0" | grep -a -o quorate1; }
 exec 3<>/dev/tpm0
 for i in $(seq 50); do ls /sys/block | grep -q '[sv]d' && break; sleep 0.1; done
-echo "efi: $(ls -d /sys/firmware/efi) secure boot: $(dmesg | grep -c 'Secure boot enabled') disks: $(ls /sys/block | grep -v -e sr -e loop | tr '\n' ' ')cards: $(ls /sys/class/net | grep -v lo | tr '\n' ' ')"
+echo "efi: $(ls -d /sys/firmware/efi) secure boot: $(dmesg | grep -c 'Secure boot enabled') disks: $(ls /sys/block | ` +
+	`grep -v -e sr -e loop | tr '\n' ' ')cards: $(ls /sys/class/net | grep -v lo | tr '\n' ' ')"
 have && echo "it was there"
 have || { ask "\200\002\0\0\0\055\0\0\001\052\100\0\0\001$auth\0\0\0\016$index\0\013\002\006\0\006\0\0\0\010" >/dev/null
 	ask "\200\002\0\0\0\053\0\0\001\067\100\0\0\001$index$auth\0\010quorate1\0\0" >/dev/null; }

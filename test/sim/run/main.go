@@ -39,7 +39,8 @@ func main() {
 	groups := flag.Int("groups", 0, "number of VMs, 0 to derive it from the seed")
 	sites := flag.Int("sites", 0, "number of sites, 0 to derive it from the seed")
 	lost := flag.String("lost-site", "", "replace all faults: this site (a, b, ...) loses power during the middle third of the run")
-	part := flag.String("part", "", "instead of all faults: this part is lost for long, and nodes lose their power meanwhile: "+strings.Join(sim.Parts(), ", "))
+	part := flag.String("part", "", "instead of all faults: this part is lost for long, and nodes lose their power meanwhile: "+
+		strings.Join(sim.Parts(), ", "))
 	until := flag.Duration("until", 0, "end the run early")
 	profile := flag.String("profile", "", "write a CPU profile to this file")
 	flag.Parse()
@@ -47,7 +48,10 @@ func main() {
 	// The simulation allocates much and, except for large clusters, retains little.
 	debug.SetGCPercent(4000)
 	debug.SetMemoryLimit(1 << 30)
-	opt := sim.Options{Seed: *seed, Length: *length, Theme: *theme, Nodes: *nodes, Groups: *groups, Sites: *sites, LostSite: *lost, Part: *part, Until: *until, Skip: map[int]bool{}}
+	opt := sim.Options{
+		Seed: *seed, Length: *length, Theme: *theme, Nodes: *nodes, Groups: *groups, Sites: *sites, LostSite: *lost, Part: *part, Until: *until,
+		Skip: map[int]bool{},
+	}
 	for _, f := range strings.FieldsFunc(*skip, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(f)
 		if err != nil {
@@ -97,7 +101,8 @@ func profiled(path string) func() {
 }
 
 func say(r sim.Result, took time.Duration) {
-	fmt.Printf("seed %d: %v simulated in %v, %d faults, %+v, hash %016x\n", r.Seed, r.Simulated.Round(time.Second), took.Round(time.Millisecond), r.Faults, r.Done, r.Hash)
+	fmt.Printf("seed %d: %v simulated in %v, %d faults, %+v, hash %016x\n",
+		r.Seed, r.Simulated.Round(time.Second), took.Round(time.Millisecond), r.Faults, r.Done, r.Hash)
 	if r.Violation != nil {
 		fmt.Printf("seed %d VIOLATES %v\n", r.Seed, r.Violation)
 	}
@@ -131,7 +136,8 @@ func seeds(from uint64, count int, opt sim.Options, shrink time.Duration) bool {
 }
 
 func rate(simulated, took time.Duration) {
-	fmt.Printf("%.1f hours simulated in %v: %.2f simulated hours per real minute\n", simulated.Hours(), took.Round(time.Second), simulated.Hours()/took.Minutes())
+	fmt.Printf("%.1f hours simulated in %v: %.2f simulated hours per real minute\n",
+		simulated.Hours(), took.Round(time.Second), simulated.Hours()/took.Minutes())
 }
 
 // perProcess is how many seeds one process runs before another takes over.
@@ -155,7 +161,8 @@ func soak(hours float64, jobs int, length time.Duration) bool {
 	for range jobs {
 		wg.Go(func() {
 			for from := range work {
-				out, err := exec.Command(self, "-from", strconv.FormatUint(from, 10), "-count", strconv.Itoa(perProcess), "-length", length.String()).CombinedOutput()
+				out, err := exec.Command(self, "-from", strconv.FormatUint(from, 10), "-count", strconv.Itoa(perProcess), "-length", length.String()).
+					CombinedOutput()
 				mu.Lock()
 				done++
 				var exit *exec.ExitError

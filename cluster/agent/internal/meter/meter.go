@@ -103,7 +103,10 @@ func (u usage) load() resources.Load {
 func (t *Meter) Load() (cluster.NodeLoad, bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	out := cluster.NodeLoad{Used: t.used.load(), CPUStalled: t.stalled[0], MemoryStalled: t.stalled[1], IOStalled: t.stalled[2], Machines: map[string]resources.Load{}}
+	out := cluster.NodeLoad{
+		Used: t.used.load(), CPUStalled: t.stalled[0], MemoryStalled: t.stalled[1], IOStalled: t.stalled[2],
+		Machines: map[string]resources.Load{},
+	}
 	for name, u := range t.machines {
 		if u.known {
 			out.Machines[name] = u.load()

@@ -15,11 +15,13 @@ import (
 func writeProc(t *testing.T, dir string, busy, idle, machine int) {
 	t.Helper()
 	for name, text := range map[string]string{
-		"stat":            fmt.Sprintf("cpu  %d 0 0 %d 40 0 0 0 77 0\ncpu0 1 0 0 1 0 0 0 0 0 0\ncpu1 1 0 0 1 0 0 0 0 0 0\nintr 99 1 2\n", busy, idle),
+		"stat": fmt.Sprintf("cpu  %d 0 0 %d 40 0 0 0 77 0\ncpu0 1 0 0 1 0 0 0 0 0 0\ncpu1 1 0 0 1 0 0 0 0 0 0\nintr 99 1 2\n",
+			busy, idle),
 		"meminfo":         "MemTotal:        4194304 kB\nMemFree:          100000 kB\nMemAvailable:    3145728 kB\n",
 		"pressure/cpu":    "some avg10=50.00 avg60=12.50 avg300=0.00 total=5\nfull avg10=0.00 avg60=99.00 avg300=0.00 total=0\n",
 		"pressure/memory": "some avg10=0.00 avg60=0.30 avg300=0.00 total=5\n",
-		"17/stat":         fmt.Sprintf("17 (qemu (a) b) S 1 17 17 0 -1 4194560 1 0 0 0 %d %d 0 0 20 0 3 0 5 1000000 %d 18446744073709551615\n", machine, machine/3, 512<<20/os.Getpagesize()),
+		"17/stat": fmt.Sprintf("17 (qemu (a) b) S 1 17 17 0 -1 4194560 1 0 0 0 %d %d 0 0 20 0 3 0 5 1000000 %d 18446744073709551615\n",
+			machine, machine/3, 512<<20/os.Getpagesize()),
 	} {
 		path := filepath.Join(dir, name)
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
@@ -49,7 +51,8 @@ func TestNodeMeasuresItsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	l, known := m.Load()
-	if want := (resources.Load{CPUMilli: 1500, MemoryMiB: 1024}); !known || l.Used != want || l.CPUStalled != 125 || l.MemoryStalled != 3 || l.IOStalled != 0 {
+	if want := (resources.Load{CPUMilli: 1500, MemoryMiB: 1024}); !known || l.Used != want || l.CPUStalled != 125 || l.MemoryStalled != 3 ||
+		l.IOStalled != 0 {
 		t.Errorf("the node's load is %+v, want %+v, waiting for 125, 3 and 0", l, want)
 	}
 	if want := (resources.Load{CPUMilli: 800, MemoryMiB: 512}); len(l.Machines) != 1 || l.Machines["web"] != want {
