@@ -96,7 +96,7 @@ chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5
 	  -faults '$(or $(FAULTS),all)' -without '$(WITHOUT)' -bin '$(abspath $(or $(PROGRAMS),$(BIN)))'
 
 .PHONY: race
-race: deps ## the packages with goroutines under the race detector, without the tests that boot a guest; RACE_FLAGS= for all
+race: deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
 	@.ci/packages --tests
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/testkit/skip"
 	"quorate/resources/vm"
 	"quorate/resources/vm/changes"
 )
@@ -21,6 +22,7 @@ import (
 // TestCheckpointsInAnyOrder checks that the VM and each checkpoint keep their data under any sequence of
 // creates, deletes and reverts, with the VM running or off.
 func TestCheckpointsInAnyOrder(t *testing.T) {
+	skip.IfShort(t)
 	for seed := range uint64(2) {
 		r, random := newRig(t, vm.Hardware{}), rand.New(rand.NewPCG(seed, 1))
 		r.start()

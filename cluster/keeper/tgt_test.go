@@ -13,6 +13,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
@@ -96,6 +97,7 @@ func TestTarget(t *testing.T) {
 
 // TestQEMU writes and verifies data through the mounts with QEMU's own tools.
 func TestQEMU(t *testing.T) {
+	skip.IfShort(t)
 	for _, tool := range []string{"qemu-img", "qemu-io"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("needs %s (Debian package qemu-utils)", tool)

@@ -102,7 +102,7 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	wait.For(t, "the lease is lost", func() bool { return n.fetchStatus().State == string(fenced) })
 	pets := 0
 	d.has(func(d *dog) bool { pets = d.pets; return true })()
-	wait.For(t, "it is petted on, past its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
+	wait.For(t, "the watchdog is still petted after its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
 		t.Errorf("the node was reset, or the watchdog was not stopped: %+v", d)
@@ -113,7 +113,7 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 // even if noded stops.
 func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
 	for what, begin := range map[string]func(*workloads){
-		"machine": func(l *workloads) { l.machines.Store(1) },
+		"VM":      func(l *workloads) { l.machines.Store(1) },
 		"service": func(l *workloads) { l.services.stuck = true; l.services.start() },
 		"disk":    func(l *workloads) { l.disks.Store(1) },
 	} {
@@ -121,7 +121,7 @@ func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
 			r, n, d, has := guardedNode(t)
 			begin(has)
 			r.leader.set(r.leader.silent, 1, true)
-			wait.For(t, "the status tells why", func() bool { return strings.Contains(n.fetchStatus().Watchdog.GetFault(), what) })
+			wait.For(t, "the status reports the reason", func() bool { return strings.Contains(n.fetchStatus().Watchdog.GetFault(), what) })
 			must(t, n.Stop(background))
 			wait.For(t, "the node is reset", d.has(reset))
 			if d.has(disarmed)() {

@@ -17,29 +17,7 @@ import (
 // TestAdministratorsCannotRunProgramsOnNodes checks that administrators cannot run programs on nodes through a
 // resource or a fence agent, but can change the other settings of both.
 func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
-	n := soleMember(t)
-	m := n.current()
-	for _, cmd := range []*pb.Command{
-		{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "shop", Type: cluster.TypeRole, Owner: 1}}}},
-		{
-			Kind: &pb.Command_ResourceSet{
-				ResourceSet: &pb.ResourceSet{
-					Group: "shop", Add: true, Resource: &pb.Resource{
-						Name: "web", Type: resources.TypeService, Settings: map[string]string{"start": "true"},
-					},
-				},
-			},
-		},
-		{
-			Kind: &pb.Command_PowerSet{
-				PowerSet: &pb.PowerSet{Node: 1, Switch: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "192.0.2.1"}}},
-			},
-		},
-	} {
-		if _, err := m.Propose(t.Context(), cmd); err != nil {
-			t.Fatal(err)
-		}
-	}
+	n := memberWithPrograms(t)
 	admin, root := apipbconnect.NewClusterServiceClient(asAdministrator(t, n), "https://s1"),
 		apipbconnect.NewClusterServiceClient(asRoot(t, n), "http://s1")
 	resource := func(c apipbconnect.ClusterServiceClient, r *apipb.ResourceSetRequest) error {
@@ -117,4 +95,33 @@ func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 			t.Errorf("%s: got %v, want the call to be permitted", name, err)
 		}
 	}
+}
+
+// memberWithPrograms returns a sole member that has a service resource and a fence agent.
+func memberWithPrograms(t *testing.T) *Node {
+	t.Helper()
+	n := soleMember(t)
+	m := n.current()
+	for _, cmd := range []*pb.Command{
+		{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Group: &pb.Group{Name: "shop", Type: cluster.TypeRole, Owner: 1}}}},
+		{
+			Kind: &pb.Command_ResourceSet{
+				ResourceSet: &pb.ResourceSet{
+					Group: "shop", Add: true, Resource: &pb.Resource{
+						Name: "web", Type: resources.TypeService, Settings: map[string]string{"start": "true"},
+					},
+				},
+			},
+		},
+		{
+			Kind: &pb.Command_PowerSet{
+				PowerSet: &pb.PowerSet{Node: 1, Switch: &pb.PowerSwitch{Agent: "fence_ipmilan", Options: map[string]string{"ip": "192.0.2.1"}}},
+			},
+		},
+	} {
+		if _, err := m.Propose(t.Context(), cmd); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return n
 }

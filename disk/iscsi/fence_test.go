@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab/tgt"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -138,6 +139,7 @@ func startVictim(t *testing.T, url string) (*exec.Cmd, *bufio.Scanner) {
 }
 
 func TestLateWrites(t *testing.T) {
+	skip.IfShort(t)
 	runs := 20
 	if tgttest.LIO() {
 		runs = 5 // each run takes seconds

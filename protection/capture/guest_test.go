@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"quorate/internal/qga"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
@@ -107,6 +108,7 @@ func (l *lab) frozen() bool {
 }
 
 func TestRealGuest(t *testing.T) {
+	skip.IfShort(t)
 	l := newGuest(t)
 	o := l.options()
 	o.Files = func(context.Context) (map[string][]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
+	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/protection"
 	"quorate/protection/capture"
@@ -239,6 +240,7 @@ func (l *lab) dyingAfter(last func(command string) bool) dying {
 }
 
 func TestCleanRemovesWhatAnyCrashLeaves(t *testing.T) {
+	skip.IfShort(t)
 	withEachQEMU(t, cleanRemovesWhatAnyCrashLeaves)
 }
 

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/protection/rclone"
 	"quorate/protection/store"
 
@@ -53,6 +54,7 @@ func (b *breaking) Put(ctx context.Context, name string, from *os.File) error {
 }
 
 func TestArchive(t *testing.T) {
+	skip.IfShort(t)
 	g, s3 := newTarget(t), bucket(t)
 	g.disks = g.disks[:1]
 	archives := func(want ...string) {

@@ -40,11 +40,11 @@ func Slow(t testing.TB) {
 	}
 }
 
-// IfShort skips a test that mostly waits for an emulated guest, if `go test` has the flag -short.
+// IfShort skips a test that spends most of its time in QEMU or another program, if `go test` has the flag -short.
 func IfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		OnRequest(t, "the test boots a guest; run it without -short")
+		OnRequest(t, "the test is long; run it without -short")
 	}
 }
 

@@ -156,7 +156,8 @@ func (o Options) machine(ctx context.Context, t *testing.T) (*exec.Cmd, []*wire,
 		args = append(args,
 			"-drive",
 			fmt.Sprintf(
-				"if=none,format=raw,cache=none,id=d%d,file.driver=iscsi,file.transport=tcp,file.portal=%s,file.target=%s,file.lun=1,file.initiator-name=iqn.2026-11.test.quorate:%d", n, w.l.Addr(), iqn, n),
+				"if=none,format=raw,cache=none,id=d%d,file.driver=iscsi,file.transport=tcp,file.portal=%s,"+
+					"file.target=%s,file.lun=1,file.initiator-name=iqn.2026-11.test.quorate:%d", n, w.l.Addr(), iqn, n),
 			"-device", fmt.Sprintf("scsi-block,bus=s.0,scsi-id=%d,share-rw=on,drive=d%d", n, n))
 	}
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", args...)
