@@ -26,9 +26,12 @@ import (
 
 // TestRestorePointMatchesSnapshotTime checks that a restore point has the data as of its snapshot, while disks of all kinds
 // are being written.
-func TestRestorePointMatchesSnapshotTime(t *testing.T) { withEachQEMU(t, pointHasItsMoment) }
+func TestRestorePointMatchesSnapshotTime(t *testing.T) {
+	skip.IfShort(t)
+	withEachQEMU(t, restorePointMatchesSnapshotTime)
+}
 
-func pointHasItsMoment(t *testing.T, restricted bool) {
+func restorePointMatchesSnapshotTime(t *testing.T, restricted bool) {
 	l := newLab(t, t.TempDir(), vm.Hardware{Firmware: vm.UEFI})
 	l.restricted = restricted
 	l.addDisk("scsi.qcow2", "qcow2", vm.SCSI, 40<<30)
