@@ -194,7 +194,7 @@ func deletedDirectory(v smallVolume) {
 	v.ctl("vm start m")
 	v.sh("rm -r m")
 	v.awaitOutput("events --level error", "m runs with files that were deleted")
-	v.awaitOutput("status", "Do not stop it")
+	v.awaitOutput("status", "Do not stop the VM")
 	v.sh(fmt.Sprintf(`mkdir m; fd=$(ls -l /proc/%[1]s/fd | awk '/m\/disk0.raw/ { print $9; exit }')
 cp --sparse=always /proc/%[1]s/fd/$fd m/disk0.raw
 sed -n '/^settings:/,/^[a-z]/s/^    //p' /run/quorate/machines/m/machine.yaml > m/m.yaml`, v.pid("m")))
