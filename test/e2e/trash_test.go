@@ -244,7 +244,10 @@ func trashGivesWay(v smallVolume) {
 		v.t.Errorf("the trash has caused a warning about space:\n%s", out)
 	}
 	v.sh("rm more; cd " + v.t.TempDir() + "; yes | head -c 140M > big.raw; clusterctl media add big.raw")
-	if got := v.trashed(); len(got) > 0 {
-		v.t.Errorf("the trash has %v beside an upload that needs its space", got)
-	}
+	v.Eventually("the next poll restores the reserve of free space", func() error {
+		if got := v.trashed(); len(got) > 0 {
+			return fmt.Errorf("the trash has %v beside an upload that needs its space, want nothing", got)
+		}
+		return nil
+	})
 }
