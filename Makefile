@@ -63,11 +63,11 @@ demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM
 	@$(BIN)/demo
 
 .PHONY: quick
-quick: deps ## the tests that need neither root nor QEMU: 2 minutes
+quick: deps ## the tests that need neither root nor QEMU
 	$(GO) run ./test/runner -- -short -vet=off -p=4 $$($(GO) list ./... | grep -Ev '$(NOT_QUICK)')
 
 .PHONY: test
-test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios: 20 minutes
+test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	@.ci/packages --tests
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=4 -parallel=4 -timeout=60m $(LONGEST) ./...

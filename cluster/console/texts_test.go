@@ -25,6 +25,7 @@ func TestEveryTextIsTranslated(t *testing.T) {
 			if strings.HasSuffix(path, "_test.go") {
 				continue
 			}
+			text = regexp.MustCompile(`" ?\+\n\s*"`).ReplaceAll(text, nil) // joins a literal that continues on the next line
 			for _, m := range regexp.MustCompile(
 				`(?:\.T[ (]|\b(?:say|fault)\(|[^.]\b(?:Label|Hint|title|intro):\s+|translated\([^"()]+, )"([^"]+)"`).
 				FindAllStringSubmatch(string(text), -1) {

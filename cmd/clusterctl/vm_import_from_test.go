@@ -31,6 +31,10 @@ func TestDirectoryIsMountedOverSSH(t *testing.T) {
 	if err != nil {
 		t.Skip("sshd is not here; install Debian's openssh-server")
 	}
+	// Debian's sshd needs this directory for privilege separation, and only its service creates it.
+	if err := os.MkdirAll("/run/sshd", 0o755); err != nil {
+		t.Skipf("needs root: %v", err)
+	}
 	dir, folder := t.TempDir(), t.TempDir()
 	at := func(name string) string { return filepath.Join(dir, name) }
 	for _, key := range []string{"host", "user"} {

@@ -18,7 +18,7 @@ import (
 // TestHardwareOfAMachine checks that the guest finds the devices in the settings, and that the TPM's contents
 // survive a save and restore, and a power failure.
 func TestHardwareOfAMachine(t *testing.T) {
-	skip.IfShort(t)
+	skip.Slow(t)
 	k, _ := minivm.ForTest(t.Context(), t)
 	initrd := filepath.Join(t.TempDir(), "initrd")
 	if err := k.Write(initrd, minivm.Initrd{
@@ -90,7 +90,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 // TestWindowsHardware checks that a guest with only the drivers of the Windows installer (AHCI, e1000e, TPM)
 // starts under Secure Boot, and finds its disk, NIC and TPM.
 func TestWindowsHardware(t *testing.T) {
-	skip.IfShort(t)
+	skip.Slow(t)
 	_, cache := minivm.ForTest(t.Context(), t)
 	k, err := minivm.FetchUsual(t.Context(), cache)
 	if err != nil {

@@ -5659,7 +5659,7 @@ type DrainItem struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"` // machine, group, volume, address
-	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`   // live, anew, off, start, hands, waits, cannot, stays
+	How           string                 `protobuf:"bytes,3,opt,name=how,proto3" json:"how,omitempty"`   // live, "anew", off, start, hands, waits, cannot, stays
 	To            string                 `protobuf:"bytes,4,opt,name=to,proto3" json:"to,omitempty"`     // node, or empty
 	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`   // why the item waits, cannot leave or stays
 	unknownFields protoimpl.UnknownFields
