@@ -548,6 +548,7 @@ var russian = map[string]string{
 		"выводится по-английски.",
 	"What was found": "Что найдено",
 	"when your certificate expires or is revoked": "когда истечёт или будет отозван ваш сертификат",
+
 	"Where it can run": "Где она может работать",
 	"where it is":      "там, где она есть",
 	"Which":            "Какие",
