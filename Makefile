@@ -70,7 +70,7 @@ quick: deps ## the tests that need neither root nor QEMU
 test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	@.ci/packages --tests
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
-	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=4 -parallel=4 -timeout=60m $(LONGEST) ./...
+	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
 
 .PHONY: test-all
 test-all: ## every suite, also the slow tests and those on emulated servers: 4 hours
