@@ -42,7 +42,13 @@ func TestWithRealAgent(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = agent.Process.Kill(); _ = agent.Wait(); _ = os.RemoveAll(dir) })
-	wait.For(t, "qemu-ga listens", func() bool { _, err := os.Stat(path); return err == nil })
+	wait.For(t, "qemu-ga listens", func() bool { // the socket exists before it accepts connections
+		conn, err := net.Dial("unix", path)
+		if err == nil {
+			conn.Close()
+		}
+		return err == nil
+	})
 	c := dial(t, path)
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatal(err)
