@@ -73,7 +73,7 @@ test: build ## the tests of all packages, the simulator, the end-to-end tests an
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
 
 .PHONY: test-all
-test-all: ## every suite, also the slow tests and those on emulated servers: 4 hours
+test-all: ## every suite, also the slow tests and those on emulated servers: several hours
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
 	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-nvme test-lio test-package test-servers
 
