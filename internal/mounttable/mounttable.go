@@ -1,11 +1,14 @@
-// Package mounttable reads the kernel's mount table (proc_pid_mountinfo(5)). prometheus/procfs parses it; this
-// package adds what that library leaves to the caller: unescaped paths, and the search for the mount of a path.
+// Package mounttable reads the kernel's mount table (proc_pid_mountinfo(5)).
+//
+// It does not use prometheus/procfs, which fails the whole table if the options of one file system contain a space.
+// Some drivers print a path there unescaped, and one such mount must not hide the volumes.
 package mounttable
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
-
-	"github.com/prometheus/procfs"
 )
 
 // Mount is one entry of the mount table. Its paths and its source are unescaped.
@@ -27,32 +30,38 @@ func (m Mount) Has(option string) bool {
 }
 
 // Read returns the mounts of this process, in the order in which they were mounted.
-func Read() ([]Mount, error) { return convert(procfs.GetMounts()) }
+func Read() ([]Mount, error) { return ReadAt("/proc") }
 
 // ReadProcess returns the mounts of another process, which may be in another mount namespace.
-func ReadProcess(pid int) ([]Mount, error) { return convert(procfs.GetProcMounts(pid)) }
+func ReadProcess(pid int) ([]Mount, error) { return read(fmt.Sprintf("/proc/%d/mountinfo", pid)) }
 
 // ReadAt is like Read, for a proc file system at another path.
-func ReadAt(proc string) ([]Mount, error) {
-	fs, err := procfs.NewFS(proc)
-	if err != nil {
-		return nil, err
-	}
-	return convert(fs.GetMounts())
+func ReadAt(proc string) ([]Mount, error) { return read(filepath.Join(proc, "self", "mountinfo")) }
+
+func read(path string) ([]Mount, error) {
+	table, err := os.ReadFile(path)
+	return parse(string(table)), err
 }
 
-func convert(entries []*procfs.MountInfo, err error) ([]Mount, error) {
-	mounts := make([]Mount, len(entries))
-	for i, e := range entries {
-		for name, value := range e.SuperOptions {
-			e.Options[name] = value
+// parse skips a line that is no entry, such as the rest of an option with a line break.
+func parse(table string) (mounts []Mount) {
+	for line := range strings.SplitSeq(table, "\n") {
+		before, after, _ := strings.Cut(line, " - ")
+		// mount: ID, parent ID, device, root, mount point, options, optional fields. fs: type, source, options.
+		mount, fs := strings.Split(before, " "), strings.SplitN(after, " ", 3)
+		if len(mount) < 6 || len(fs) < 3 {
+			continue
 		}
-		mounts[i] = Mount{
-			Point: Unescape(e.MountPoint), Root: Unescape(e.Root), Type: e.FSType, Source: Unescape(e.Source),
-			Device: e.MajorMinorVer, Options: e.Options,
+		options := map[string]string{}
+		for option := range strings.SplitSeq(mount[5]+","+fs[2], ",") {
+			name, value, _ := strings.Cut(option, "=")
+			options[name] = value
 		}
+		mounts = append(mounts, Mount{
+			Point: Unescape(mount[4]), Root: Unescape(mount[3]), Type: fs[0], Source: Unescape(fs[1]), Device: mount[2], Options: options,
+		})
 	}
-	return mounts, err
+	return mounts
 }
 
 // Containing returns the mount that contains a clean, absolute path without symbolic links. The path need not exist.

@@ -71,6 +71,24 @@ func TestEveryEntryIsReadAndUnescaped(t *testing.T) {
 	}
 }
 
+func TestOddEntryHidesNoOther(t *testing.T) {
+	mounts := parse("20 1 0:1 / /host rw - 9p C: rw,path=C:\\Program Files\nand more\n21 1 0:2 / /nameless rw - tmpfs  rw\n" +
+		"22 1 8:1 / /srv rw - xfs /dev/sda rw\n")
+	if len(mounts) != 3 || mounts[0].Options["path"] != `C:\Program Files` || mounts[1].Source != "" || mounts[2].Point != "/srv" {
+		t.Errorf("parse = %+v, want /host with a space in its path option, /nameless without a source, and /srv", mounts)
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add("23 20 0:3 / /srv rw,nosuid shared:7 - tmpfs d rw,size=1k")
+	f.Fuzz(func(t *testing.T, other string) {
+		mounts := parse(other + "\n22 1 8:1 / /srv rw - xfs /dev/sda rw\n")
+		if len(mounts) == 0 || mounts[len(mounts)-1].Source != "/dev/sda" {
+			t.Errorf("parse after the line %q = %+v, want the mount of /dev/sda last", other, mounts)
+		}
+	})
+}
+
 func TestReadFindsProc(t *testing.T) {
 	mounts, err := Read()
 	if m, _ := Containing(mounts, "/proc/self"); err != nil || m.Type != "proc" {
