@@ -8,22 +8,13 @@ import (
 	"sync"
 	"testing"
 
+	"quorate/internal/testkit/port"
 	"quorate/internal/testkit/wait"
 )
 
-func port(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 func start(t *testing.T, name string, key byte) (*Gossip, string) {
 	t.Helper()
-	p := port(t)
+	p := port.Reserve(t)
 	g, err := Start(Options{
 		Name: name, Advertise: "127.0.0.1", Port: p, Key: bytes.Repeat([]byte{key}, 32), Addresses: func(string) []string { return nil },
 	})
@@ -43,7 +34,7 @@ func TestPing(t *testing.T) {
 		t.Error(err)
 	}
 	if err := a.Ping(t.Context(), foreign); err == nil || !strings.Contains(err.Error(), foreign) {
-		t.Errorf("a stranger answers: %v", err)
+		t.Errorf("Ping of a node with another key = %v, want an error with its address", err)
 	}
 }
 
@@ -55,7 +46,7 @@ func TestOnlyHoldersOfTheKeyAreHeard(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := stranger.Join(map[string]string{"s1": addr}); err == nil {
-		t.Fatal("a stranger was let in")
+		t.Fatal("Join with another key succeeded, want an error")
 	}
 	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] == Alive }) {
 		t.Fatalf("s1 sees %v", a.States())
@@ -89,7 +80,7 @@ func TestGossipSpansNetworks(t *testing.T) {
 	}
 	var all []*Gossip
 	for _, name := range []string{"s1", "s2"} {
-		p := port(t)
+		p := port.Reserve(t)
 		mu.Lock()
 		where[name] = fmt.Sprintf("127.0.0.1:%d", p)
 		mu.Unlock()
@@ -140,7 +131,7 @@ func TestKeyChangesUnderway(t *testing.T) {
 }
 
 func TestNonMemberIsIgnored(t *testing.T) {
-	p := port(t)
+	p := port.Reserve(t)
 	a, err := Start(Options{
 		Name: "s1", Advertise: "127.0.0.1", Port: p, Key: bytes.Repeat([]byte{1}, 32), Addresses: func(string) []string { return nil },
 		Admit: func(name string) error {

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/options"
+	"quorate/internal/testkit/port"
 	"quorate/internal/testkit/wait"
 	"quorate/resources/vm"
 )
@@ -21,17 +21,10 @@ import (
 // startUnjoinedNode starts a clusterd without a noded, with its own directories and ports. The functions change its options.
 func startUnjoinedNode(t *testing.T, dir string, changes ...func(*options.Node)) *Node {
 	t.Helper()
-	port := func() int {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		return l.Addr().(*net.TCPAddr).Port
-	}
 	opt := options.Node{
 		Name: "s1", StateDir: filepath.Join(dir, "state"), RunDir: filepath.Join(dir, "run"), EtcDir: dir, StorageDir: dir,
-		Listen: fmt.Sprintf("127.0.0.1:%d", port()), KeeperPort: port(), GossipPort: port(), Profile: "fast",
+		Listen: fmt.Sprintf("127.0.0.1:%d", port.Reserve(t)), KeeperPort: port.Reserve(t), GossipPort: port.Reserve(t),
+		Profile:    "fast",
 		Accel:      vm.AccelTCG, // the probe takes seconds if /dev/kvm cannot run guests
 		ShareGuard: func(string) error { return nil },
 	}

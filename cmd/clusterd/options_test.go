@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 	"quorate/cluster/client"
 	"quorate/cluster/node"
 	"quorate/cluster/trust"
+	testport "quorate/internal/testkit/port"
 	"quorate/internal/testkit/wait"
 )
 
@@ -34,16 +34,6 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-func freePort(t *testing.T) int {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // TestEveryKeyHasItsEffect starts a clusterd with every key set in its configuration file and noded.yaml, and
 // checks the effect of each key.
 func TestEveryKeyHasItsEffect(t *testing.T) {
@@ -52,7 +42,7 @@ func TestEveryKeyHasItsEffect(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.RemoveAll(dir)
-	port, measured := freePort(t), freePort(t)
+	port, measured := testport.Reserve(t), testport.Reserve(t)
 	name := filepath.Join(dir, "clusterd.yaml")
 	write(t, name, fmt.Sprintf(`name: srv7
 state: %[1]s/state
@@ -156,7 +146,7 @@ func TestMemberStartsWithInvalidEnrolmentKey(t *testing.T) {
 	defer os.RemoveAll(dir)
 	opt := node.Options{
 		Name: "srv7", StateDir: dir + "/state", RunDir: dir + "/run", EtcDir: dir + "/etc", StorageDir: dir + "/storage",
-		Listen: fmt.Sprintf("127.0.0.1:%d", freePort(t)), Accel: "tcg",
+		Listen: fmt.Sprintf("127.0.0.1:%d", testport.Reserve(t)), Accel: "tcg",
 	}
 	n := started(t, opt)
 	c := client.Local(dir + "/run/clusterd.sock")

@@ -1,10 +1,11 @@
 package share_test
 
 import (
-	"net"
+	"fmt"
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/port"
 	"quorate/protection/share"
 )
 
@@ -31,12 +32,7 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 
 // TestServerThatIsAway checks an unreachable server. test/nfs has the cases with a real server.
 func TestServerThatIsAway(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s, _ := share.Parse("nfs://" + l.Addr().String() + "/backups")
-	l.Close()
+	s, _ := share.Parse(fmt.Sprintf("nfs://127.0.0.1:%d/backups", port.Reserve(t)))
 	if err := s.Mount(t.Context(), t.TempDir()); err == nil || !strings.Contains(err.Error(), "cannot reach the server of "+s.String()) {
 		t.Errorf("Mount from a closed port = %v, want an error that the server is unreachable", err)
 	}

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -17,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/port"
 	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
@@ -158,15 +158,13 @@ func startPrometheus(t *testing.T, s *stage.Stage, program string) string {
 	}
 	dir := t.TempDir()
 	s.Check(os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	s.Check(err)
-	free.Close()
+	address := fmt.Sprint("127.0.0.1:", port.Reserve(t))
 	cmd := osexec.CommandContext(t.Context(), program, "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", dir,
-		"--web.listen-address", free.Addr().String(), "--log.level", "warn")
+		"--web.listen-address", address, "--log.level", "warn")
 	cmd.Stderr = os.Stderr
 	s.Check(cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
-	server := "http://" + free.Addr().String()
+	server := "http://" + address
 	s.Eventually("Prometheus reaches the nodes", func() error {
 		_, err := ask(server, "sum(up) == 2", time.Now())
 		return err

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"testing"
 
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
@@ -27,6 +26,7 @@ import (
 	"quorate/cluster/node"
 	"quorate/cluster/options"
 	"quorate/cluster/trust"
+	"quorate/internal/testkit/port"
 )
 
 // Node is one server, with its clusterd and its noded.
@@ -58,11 +58,11 @@ func (c *Cluster) server(i int, dir string) *Node {
 	}
 	n.opt = node.Options{
 		Name: n.Name, StateDir: filepath.Join(dir, "state"), RunDir: run, EtcDir: filepath.Join(dir, "etc"), StorageDir: c.dir,
-		Listen: fmt.Sprintf("%s:%d", host, freePort(c.t, host)), KeeperPort: freePort(c.t, host), GossipPort: freePort(c.t, ""),
+		Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t)), KeeperPort: port.Reserve(c.t), GossipPort: port.Reserve(c.t),
 		Addresses: []*pb.NodeAddress{{Network: "127.0.0.0/8", Host: host}}, MachineID: filepath.Join(dir, "machine-id"),
 		QEMU:           c.qemu,
-		Metrics:        options.Metrics{Listen: fmt.Sprintf("%s:%d", host, freePort(c.t, host))},
-		Console:        options.Console{Listen: fmt.Sprintf("%s:%d", host, freePort(c.t, host))},
+		Metrics:        options.Metrics{Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t))},
+		Console:        options.Console{Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t))},
 		DirectoryGuard: func(string) (string, error) { return "nfs4", nil }, Log: c.log(n.Name),
 	}
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(n.opt.MachineID, []byte(n.Name+"\n"), 0o600)); err != nil {
@@ -74,17 +74,6 @@ func (c *Cluster) server(i int, dir string) *Node {
 		_ = os.RemoveAll(run)
 	})
 	return n
-}
-
-// freePort returns an unused port at an address.
-func freePort(t testing.TB, host string) int {
-	t.Helper()
-	l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // Start starts clusterd on a server that is switched on and connected for that.
