@@ -63,9 +63,14 @@ func (o Options) Validate() error {
 	return errors.Join(faults...)
 }
 
+// quickBoot leaves out what the guest never uses and emulation makes slow, a quarter of a boot's CPU time: self-tests,
+// patching for one CPU, certificates for modules, and tracing (Linux, Documentation/admin-guide/kernel-parameters.txt).
+const quickBoot = " cryptomgr.notests noreplace-smp nokaslr edd=off" +
+	" initcall_blacklist=crypto_kdf108_init,load_system_certificate_list,slab_sysfs_init,init_kprobe_trace,trace_eval_init"
+
 // cmdline is the kernel's command line.
 func (o Options) cmdline() string {
-	line := "console=ttyS0 quiet loglevel=3 panic=5 mitigations=off random.trust_cpu=on tsc=unstable init_on_free=1"
+	line := "console=ttyS0 quiet loglevel=3 panic=5 mitigations=off random.trust_cpu=on tsc=unstable init_on_free=1" + quickBoot
 	if o.HotMiB > 0 {
 		line += fmt.Sprintf(" quorate.dirty=%d quorate.hot=%d", o.DirtyMiB, o.HotMiB)
 	}
