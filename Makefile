@@ -12,8 +12,10 @@ LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
 # Only their tests are retried.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
+# Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
+COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
 # The other packages that take longest. They start first, so that the short ones fill the gaps.
-LONGEST := ./test/sim ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./cluster/node ./disk/iscsi
+LONGEST := ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./cluster/node ./disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
@@ -22,7 +24,7 @@ SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
 # The linter is pinned here and not by a tool line in go.mod, where its modules would choose versions for the product's own.
 LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
 # If CI is set, a test that is skipped for a missing program or privilege fails the run.
-RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST))
+RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest $(SLOWEST)) $(if $(EVENTS),-log $(EVENTS))
 
 # The product's packages that start goroutines or use locks, in their code or in their tests.
 CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\b|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
@@ -70,6 +72,7 @@ quick: deps ## the tests that need neither root nor QEMU
 test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	@.ci/packages --tests
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
+	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
 
 .PHONY: test-all

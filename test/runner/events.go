@@ -47,7 +47,7 @@ func (rs results) sortedIDs() []testID {
 }
 
 // goTest runs `go test`, prints one line for each package and the output of each failure, and returns the results.
-func (r *runner) goTest(ctx context.Context, args []string) (results, error) {
+func (r *runner) goTest(ctx context.Context, args []string, start func(*exec.Cmd) error) (results, error) {
 	cmd := exec.CommandContext(ctx, "go", append([]string{"test", "-json"}, args...)...)
 	cmd.Dir, cmd.Stderr = r.dir, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGINT) }
@@ -55,13 +55,14 @@ func (r *runner) goTest(ctx context.Context, args []string) (results, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := start(cmd); err != nil {
 		return nil, err
 	}
 	rs := results{}
-	lines := bufio.NewScanner(io.TeeReader(stdout, r.log))
+	lines := bufio.NewScanner(stdout)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
+		fmt.Fprintf(r.log, "%s\n", lines.Bytes())
 		r.record(rs, lines.Bytes())
 	}
 	_, _ = io.Copy(io.Discard, stdout) // after an error of the scanner, go test must not block on its output

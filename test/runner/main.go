@@ -5,7 +5,8 @@
 //	runner [-strict] [-retry PATTERN] [-slowest N] [-log FILE] -- GROUP [+ GROUP]...
 //
 // A GROUP is the flags of `go test`, each written as one word (-p=1), and its packages. Groups run one after another.
-// A package that matches an earlier group is left out of later ones.
+// A package that matches an earlier group is left out of later ones. A group with the flag -background runs beside the
+// groups after it, on the CPU time that they leave idle. Its tests must not depend on time, and are never retried.
 //
 // The run fails if a test fails, does not finish or never starts. With -strict it also fails if a test is skipped for
 // a reason that package skip has not marked. A failed test is retried once, as a whole, if its package matches -retry:
@@ -47,7 +48,10 @@ func main() {
 }
 
 // group is one call of `go test`.
-type group struct{ flags, patterns []string }
+type group struct {
+	flags, patterns []string
+	background      bool
+}
 
 func parseGroups(args []string) []group {
 	groups := make([]group, 1)
@@ -55,6 +59,8 @@ func parseGroups(args []string) []group {
 		switch last := &groups[len(groups)-1]; {
 		case arg == "+":
 			groups = append(groups, group{})
+		case arg == "-background":
+			last.background = true
 		case strings.HasPrefix(arg, "-"):
 			last.flags = append(last.flags, arg)
 		default:

@@ -3,12 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"quorate/internal/testkit/skip"
@@ -30,30 +33,25 @@ type runner struct {
 
 func (r *runner) run(ctx context.Context, groups []group) error {
 	began := time.Now()
-	r.results = results{}
+	r.out, r.log = &lockedWriter{w: r.out}, &lockedWriter{w: r.log}
 	declared := map[string][]string{}
-	for _, g := range groups {
-		packages, err := declaredTests(ctx, r.dir, g.patterns)
+	packages := make([][]string, len(groups))
+	for i, g := range groups {
+		matching, err := declaredTests(ctx, r.dir, g.patterns)
 		if err != nil {
 			return err
 		}
-		args := slices.Clone(g.flags)
-		for _, p := range packages {
-			if _, done := declared[p.path]; !done {
-				declared[p.path], args = p.tests, append(args, p.path)
+		for _, p := range matching {
+			if _, taken := declared[p.path]; !taken {
+				declared[p.path], packages[i] = p.tests, append(packages[i], p.path)
 			}
 		}
-		if len(args) == len(g.flags) {
+		if len(packages[i]) == 0 {
 			return fmt.Errorf("%s matches no further package with tests", strings.Join(g.patterns, " "))
 		}
-		rs, err := r.goTest(ctx, args)
-		if err != nil {
-			return err
-		}
-		maps.Copy(r.results, rs)
-		if err := r.retryFailures(ctx, g, rs); err != nil {
-			return err
-		}
+	}
+	if err := r.runGroups(ctx, groups, packages); err != nil {
+		return err
 	}
 	problems := r.problems(declared)
 	r.summarize(time.Since(began), problems)
@@ -61,6 +59,30 @@ func (r *runner) run(ctx context.Context, groups []group) error {
 		return fmt.Errorf("%d tests or packages did not pass", len(problems))
 	}
 	return nil
+}
+
+// runGroups runs each group on its packages, and collects the results.
+func (r *runner) runGroups(ctx context.Context, groups []group, packages [][]string) error {
+	r.results = results{}
+	inBackground, errs := make([]results, len(groups)), make([]error, len(groups))
+	var background sync.WaitGroup
+	for i, g := range groups {
+		args := slices.Concat(g.flags, packages[i])
+		if g.background {
+			background.Go(func() { inBackground[i], errs[i] = r.goTest(ctx, args, startInBackground) })
+			continue
+		}
+		rs, err := r.goTest(ctx, args, (*exec.Cmd).Start)
+		maps.Copy(r.results, rs)
+		if errs[i] = err; err == nil {
+			errs[i] = r.retryFailures(ctx, g, rs)
+		}
+	}
+	background.Wait()
+	for _, rs := range inBackground {
+		maps.Copy(r.results, rs)
+	}
+	return errors.Join(errs...)
 }
 
 // retryFailures runs each failed top-level test again with all of its subtests. To repeat only the failed subtest
@@ -77,7 +99,7 @@ func (r *runner) retryFailures(ctx context.Context, g group, first results) erro
 	}
 	for _, id := range failures {
 		fmt.Fprintln(r.out, "retrying", id)
-		second, err := r.goTest(ctx, slices.Concat(g.flags, []string{"-count=1", "-run=^" + id.test + "$", id.pkg}))
+		second, err := r.goTest(ctx, slices.Concat(g.flags, []string{"-count=1", "-run=^" + id.test + "$", id.pkg}), (*exec.Cmd).Start)
 		if err != nil {
 			return err
 		}

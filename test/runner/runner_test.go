@@ -22,9 +22,9 @@ func flake(t *testing.T) {
 
 func TestVerdicts(t *testing.T) {
 	for _, c := range []struct {
-		name, source, retry string
-		strict, green       bool
-		line                string
+		name, source, retry       string
+		strict, green, background bool
+		line                      string
 	}{
 		{name: "flaky lab test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "lab", green: true, line: "NEEDED A RETRY lab TestA"},
 		{name: "flaky unit test", source: `func TestA(t *testing.T) { flake(t) }`, retry: "other", line: "FAILED lab TestA"},
@@ -38,6 +38,8 @@ func TestVerdicts(t *testing.T) {
 			source: `func TestA(t *testing.T) { defer func() { if t.Failed() { panic("first run") } }(); flake(t) }; func TestB(t *testing.T) {}`,
 			retry:  "lab", line: "DID NOT RUN lab TestB",
 		},
+		{name: "background", source: `func TestA(t *testing.T) {}`, background: true, green: true, line: "1 passed"},
+		{name: "flaky in the background", source: `func TestA(t *testing.T) { flake(t) }`, background: true, line: "FAILED lab TestA"},
 		{name: "TestMain runs nothing", source: `func TestMain(*testing.M) {}; func TestA(t *testing.T) {}`, line: "DID NOT RUN lab TestA"},
 		{name: "TestMain fails", source: `func TestMain(m *testing.M) { m.Run(); os.Exit(1) }; func TestA(t *testing.T) {}`, line: "FAILED lab"},
 		{name: "no compilation", source: `func TestA(t *testing.T) { undefined() }`, retry: "lab", line: "DID NOT RUN lab TestA"},
@@ -60,7 +62,11 @@ func TestVerdicts(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			err := r.run(t.Context(), parseGroups([]string{"-count=1", "-vet=off", "./..."}))
+			args := []string{"-count=1", "-vet=off", "./..."}
+			if c.background {
+				args = append(args, "-background")
+			}
+			err := r.run(t.Context(), parseGroups(args))
 			if (err == nil) != c.green || !strings.Contains(out.String(), c.line) {
 				t.Errorf("run = %v, want success %v and %q in the output:\n%s", err, c.green, c.line, &out)
 			}
