@@ -25,7 +25,7 @@ func proved(t *testing.T, m *Memory, p Proof) {
 	t.Helper()
 	r := m.table.read()
 	if p.Victim != 0xb || p.LUN != m.info.ID || r.Has(0xb) || !r.Has(0xa) || r.Type != 5 {
-		t.Fatalf("proof %+v, but the LUN holds %+v", p, r)
+		t.Fatalf("proof = %+v with reservations %+v, want victim 0xb on this LUN, and type 5 with key 0xa and not 0xb", p, r)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestFenceWaitsForLateWrites(t *testing.T) {
 		return nil
 	})
 	if _, err := Fence(short, f, abFence); !errors.Is(err, ErrNotFenced) || !errors.Is(err, context.Canceled) {
-		t.Fatalf("fence with a write in flight: %v", err)
+		t.Fatalf("cancelled Fence with a write in flight = %v, want ErrNotFenced and context.Canceled", err)
 	}
 	done := make(chan error, 1)
 	var p Proof
@@ -82,7 +82,7 @@ func TestFenceEndsSessions(t *testing.T) {
 	must(t, err)
 	proved(t, m, proof)
 	if len(e.asked) != 1 || e.asked[0] != 0xb {
-		t.Errorf("asked to end the sessions of %v", e.asked)
+		t.Errorf("Fence called EndSessions for keys %v, want only 0xb", e.asked)
 	}
 }
 
@@ -122,7 +122,7 @@ func TestFenceFailures(t *testing.T) {
 							return
 						}
 						if resetAt == 0 || readAt < resetAt {
-							t.Fatalf("a proof, but reset at %d and read at %d of %d", resetAt, readAt, n)
+							t.Fatalf("Fence returned a proof with the reset at command %d and the read at %d of %d, want a reset and then a read", resetAt, readAt, n)
 						}
 						proved(t, m, p)
 					})
@@ -150,11 +150,11 @@ func TestFenceRestart(t *testing.T) {
 			p, err := Fence(ctx, f, abFence)
 			switch {
 			case err == nil && forget:
-				t.Errorf("step %d: a proof on a target that has forgotten the keys", step)
+				t.Errorf("restart at step %d: Fence returned a proof although the target lost its keys", step)
 			case err == nil:
 				proved(t, m, p)
 			case !forget:
-				t.Errorf("step %d: %v", step, err)
+				t.Errorf("restart at step %d: Fence on a target that keeps its keys = %v, want nil", step, err)
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func TestFenceRefuses(t *testing.T) {
 		}
 	}
 	if r := m.table.read(); !r.Has(0xa) || !r.Has(0xb) {
-		t.Errorf("a refused fence removed a key: %+v", r)
+		t.Errorf("reservations after the refused fences = %+v, want keys 0xa and 0xb", r)
 	}
 	// Fence is idempotent: the second call returns a proof too.
 	for range 2 {

@@ -41,7 +41,7 @@ func TestAdmitAloneWaitsForLateWrites(t *testing.T) {
 		must(t, <-admitted)
 		must(t, next.WriteAt(ctx, block('n'), 0))
 		if r := m.table.read(); !slices.Equal(r.Keys, []Key{0xa}) || r.Type != WriteExclusiveRegistrantsOnly {
-			t.Errorf("after %s: %+v", before, r)
+			t.Errorf("reservations after AdmitAlone took over from %s = %+v, want type 5 with only key 0xa", before, r)
 		}
 		if before == "b" {
 			wantFenced(t, old.WriteAt(ctx, block('x'), 0))

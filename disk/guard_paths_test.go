@@ -70,7 +70,7 @@ func refuses(t *testing.T, m *Memory, nexus string) {
 		err = m.Nexus(nexus).WriteAt(context.Background(), block('x'), 0)
 	}
 	if !errors.Is(err, ErrConflict) {
-		t.Fatalf("a write on %s: %v", nexus, err)
+		t.Fatalf("WriteAt on nexus %s = %v, want ErrConflict", nexus, err)
 	}
 }
 
@@ -88,7 +88,7 @@ func TestOldPathCannotWriteWhenTheUnitIsReset(t *testing.T) {
 				return p.ResetUnit(ctx)
 			}))
 			if p.m.Resets() != resets+1 {
-				t.Fatalf("%d resets", p.m.Resets()-resets)
+				t.Fatalf("Settle caused %d resets, want 1", p.m.Resets()-resets)
 			}
 			must(t, g.WriteAt(ctx, block('b'), 0))
 		}
@@ -137,7 +137,7 @@ func TestFenceWhileThePathChanges(t *testing.T) {
 			p.after = p.before
 			p.use("second")
 			if err := g.WriteAt(ctx, block('b'), 0); fenced != errors.Is(err, ErrFenced) || !fenced && (err != nil || point < 6) {
-				t.Fatalf("strict %v, fenced at step %d (%v): %v", strict, point, fenced, err)
+				t.Fatalf("strict %v, step %d, fenced %v: WriteAt = %v, want ErrFenced if fenced, else nil after at least 6 steps", strict, point, fenced, err)
 			}
 			refuses(t, p.m, "first")
 		}

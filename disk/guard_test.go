@@ -13,7 +13,7 @@ func gate(t *testing.T, m *Memory, name string, key Key, kind Type) (*Guard, *er
 	g, err := NewGuard(m.Nexus(name), GuardOptions{Type: kind, Permit: func() error { return *denied }})
 	must(t, err)
 	if err := g.WriteAt(context.Background(), block('x'), 0); !errors.Is(err, ErrFenced) {
-		t.Fatalf("write before the first Admit: %v", err)
+		t.Fatalf("WriteAt before the first Admit = %v, want ErrFenced", err)
 	}
 	must(t, g.Admit(context.Background(), key))
 	return g, denied
@@ -47,7 +47,7 @@ func TestGuardIsFenced(t *testing.T) {
 	must(t, b.WriteAt(ctx, block('b'), 0))
 	must(t, b.Close())
 	if err := b.ReadAt(ctx, block(0), 0); !errors.Is(err, ErrClosed) {
-		t.Fatalf("read after close: %v", err)
+		t.Fatalf("ReadAt after Close = %v, want ErrClosed", err)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestGuardAfterSessionLoss(t *testing.T) {
 			r, err := a.LUN().Reservations(ctx)
 			must(t, err)
 			if len(r.Keys) != 1 || r.Type != kind {
-				t.Errorf("keep %v, type %d: %+v", keep, kind, r)
+				t.Errorf("keep %v, type %d: reservations after a new login = %+v, want that type with one key", keep, kind, r)
 			}
 		}
 	}
@@ -87,7 +87,7 @@ func TestGuardWithLeftoverKey(t *testing.T) {
 		r, err := a.LUN().Reservations(ctx)
 		must(t, err)
 		if len(r.Keys) != 2 || !r.Has(0xb) {
-			t.Errorf("strict %v: %+v", strict, r)
+			t.Errorf("strict %v: reservations = %+v, want two keys, including 0xb", strict, r)
 		}
 	}
 }
@@ -144,7 +144,7 @@ func TestGuardFencedBetween(t *testing.T) {
 			r, err := a.LUN().Reservations(ctx)
 			must(t, err)
 			if r.Has(0xb) != wrote || !r.Has(0xa) || r.Type != 5 {
-				t.Errorf("keep %v, step %d: %+v, wrote %v", keep, step, r, wrote)
+				t.Errorf("keep %v, step %d: reservations = %+v, wrote = %v; want type 5 with key 0xa, and key 0xb only if the node wrote", keep, step, r, wrote)
 			}
 		}
 	}
@@ -220,7 +220,7 @@ func TestGuardStrictFlush(t *testing.T) {
 	m.Relogin("a", true)
 	must(t, g.WriteAt(ctx, block('b'), testBlock))
 	if err := g.Flush(ctx); !errors.Is(err, ErrPathLost) {
-		t.Fatalf("flush after a lost session: %v", err)
+		t.Fatalf("Flush after a lost session = %v, want ErrPathLost", err)
 	}
 	must(t, g.WriteAt(ctx, block('a'), 0))
 	must(t, g.Flush(ctx))
@@ -244,7 +244,7 @@ func TestGuardWitness(t *testing.T) {
 
 func TestGuardOptions(t *testing.T) {
 	if _, err := NewGuard(NewMemory(testBlock, testBlock), GuardOptions{Type: 3}); err == nil {
-		t.Error("type 3 without a permit was taken")
+		t.Error("NewGuard with type 3 and no permit succeeded, want an error")
 	}
 }
 

@@ -43,7 +43,7 @@ func TestGuardWithdraws(t *testing.T) {
 		}
 		*denied = errors.New("lease is over")
 		if err := b.Return(ctx); !errors.Is(err, ErrFenced) || !b.Withdrawn() {
-			t.Fatalf("let back without a lease: %v", err)
+			t.Fatalf("Return without a lease = %v, want ErrFenced and the guard still withdrawn", err)
 		}
 		*denied = nil
 		must(t, b.Return(ctx))
@@ -100,13 +100,13 @@ func TestGuardWithdrawsAnywhere(t *testing.T) {
 				armed = false
 				if n >= step {
 					if err == nil {
-						t.Fatalf("back %v, keep %v, step %d: it went on", back, keep, step)
+						t.Fatalf("back %v, keep %v, step %d: WriteAt of the withdrawn node succeeded, want an error", back, keep, step)
 					}
 					wantWithdrawn(t, b, b.WriteAt(ctx, block('x'), 0))
 					got := block('?')
 					must(t, a.ReadAt(ctx, got, 0))
 					if got[0] != 0 {
-						t.Fatalf("back %v, keep %v, step %d: it wrote", back, keep, step)
+						t.Fatalf("back %v, keep %v, step %d: a write of the withdrawn node reached the LUN", back, keep, step)
 					}
 					must(t, b.Return(ctx))
 				} else {
@@ -114,7 +114,7 @@ func TestGuardWithdrawsAnywhere(t *testing.T) {
 				}
 				must(t, b.WriteAt(ctx, block('b'), 0))
 				if r := m.table.read(); count(r.Keys, 0xb) != 1 || !r.Has(0xa) || r.Type != 5 {
-					t.Errorf("back %v, keep %v, step %d: %+v", back, keep, step, r)
+					t.Errorf("back %v, keep %v, step %d: reservations = %+v, want type 5 with key 0xa and one key 0xb", back, keep, step, r)
 				}
 			}
 		}
@@ -136,7 +136,7 @@ func TestGuardOnSeveralPaths(t *testing.T) {
 		must(t, b.WriteAt(ctx, block('b'), 0))
 	}
 	if n := count(m.table.read().Keys, 0xb); n != 3 {
-		t.Fatalf("%d registrations", n)
+		t.Fatalf("key 0xb has %d registrations, want 3", n)
 	}
 	_, err = Fence(ctx, a.LUN(), abFence)
 	must(t, err)

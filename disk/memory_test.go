@@ -49,7 +49,7 @@ func TestMemoryAllRegistrants(t *testing.T) {
 	got := make([]byte, 2*testBlock)
 	must(t, c.ReadAt(ctx, got, 0))
 	if !bytes.Equal(got, append(block('a'), block('b')...)) {
-		t.Fatal("read back something else")
+		t.Fatal("ReadAt returned other data than the two registered nodes wrote")
 	}
 	before, err := a.Reservations(ctx)
 	must(t, err)
@@ -60,7 +60,7 @@ func TestMemoryAllRegistrants(t *testing.T) {
 	after, err := a.Reservations(ctx)
 	must(t, err)
 	if after.Has(0xb) || !after.Has(0xa) || after.Type != 7 || after.Holder != 0 || after.Generation <= before.Generation {
-		t.Fatalf("after the preempt: %+v, before %+v", after, before)
+		t.Fatalf("reservations after the preempt = %+v, want type 7, no holder, key 0xa and not 0xb, and a later generation than in %+v", after, before)
 	}
 	// The reservation survives while one registrant remains, and is released with the last.
 	must(t, b.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 0xb2}))
@@ -132,12 +132,12 @@ func TestMemoryLateWrite(t *testing.T) {
 	got := make([]byte, testBlock)
 	must(t, a.ReadAt(ctx, got, 0))
 	if !bytes.Equal(got, block(0)) {
-		t.Fatal("the held write is there already")
+		t.Fatal("the held write took effect before it was released")
 	}
 	short, cancel := context.WithCancel(ctx)
 	cancel()
 	if err := a.ResetUnit(short); !errors.Is(err, context.Canceled) {
-		t.Fatalf("reset with a write in flight: %v", err)
+		t.Fatalf("cancelled ResetUnit with a write in flight = %v, want context.Canceled", err)
 	}
 	reset := make(chan error, 1)
 	go func() { reset <- a.ResetUnit(ctx) }()
@@ -147,7 +147,7 @@ func TestMemoryLateWrite(t *testing.T) {
 	wantAttention(t, a.ReadAt(ctx, got, 0), 0x29, 0x03)
 	must(t, a.ReadAt(ctx, got, 0))
 	if !bytes.Equal(got, block('b')) {
-		t.Fatal("the reset was answered before the write landed")
+		t.Fatal("ResetUnit returned before the write in flight took effect")
 	}
 }
 
@@ -175,13 +175,13 @@ func TestMemoryDropsWrites(t *testing.T) {
 	err := <-dropped
 	wantAttention(t, err, 0x29, 0x03)
 	if Uncertain(err) {
-		t.Error("a write that a reset has ended is uncertain")
+		t.Error("Uncertain = true for a write that a reset aborted, want false")
 	}
 	wantAttention(t, a.ReadAt(ctx, block(0), 0), 0x29, 0x03)
 	got := block(1)
 	must(t, a.ReadAt(ctx, got, 0))
 	if !bytes.Equal(got, block(0)) {
-		t.Error("the write landed")
+		t.Error("a write that the reset dropped took effect")
 	}
 }
 
@@ -215,15 +215,15 @@ func TestMemoryUnsupported(t *testing.T) {
 	m := NewMemory(64*testBlock, testBlock)
 	m.SetCapabilities(func(c *Capabilities) { c.Persist, c.PreemptAbort = false, false })
 	if err := m.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 1, Persist: true}); !errors.Is(err, ErrUnsupported) {
-		t.Errorf("APTPL: %v", err)
+		t.Errorf("Register with APTPL = %v, want ErrUnsupported", err)
 	}
 	must(t, m.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 1}))
 	if err := m.Reserve(ctx, ReserveOut{Action: PreemptAbort, Key: 1, ServiceKey: 2, Type: 7}); !errors.Is(err, ErrUnsupported) {
-		t.Errorf("PREEMPT AND ABORT: %v", err)
+		t.Errorf("PREEMPT AND ABORT = %v, want ErrUnsupported", err)
 	}
 	must(t, m.Close())
 	if _, err := m.Reservations(ctx); !errors.Is(err, ErrClosed) {
-		t.Errorf("after close: %v", err)
+		t.Errorf("Reservations after Close = %v, want ErrClosed", err)
 	}
 	must(t, m.Nexus("memory").Flush(ctx))
 }

@@ -27,13 +27,13 @@ func TestFaultyLosesResponses(t *testing.T) {
 		}
 		must(t, f.ReadAt(ctx, got, 0))
 		if bytes.Equal(got, block('x')) != done {
-			t.Fatalf("failed with Done=%v: block holds %q", done, got[0])
+			t.Fatalf("error injected with Done=%v: block holds %q, want 'x' if and only if Done", done, got[0])
 		}
 	}
 	must(t, f.Flush(ctx))
 	must(t, f.ResetUnit(ctx))
 	if _, err := f.Reservations(ctx); err == nil {
-		t.Fatal("the unit attention was lost on its way")
+		t.Fatal("Reservations after a reset succeeded, want a unit attention")
 	}
 	_, err := f.Capabilities(ctx)
 	must(t, err)
@@ -51,19 +51,19 @@ func crashTrial(t *testing.T, seed uint64) []byte {
 	all := make([]byte, 16*testBlock)
 	must(t, c.ReadAt(ctx, all, 0))
 	if all[0] != '3' || all[5*testBlock] != '2' || all[9*testBlock] != '1' {
-		t.Fatal("unflushed writes do not read back")
+		t.Fatal("ReadAt did not return the unflushed writes")
 	}
 	after, err := c.Crash(ctx)
 	must(t, err)
 	if err := c.WriteAt(ctx, block('4'), 0); !errors.Is(err, ErrPathLost) {
-		t.Fatalf("write after the crash: %v", err)
+		t.Fatalf("WriteAt after the crash = %v, want ErrPathLost", err)
 	}
 	must(t, after.ReadAt(ctx, all, 0))
 	var seen []byte
 	for i := range 16 {
 		b := all[i*testBlock : (i+1)*testBlock]
 		if !bytes.Equal(b, block(b[0])) {
-			t.Fatalf("block %d is torn inside", i)
+			t.Fatalf("block %d mixes several writes after the crash, want whole blocks", i)
 		}
 		seen = append(seen, b[0])
 	}
@@ -77,10 +77,10 @@ func TestCrashingBySeed(t *testing.T) {
 	for seed := range uint64(200) {
 		seen := crashTrial(t, seed)
 		if again := crashTrial(t, seed); !bytes.Equal(seen, again) {
-			t.Fatalf("seed %d: %s, then %s", seed, seen, again)
+			t.Fatalf("seed %d: two crashes left %s and %s, want the same blocks", seed, seen, again)
 		}
 		if string(seen[8:]) != "11111111" {
-			t.Fatalf("seed %d: flushed blocks became %s", seed, seen)
+			t.Fatalf("seed %d: blocks after the crash = %s, want the last eight, which were flushed, to be 1", seed, seen)
 		}
 		outcomes[string(seen)] = true
 	}
@@ -90,6 +90,6 @@ func TestCrashingBySeed(t *testing.T) {
 		}
 	}
 	if len(outcomes) < 50 {
-		t.Errorf("only %d outcomes", len(outcomes))
+		t.Errorf("200 seeds gave %d distinct outcomes, want at least 50", len(outcomes))
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 func TestHeaderLayout(t *testing.T) {
 	if size := unsafe.Sizeof(sgHeader{}); size != 88 {
-		t.Fatalf("sg_io_hdr has %d bytes, 88 are due on 64 bits", size)
+		t.Fatalf("size of sg_io_hdr = %d bytes, want 88 on a 64-bit system", size)
 	}
 }
 
@@ -47,11 +47,11 @@ func TestNotADisk(t *testing.T) {
 	for _, path := range []string{"/dev/null", t.TempDir(), "/nonexistent"} {
 		if l, err := Open(ctx, path, Options{}); err == nil {
 			l.Close()
-			t.Errorf("%s was taken for a SCSI disk", path)
+			t.Errorf("Open(%s) succeeded, want an error because it is not a SCSI disk", path)
 		}
 	}
 	if _, err := Open(ctx, "/dev/null", Options{Timeout: 1}); err == nil {
-		t.Error("a timeout of 1 ns was taken")
+		t.Error("Open with a timeout of 1 ns succeeded, want an error")
 	}
 }
 

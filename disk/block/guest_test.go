@@ -81,18 +81,18 @@ func basics(t *testing.T, a, b disk.LUN, ga, gb *disk.Guard) {
 	got := make([]byte, len(want))
 	must(t, gb.ReadAt(ctx, got, 512))
 	if !bytes.Equal(got, want) {
-		t.Fatal("read back something else")
+		t.Fatal("ReadAt returned other data than the other node wrote")
 	}
 	must(t, gb.WriteAt(ctx, want[:4096], 4096))
 	fence(t, a)
 	if err := gb.WriteAt(ctx, want[:4096], 4096); !errors.Is(err, disk.ErrFenced) {
-		t.Errorf("write of the fenced: %v", err)
+		t.Errorf("WriteAt of the fenced node = %v, want ErrFenced", err)
 	}
 	for range 3 { // first the reset's unit attention, and then a permanent error
 		err = b.WriteAt(ctx, want[:512], 0)
 	}
 	if !errors.Is(err, disk.ErrConflict) {
-		t.Errorf("write past the gate: %v", err)
+		t.Errorf("WriteAt of the fenced node without its guard = %v, want ErrConflict", err)
 	}
 	must(t, ga.WriteAt(ctx, want[:4096], 0))
 	must(t, gb.Admit(ctx, 0xb))
@@ -160,7 +160,7 @@ func again(t *testing.T, g *disk.Guard) {
 func comesBack(t *testing.T, gb *disk.Guard) {
 	must(t, os.WriteFile("/sys/block/"+filepath.Base(scsivm.Path(t, pathB))+"/device/delete", []byte("1"), 0))
 	if err := gb.WriteAt(t.Context(), make([]byte, 512), 1<<20); !errors.Is(err, disk.ErrPathLost) {
-		t.Fatalf("write to a device that is gone: %v", err)
+		t.Fatalf("WriteAt to a deleted device = %v, want ErrPathLost", err)
 	}
 	hosts, err := filepath.Glob("/sys/class/scsi_host/host*/scan")
 	must(t, err)

@@ -71,7 +71,7 @@ func TestLongFlush(t *testing.T) {
 		close(free)
 		must(t, errors.Join(<-done, <-done))
 		if d.Session() != session {
-			t.Error("the path was abandoned")
+			t.Error("a responsive path was abandoned during a long flush")
 		}
 		free = make(chan struct{})
 		done = both()
@@ -119,7 +119,7 @@ func TestWriteThatAResetDropped(t *testing.T) {
 		}
 		must(t, d.run(opWrite, 0))
 		if d.Session() != session || d.Lingers() {
-			t.Error("the path was abandoned")
+			t.Error("the path was abandoned after a reset dropped a write, want the same session and no lingering command")
 		}
 	})
 }

@@ -124,7 +124,7 @@ func TestKeyWaitsForAbandonedWrites(t *testing.T) {
 			t.Fatalf("write on the cut path = %v, want ErrPathLost", err)
 		}
 		if !d.Lingers() {
-			t.Fatal("the kernel has nothing")
+			t.Fatal("Lingers() = false after a write on the cut path, want true")
 		}
 		for _, do := range []func() error{
 			func() error { return d.attempt(registration) },
@@ -135,7 +135,7 @@ func TestKeyWaitsForAbandonedWrites(t *testing.T) {
 			},
 		} {
 			if err := do(); err == nil {
-				t.Fatal("done while a write was held back")
+				t.Fatal("a command succeeded while the kernel held an abandoned write, want an error")
 			}
 		}
 		must(t, d.attempt(write)) // by the other path
@@ -145,7 +145,7 @@ func TestKeyWaitsForAbandonedWrites(t *testing.T) {
 		h.set("sda", false)
 		synctest.Wait()
 		if d.Lingers() {
-			t.Fatal("the kernel still has something")
+			t.Fatal("Lingers() = true after the path was restored, want false")
 		}
 		must(t, d.attempt(registration))
 		must(t, d.ResetUnit(context.Background()))
@@ -168,16 +168,16 @@ func TestNextPath(t *testing.T) {
 		}
 		must(t, d.attempt(write))
 		if d.Session() == old {
-			t.Fatal("the session is the same on another path")
+			t.Fatal("Session() is unchanged after the path changed, want a new session")
 		}
 		var ua *disk.AttentionError
 		if _, err := d.Do(disk.OnSession(context.Background(), old), scsi.Command{CDB: []byte{0x8a}}); !errors.As(err, &ua) {
-			t.Fatalf("a write of the last session: %v", err)
+			t.Fatalf("write bound to the previous session = %v, want an AttentionError", err)
 		}
 		h.set("sdb", true)
 		for range 5 {
 			if err := d.attempt(write); !errors.Is(err, disk.ErrPathLost) {
-				t.Fatalf("without a path: %v", err)
+				t.Fatalf("write with both paths cut = %v, want ErrPathLost", err)
 			}
 			time.Sleep(pathPause)
 		}
@@ -187,7 +187,7 @@ func TestNextPath(t *testing.T) {
 		must(t, d.attempt(write))
 		synctest.Wait()
 		if h.count != 1 {
-			t.Errorf("%d descriptors are open", h.count)
+			t.Errorf("%d descriptors are open, want 1", h.count)
 		}
 	})
 }
@@ -219,7 +219,7 @@ func TestUnitIsGone(t *testing.T) {
 		time.Sleep(pathPause)
 		for range 2 { // the second call is served from the cache
 			if err := command(); !errors.Is(err, disk.ErrNoUnit) || !errors.Is(err, disk.ErrPathLost) || disk.Uncertain(err) {
-				t.Fatalf("no path has the unit: %v", err)
+				t.Fatalf("command when no path has the unit = %v, want a certain ErrNoUnit and ErrPathLost", err)
 			}
 		}
 	})

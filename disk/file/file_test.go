@@ -36,14 +36,14 @@ func TestDeviceKeepsWrittenData(t *testing.T) {
 	}
 	defer d.Close()
 	if got := d.Info().Size; got != 16*BlockSize {
-		t.Fatalf("size %d after reopening", got)
+		t.Fatalf("size after reopening = %d, want %d", got, 16*BlockSize)
 	}
 	got := make([]byte, BlockSize)
 	if err := d.ReadAt(ctx, got, 3*BlockSize); err != nil {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Fatal("read back something else")
+		t.Fatal("ReadAt after reopening returned other data than was written")
 	}
 	if err := d.ReadAt(ctx, got, 15*BlockSize); err != nil {
 		t.Fatalf("last block: %v", err)
@@ -54,13 +54,13 @@ func TestDeviceRefuses(t *testing.T) {
 	ctx := context.Background()
 	dir := t.TempDir()
 	if _, err := Open(filepath.Join(dir, "odd"), 100); err == nil {
-		t.Error("an odd size was taken")
+		t.Error("Open with a size of 100 bytes succeeded, want an error")
 	}
 	if _, err := Open(filepath.Join(dir, "none"), 0); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("missing file without a size: %v", err)
+		t.Errorf("Open of a missing file without a size = %v, want ErrNotExist", err)
 	}
 	if _, err := Open(dir, 0); err == nil {
-		t.Error("a directory was taken for a disk")
+		t.Error("Open of a directory succeeded, want an error")
 	}
 	d, err := Open(filepath.Join(dir, "d"), 4*BlockSize)
 	if err != nil {
@@ -69,20 +69,20 @@ func TestDeviceRefuses(t *testing.T) {
 	b := make([]byte, BlockSize)
 	for _, off := range []int64{-BlockSize, 1, 4 * BlockSize, 1 << 62} {
 		if err := d.WriteAt(ctx, b, off); err == nil {
-			t.Errorf("write at %d was taken", off)
+			t.Errorf("WriteAt at offset %d succeeded, want an error", off)
 		}
 		if err := d.ReadAt(ctx, b, off); err == nil {
-			t.Errorf("read at %d was taken", off)
+			t.Errorf("ReadAt at offset %d succeeded, want an error", off)
 		}
 	}
 	if err := d.WriteAt(ctx, b[:100], 0); err == nil {
-		t.Error("part of a block was taken")
+		t.Error("WriteAt of a partial block succeeded, want an error")
 	}
 	if err := d.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.WriteAt(ctx, b, 0); !errors.Is(err, disk.ErrClosed) {
-		t.Errorf("write after close: %v", err)
+		t.Errorf("WriteAt after Close = %v, want ErrClosed", err)
 	}
 	if err := d.Close(); err != nil {
 		t.Errorf("second close: %v", err)
@@ -105,6 +105,6 @@ func TestFillTakesTheSpace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if st.Blocks*512 < d.Info().Size {
-		t.Errorf("%d of %d bytes are taken", st.Blocks*512, d.Info().Size)
+		t.Errorf("the filled file has %d bytes allocated, want at least %d", st.Blocks*512, d.Info().Size)
 	}
 }

@@ -17,7 +17,7 @@ func breakSession(t *testing.T, ctx context.Context, target tgttest.Target, l di
 	old := l.(disk.Sessioned).Session()
 	must(t, target.Pause())
 	if err := l.ReadAt(ctx, make([]byte, 512), 0); err == nil {
-		t.Fatal("a stopped target answered")
+		t.Fatal("ReadAt from a paused target succeeded, want an error")
 	}
 	must(t, target.Resume())
 	for l.(disk.Sessioned).Session() == old {

@@ -107,7 +107,7 @@ func TestAlternatives(t *testing.T) {
 		t.Errorf("Alternatives = %v, want %v", got, two)
 	}
 	if got := Alternatives("192.0.2.1:3260", []string{"10.0.0.1:3260", "[::]:3260"}); got != nil {
-		t.Errorf("one portal behind address translation: %v", got)
+		t.Errorf("Alternatives of one portal behind address translation = %v, want nil", got)
 	}
 }
 

@@ -62,7 +62,7 @@ func TestCommandsThatAResetDrops(t *testing.T) {
 			writes.Wait()
 			t.Logf("%d writes and 3 resets took %v", done.Load(), time.Since(begin))
 			if now := g.LUN().(disk.Sessioned).Session(); now != session {
-				t.Error("the session was abandoned")
+				t.Error("the session changed during another node's resets, want the same session")
 			}
 		})
 	}

@@ -178,10 +178,10 @@ func TestLateWrites(t *testing.T) {
 			slices.Sort(took)
 			t.Logf("%d runs, a fence took %v (median) to %v; writes that landed after the proof: %d", runs, took[runs/2], took[runs-1], late)
 			if late > 0 && mode != "control" {
-				t.Error("late writes are to be seen in the control alone")
+				t.Errorf("%d writes landed after the proof, want none", late)
 			}
 			if late == 0 && mode == "control" && !tgttest.LIO() { // too few runs there
-				t.Error("no late write is seen where the reset is left out: this test sees none at all")
+				t.Error("no late write was detected in the control without a reset, so the test cannot detect any")
 			}
 		})
 	}
@@ -317,7 +317,7 @@ func TestBystander(t *testing.T) {
 	wg.Wait()
 	t.Logf("the fence took %v, the longest write of the bystander %v", took, time.Duration(worst.Load()))
 	if time.Duration(worst.Load()) > 2*time.Second {
-		t.Error("the bystander stalled")
+		t.Errorf("the bystander's longest write took %v, want at most 2s", time.Duration(worst.Load()))
 	}
 }
 
@@ -354,7 +354,7 @@ func guardRidesOut(t *testing.T, target tgttest.Target, o Options, persist bool)
 		r, err := l.Reservations(ctx)
 		must(t, err)
 		if len(r.Keys) != 1 || r.Type != kind {
-			t.Errorf("type %d: %+v", kind, r)
+			t.Errorf("type %d: reservations after a lost session = %+v, want that type with one key", kind, r)
 		}
 		must(t, l.Reserve(ctx, disk.ReserveOut{Action: disk.Clear, Key: 0xa}))
 		must(t, g.Close())

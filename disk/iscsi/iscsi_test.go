@@ -65,7 +65,7 @@ func TestLUNNumbersFrom256(t *testing.T) {
 			continue
 		}
 		if i := l.Info(); i.Size != size || i.URL != URL(o.Portal, testIQN, n) {
-			t.Errorf("LUN %d is %+v", n, i)
+			t.Errorf("Info() of LUN %d = %+v, want size %d and the URL of that LUN", n, i, size)
 		}
 		must(t, l.WriteAt(ctx, make([]byte, 1<<20), 0))
 		must(t, l.ResetUnit(ctx))
@@ -73,18 +73,18 @@ func TestLUNNumbersFrom256(t *testing.T) {
 	}
 	o.LUN = 300
 	if _, err := Open(ctx, o); !errors.Is(err, disk.ErrNoUnit) {
-		t.Errorf("LUN 300, which there is not: %v", err)
+		t.Errorf("Open of the missing LUN 300 = %v, want ErrNoUnit", err)
 	}
 	infos, err := List(ctx, o)
 	must(t, err)
 	for _, i := range infos {
 		_, _, n, err := ParseURL(i.URL)
 		if err != nil || sizes[n] != i.Size {
-			t.Errorf("listed as %s: %+v, %v", i.URL, i, err)
+			t.Errorf("List returned %s as %+v (ParseURL: %v), want a valid URL and size %d", i.URL, i, err, sizes[n])
 		}
 	}
 	if len(infos) != len(sizes) {
-		t.Errorf("%d LUNs are listed, there are %d", len(infos), len(sizes))
+		t.Errorf("List returned %d LUNs, want %d", len(infos), len(sizes))
 	}
 }
 
@@ -101,15 +101,15 @@ func TestReadWriteAndSplit(t *testing.T) {
 	got := make([]byte, len(want))
 	must(t, l.ReadAt(ctx, got, 512))
 	if !bytes.Equal(got, want) {
-		t.Fatal("read back something else")
+		t.Fatal("ReadAt returned other data than was written")
 	}
 	if err := l.WriteAt(ctx, want[:512], 64<<20); err == nil {
-		t.Error("a write beyond the end was taken")
+		t.Error("WriteAt beyond the end succeeded, want an error")
 	}
 	c, err := l.Capabilities(ctx)
 	must(t, err)
 	if strict := tgttest.LIO(); !c.Reservations || c.Persist != strict || c.PreemptAbort != strict || c.TaskAborted != strict {
-		t.Errorf("both targets have reservations, and LIO alone APTPL, PREEMPT AND ABORT and TASK ABORTED: %+v", c)
+		t.Errorf("Capabilities = %+v, want Reservations, and Persist, PreemptAbort and TaskAborted all %v", c, strict)
 	}
 	t.Logf("%+v", c)
 }
@@ -138,16 +138,16 @@ func TestSlowFlush(t *testing.T) {
 	must(t, l.Flush(ctx))
 	write.Wait()
 	if l.(disk.Sessioned).Session() != session {
-		t.Error("the session was abandoned")
+		t.Error("the session changed during a slow flush, want the same session")
 	}
 	must(t, target.Pause())
 	begin := time.Now()
 	if err := l.Flush(ctx); !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("a silent target: %v", err)
+		t.Errorf("Flush on a paused target = %v, want ErrPathLost", err)
 	}
 	t.Logf("a silent target is noticed after %v", time.Since(begin))
 	if took := time.Since(begin); took > 20*time.Second {
-		t.Errorf("a silent target took %v", took)
+		t.Errorf("Flush on a paused target took %v, want at most 20s", took)
 	}
 	must(t, target.Resume())
 }
@@ -182,7 +182,7 @@ func TestStuckReadAmongFlushes(t *testing.T) {
 		default:
 		}
 		if time.Since(begin) > 10*time.Second {
-			t.Fatal("the read is waited for still")
+			t.Fatal("the stuck read has not returned after 10s, want ErrPathLost")
 		}
 		_ = l.Flush(ctx)
 		time.Sleep(time.Millisecond)
@@ -202,10 +202,10 @@ func TestDeletedLUN(t *testing.T) {
 		err = l.ReadAt(ctx, make([]byte, 512), 0)
 	}
 	if !errors.Is(err, disk.ErrNoUnit) || !errors.Is(err, disk.ErrPathLost) || disk.Uncertain(err) {
-		t.Errorf("read: %v", err)
+		t.Errorf("ReadAt of a deleted LUN = %v, want a certain ErrNoUnit and ErrPathLost", err)
 	}
 	if _, err := Open(ctx, node(o, "b")); !errors.Is(err, disk.ErrNoUnit) {
-		t.Errorf("open: %v", err)
+		t.Errorf("Open of a deleted LUN = %v, want ErrNoUnit", err)
 	}
 	if infos, err := List(ctx, o); err != nil || len(infos) != 1 {
 		t.Errorf("List = %+v, %v; want the one remaining LUN", infos, err)
@@ -249,21 +249,21 @@ func TestChap(t *testing.T) {
 	_, o := startTarget(t, func(o *tgt.Options) { o.User, o.Password = "quorate", "a-long-password" })
 	if l, err := Open(ctx, o); err == nil {
 		l.Close()
-		t.Fatal("logged in without a password")
+		t.Fatal("Open without a CHAP password succeeded, want an error")
 	} else {
 		t.Log(err)
 	}
 	o.CHAP = CHAP{User: "quorate", Password: "a-wrong-password"}
 	if l, err := Open(ctx, o); err == nil {
 		l.Close()
-		t.Fatal("logged in with a wrong password")
+		t.Fatal("Open with a wrong CHAP password succeeded, want an error")
 	}
 	o.CHAP.Password = "a-long-password"
 	l, err := Open(ctx, o)
 	must(t, err)
 	must(t, l.Close())
 	if err := l.Flush(ctx); !errors.Is(err, disk.ErrClosed) {
-		t.Fatalf("after close: %v", err)
+		t.Fatalf("Flush after Close = %v, want ErrClosed", err)
 	}
 }
 
@@ -292,18 +292,18 @@ func TestSessionIsReestablished(t *testing.T) {
 		case errors.Is(err, disk.ErrPathLost):
 			lostOrAttention |= 1
 		default:
-			t.Fatal(err)
+			t.Fatalf("ReadAt after the restart = %v, want nil, an AttentionError or ErrPathLost", err)
 		}
 	}
 	if lostOrAttention&2 == 0 {
-		t.Error("no unit attention after the restart")
+		t.Error("no read reported a unit attention after the restart")
 	}
 	if now := l.(disk.Sessioned).Session(); now == old {
-		t.Errorf("session %d before and after", now)
+		t.Errorf("Session() after the restart is still %d, want a new session", now)
 	}
 	var ua *disk.AttentionError
 	if err := l.WriteAt(disk.OnSession(ctx, old), b, 0); !errors.As(err, &ua) || ua.ASC != 0x29 {
-		t.Errorf("write bound to the session before: %v", err)
+		t.Errorf("WriteAt bound to the previous session = %v, want an AttentionError with ASC 0x29", err)
 	}
 	must(t, l.WriteAt(disk.OnSession(ctx, l.(disk.Sessioned).Session()), b, 0))
 }
@@ -323,20 +323,20 @@ func TestDeadlines(t *testing.T) {
 	defer cancel()
 	begin := time.Now()
 	if err := l.WriteAt(short, b, 0); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("write with a deadline: %v", err)
+		t.Errorf("WriteAt with a deadline on a paused target = %v, want DeadlineExceeded", err)
 	}
 	if took := time.Since(begin); took > 400*time.Millisecond {
-		t.Errorf("the deadline of 50 ms took %v", took)
+		t.Errorf("WriteAt with a deadline of 50ms took %v, want at most 400ms", took)
 	}
 	must(t, target.Resume())
 	must(t, l.WriteAt(ctx, b, 0)) // on the same session
 	must(t, target.Pause())
 	begin = time.Now()
 	if err := l.WriteAt(ctx, b, 0); !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("write to a silent target: %v", err)
+		t.Errorf("WriteAt on a paused target = %v, want ErrPathLost", err)
 	}
 	if took := time.Since(begin); took > 3*time.Second {
-		t.Errorf("a silent target took %v", took)
+		t.Errorf("WriteAt on a paused target took %v, want at most 3s", took)
 	}
 	must(t, target.Resume())
 }
@@ -354,7 +354,7 @@ func TestReservationsOnTgt(t *testing.T) {
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 0xa}))
 	must(t, a.Reserve(ctx, disk.ReserveOut{Action: disk.ReserveAction, Key: 0xa, Type: 5}))
 	if err := b.WriteAt(ctx, blk, 0); !errors.Is(err, disk.ErrConflict) {
-		t.Fatalf("write without a key: %v", err)
+		t.Fatalf("WriteAt without a key = %v, want ErrConflict", err)
 	}
 	must(t, b.ReadAt(ctx, blk, 0))
 	must(t, b.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 0xb}))
@@ -368,15 +368,15 @@ func TestReservationsOnTgt(t *testing.T) {
 	must(t, a.ResetUnit(ctx))
 	var ua *disk.AttentionError
 	if err := a.Flush(ctx); !errors.As(err, &ua) || !ua.Reservation() {
-		t.Errorf("first command after the reset: %v", err)
+		t.Errorf("first Flush after the reset = %v, want a unit attention that affects reservations", err)
 	}
 	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.Register, Key: 0xa, ServiceKey: 0xa, Persist: true}); errors.Is(err,
 		disk.ErrUnsupported) == tgttest.LIO() {
-		t.Errorf("APTPL, which LIO alone has: %v", err)
+		t.Errorf("Register with APTPL = %v, want ErrUnsupported on every target but LIO", err)
 	}
 	if err := a.Reserve(ctx, disk.ReserveOut{Action: disk.ReserveAction, Key: 0xbad, Type: 5}); errors.Is(err,
 		disk.ErrConflict) != tgttest.LIO() {
-		t.Errorf("RESERVE with a wrong key, which LIO alone refuses: %v", err)
+		t.Errorf("RESERVE with a wrong key = %v, want ErrConflict on LIO and only there", err)
 	}
 }
 
@@ -409,10 +409,10 @@ func TestRubbish(t *testing.T) {
 			defer l.Close()
 			o := Options{Portal: l.Addr().String(), Target: testIQN, InitiatorName: testName + "r", Timeout: 300 * time.Millisecond}
 			if _, err := Open(ctx, o); err == nil {
-				t.Error("opened")
+				t.Error("Open succeeded without a valid response from the portal, want an error")
 			}
 			if _, err := Discover(ctx, o.Portal, o); err == nil {
-				t.Error("discovered")
+				t.Error("Discover succeeded without a valid response from the portal, want an error")
 			}
 		})
 	}
@@ -427,7 +427,7 @@ func TestOptions(t *testing.T) {
 		"", "iscsi://h/x/1", "iscsi://h/iqn.x", "iscsi://h/iqn.x/-1", "iscsi://u:p@h/iqn.x/1", "http://h/iqn.x/1", "iscsi:///iqn.x/1",
 	} {
 		if _, _, _, err := ParseURL(bad); err == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("ParseURL(%q) succeeded, want an error", bad)
 		}
 	}
 	portal, target, lun, err := ParseURL("iscsi://san/iqn.2026-11.x:y/3")
@@ -440,7 +440,7 @@ func TestOptions(t *testing.T) {
 		t.Error("two LUNs share an ISID")
 	}
 	if r, q := a.isid(); r != ar || q != aq {
-		t.Error("the ISID changes")
+		t.Error("two calls of isid returned different ISIDs for the same options")
 	}
 }
 
@@ -452,6 +452,6 @@ func TestPortalGroups(t *testing.T) {
 		t.Errorf("otherGroups = %v, want the first portals of groups 2 and 3", got)
 	}
 	if got := otherGroups(found, "iqn.2026-11.x:y", "san:3260"); got != nil {
-		t.Errorf("the group of a portal by a name is not known: %v", got)
+		t.Errorf("otherGroups for a portal given by host name = %v, want nil", got)
 	}
 }

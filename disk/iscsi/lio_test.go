@@ -68,7 +68,7 @@ func TestPathChangesState(t *testing.T) {
 		done.Wait()
 		t.Logf("to state %s: the longest write took %v", state, worst)
 		if worst < time.Second {
-			t.Error("the unit was ready all the time")
+			t.Errorf("the longest write during the transition took %v, want at least 1s of waiting for the unit", worst)
 		}
 	}
 }
@@ -134,7 +134,7 @@ func TestFenceOfASilentNode(t *testing.T) {
 		took := time.Since(begin)
 		t.Logf("the fence took %v", took)
 		if took > 10*time.Second {
-			t.Error("the target waited for the silent node")
+			t.Errorf("Fence of a silent node took %v, want at most 10s", took)
 		}
 		must(t, g.WriteAt(ctx, make([]byte, 4096), 0))
 	}

@@ -90,12 +90,12 @@ func TestWriteOnALostPathNeverLands(t *testing.T) {
 				begin := time.Now()
 				cable.Hold()
 				if err := g.WriteAt(ctx, old, 0); !errors.Is(err, disk.ErrPathLost) || !disk.Uncertain(err) {
-					t.Fatalf("the write that is held up: %v", err)
+					t.Fatalf("WriteAt on the held path = %v, want an uncertain ErrPathLost", err)
 				}
 				rewrite(t, ctx, g, newer)
 				t.Logf("the change of the path took %v", time.Since(begin))
 				if waiting, _ := cable.Writes(); waiting != 1 {
-					t.Fatalf("%d writes wait in the cable", waiting)
+					t.Fatalf("the cable holds %d writes, want 1", waiting)
 				}
 				awaitStates(t, g.LUN(), disk.PathActive, disk.PathLost)
 				cable.Mend()
@@ -128,20 +128,20 @@ func TestPortalOfTheURLIsDead(t *testing.T) {
 	cables[other].Break()
 	awaitWrite(t, ctx, g, make([]byte, 4096))
 	if now := awaitStates(t, g.LUN(), disk.PathActive, disk.PathLost); now != o.Portal {
-		t.Errorf("%s is used", now)
+		t.Errorf("active portal = %s, want %s", now, o.Portal)
 	}
 	cables[other].Mend()
 	must(t, g.Close())
 	named.Hold()
 	if g = admitted(t, o, 0xa); g.Info().URL != URL(o.Portal, o.Target, o.LUN) {
-		t.Errorf("the LUN is named %s", g.Info().URL)
+		t.Errorf("URL of the LUN = %s, want the URL with portal %s", g.Info().URL, o.Portal)
 	}
 	must(t, g.WriteAt(ctx, make([]byte, 4096), 0))
 	cables[other].Break()
 	named.Break()
 	if _, err := Open(ctx, node(o, "b")); !errors.Is(err, disk.ErrPathLost) || errors.Is(err, disk.ErrNoUnit) ||
 		!strings.Contains(err.Error(), other) {
-		t.Errorf("without any portal: %v", err)
+		t.Errorf("Open with both portals down = %v, want ErrPathLost, not ErrNoUnit, that names %s", err, other)
 	}
 }
 
@@ -163,10 +163,10 @@ func TestPathToAnotherLUNIsNotUsed(t *testing.T) {
 	cable.Break()
 	wait.For(t, "no path is left", func() bool { return !g.LUN().(disk.Multipath).Reachable() })
 	if err := g.ReadAt(ctx, make([]byte, 512), 0); !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("a read without the right portal: %v", err)
+		t.Errorf("ReadAt when the only portal left leads to another LUN = %v, want ErrPathLost", err)
 	}
 	if l, err := Open(ctx, node(o, "b")); err == nil {
-		t.Errorf("%+v was opened", l.Info())
+		t.Errorf("Open when the only portal left leads to another LUN returned %+v, want an error", l.Info())
 		must(t, l.Close())
 	}
 }
@@ -246,13 +246,13 @@ func TestLateWritesOnTwoPaths(t *testing.T) {
 			}
 			t.Logf("%d runs, a fence took up to %v; writes that landed after the proof: %d", runs, longest, late)
 			if late > 0 && mode != "control" || late == 0 && mode == "control" && !tgttest.LIO() {
-				t.Error("late writes are to be seen in the control, and only there")
+				t.Errorf("%d writes landed after the proof, want some in the control and none otherwise", late)
 			}
 		})
 	}
 	for portal, c := range cables {
 		if _, passed := c.Writes(); passed < lateSlots {
-			t.Errorf("%d writes went over %s", passed, portal)
+			t.Errorf("%d writes used portal %s, want at least %d", passed, portal, lateSlots)
 		}
 	}
 }

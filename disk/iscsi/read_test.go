@@ -51,7 +51,7 @@ func TestNamesAreCaseInsensitive(t *testing.T) {
 	}
 	for _, text := range []string{"", "san", "iqn.a b", "iqn.a/b", "iqn." + strings.Repeat("x", 300)} {
 		if got, err := ReadName(text); err == nil {
-			t.Errorf("%q is %q", text, got)
+			t.Errorf("ReadName(%q) = %q, want an error", text, got)
 		}
 	}
 	o := Options{URL: "ISCSI://SAN/IQN.2026-11.X:Y/3", InitiatorName: "IQN.2026-11.a:S1"}
@@ -90,10 +90,10 @@ func FuzzReadPortal(f *testing.F) {
 			return
 		}
 		if host, port, err := net.SplitHostPort(portal); err != nil || host == "" || port == "" {
-			t.Errorf("%q is %q: %v", text, portal, err)
+			t.Errorf("ReadPortal(%q) = %q, want a host and a port (SplitHostPort: %v)", text, portal, err)
 		}
 		if again, err := ReadPortal(portal); err != nil || again != portal {
-			t.Errorf("%q is %q, and that %q, %v", text, portal, again, err)
+			t.Errorf("ReadPortal(%q) = %q, and ReadPortal of that = %q, %v; want the same portal", text, portal, again, err)
 		}
 	})
 }

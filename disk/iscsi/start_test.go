@@ -18,7 +18,7 @@ func start(t *testing.T, ctx context.Context, d disk.Starter, x disk.Transfer) <
 	t.Helper()
 	ended := make(chan error, 1)
 	if !d.Start(ctx, x, func(err error) { ended <- err }) {
-		t.Fatal("Start returned false")
+		t.Fatal("Start = false, want true")
 	}
 	return ended
 }
@@ -40,19 +40,19 @@ func TestStartedTransfers(t *testing.T) {
 		got := make([]byte, 4096)
 		must(t, <-start(t, ctx, d, disk.Transfer{Data: got, Offset: int64(i) * 4096}))
 		if !bytes.Equal(got, block(i)) {
-			t.Fatalf("block %d begins with %d", i, got[0])
+			t.Fatalf("block %d, which begins with %d, differs from what was written", i, got[0])
 		}
 	}
 	var attention *disk.AttentionError
 	if err := <-start(t, disk.OnSession(ctx, 7), d, disk.Transfer{Write: true, Data: block(0)}); !errors.As(err, &attention) {
-		t.Errorf("a write for another session: %v", err)
+		t.Errorf("started write bound to another session = %v, want an AttentionError", err)
 	}
 	if d.Start(ctx, disk.Transfer{Data: block(0), Offset: l.Info().Size}, nil) {
 		t.Error("a read beyond the end was started")
 	}
 	must(t, l.Close())
 	if err := <-start(t, ctx, d, disk.Transfer{Data: block(0)}); !errors.Is(err, disk.ErrClosed) {
-		t.Errorf("after Close: %v", err)
+		t.Errorf("read started after Close = %v, want ErrClosed", err)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestTransfersOfABatchEnd(t *testing.T) {
 	must(t, l.ReadAt(ctx, got, 0))
 	for i, v := range got {
 		if int(v) != i/4096 {
-			t.Fatalf("byte %d is %d", i, v)
+			t.Fatalf("byte %d after the batched writes = %d, want %d", i, v, i/4096)
 		}
 	}
 
@@ -84,7 +84,7 @@ func TestTransfersOfABatchEnd(t *testing.T) {
 	must(t, l.Close())
 	b.Send()
 	if err := <-last; err != nil && !errors.Is(err, disk.ErrClosed) && !errors.Is(err, disk.ErrPathLost) {
-		t.Errorf("a write that was queued at Close: %v", err)
+		t.Errorf("write that was queued at Close = %v, want nil, ErrClosed or ErrPathLost", err)
 	}
 }
 

@@ -51,7 +51,7 @@ func check(t *testing.T, dev disk.Device, snapshot string, want [][]byte) {
 	}
 	for i := range want {
 		if !bytes.Equal(c.Records[i], want[i]) {
-			t.Fatalf("record %d differs", i)
+			t.Fatalf("record %d of the reopened journal differs from the appended record", i)
 		}
 	}
 }
@@ -97,7 +97,7 @@ func TestLargeSnapshotIsNotCompactedAgain(t *testing.T) {
 		return j
 	}
 	if a, b := j.Used(), open().Used(); a > 0.1 || b > 0.1 {
-		t.Fatalf("%v is used, and %v when it is opened again", a, b)
+		t.Fatalf("Used() with only a snapshot = %v, and %v after reopening; want at most 0.1", a, b)
 	}
 	for range int(j.areaSize() / 4 * 3 / 4 / blockSize) {
 		if err := j.Append(ctx, make([]byte, 100)); err != nil {
@@ -105,14 +105,14 @@ func TestLargeSnapshotIsNotCompactedAgain(t *testing.T) {
 		}
 	}
 	if a, b := j.Used(), open().Used(); a < 0.5 || b < 0.5 {
-		t.Fatalf("%v is used, and %v when it is opened again", a, b)
+		t.Fatalf("Used() after the appends = %v, and %v after reopening; want at least 0.5", a, b)
 	}
 }
 
 func TestForeignAndDamaged(t *testing.T) {
 	ctx, dev := context.Background(), memory()
 	if _, _, err := Open(ctx, dev, opt); !errors.Is(err, ErrForeign) {
-		t.Fatalf("blank: %v", err)
+		t.Fatalf("Open of a blank device = %v, want ErrForeign", err)
 	}
 	j, err := Create(ctx, dev, opt, []byte("s"))
 	if err != nil {
@@ -121,7 +121,7 @@ func TestForeignAndDamaged(t *testing.T) {
 	other := opt
 	other.Owner = "cluster-2"
 	if _, _, err := Open(ctx, dev, other); !errors.Is(err, ErrForeign) {
-		t.Fatalf("another's: %v", err)
+		t.Fatalf("Open of another owner's journal = %v, want ErrForeign", err)
 	}
 	for i := range 3 {
 		if err := j.Append(ctx, []byte{byte(i)}); err != nil {
@@ -133,7 +133,7 @@ func TestForeignAndDamaged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, _, err := Open(ctx, dev, opt); !errors.Is(err, ErrCorrupt) {
-		t.Fatalf("damaged: %v", err)
+		t.Fatalf("Open of a damaged journal = %v, want ErrCorrupt", err)
 	}
 }
 
@@ -224,7 +224,7 @@ func crashRun(t *testing.T, seed uint64) {
 		}
 		for i := range acked {
 			if !bytes.Equal(acked[i], c.Records[i]) {
-				t.Fatalf("record %d differs", i)
+				t.Fatalf("record %d after the crash differs from the acknowledged record", i)
 			}
 		}
 	}
@@ -330,7 +330,7 @@ func TestOpenedJournalIsDurable(t *testing.T) {
 		}
 		_, seen, err := Open(ctx, dev, opt)
 		if err != nil || len(seen.Records) != 1 {
-			t.Fatalf("the next process reads %d records: %v", len(seen.Records), err)
+			t.Fatalf("Open after an unflushed write = %d records, %v; want 1", len(seen.Records), err)
 		}
 		after, err := dev.Crash(ctx)
 		if err != nil {
@@ -378,7 +378,7 @@ func TestInterruptedCompactionLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := cut.Compact(ctx, []byte("second"), records); err == nil {
-		t.Fatal("the compaction was not interrupted")
+		t.Fatal("Compact succeeded although the header could not be written, want an error")
 	}
 	j, _, err := Open(ctx, dev, opt)
 	if err != nil {

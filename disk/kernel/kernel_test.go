@@ -185,7 +185,7 @@ func TestProcessThatHangsHidesNoWriter(t *testing.T) {
 	}
 	got, sda := m.writers(time.Second), Device{m.Tree, "sda"}
 	if err := sda.Free(got); got["sdb"] != "qemu (process 00)" || !strings.Contains(fmt.Sprint(err), "process 0 hangs") {
-		t.Errorf("found %v, and for sda: %v", got, err)
+		t.Errorf("writers = %v, Free(sda) = %v; want qemu as the writer of sdb, and an error that process 0 hangs", got, err)
 	}
 	if err := errors.Join(os.WriteFile(hangs, nil, 0o600), os.Remove(hangs)); err != nil { // this ends the read
 		t.Fatal(err)
@@ -217,7 +217,7 @@ func FuzzProc(f *testing.F) {
 	f.Add("pos:\t0\nflags:\t0100002\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		if writable(text) && !strings.Contains(text, "flags:") {
-			t.Errorf("%q was read as what it does not say", text)
+			t.Errorf("writable(%q) = true, want false without a flags line", text)
 		}
 	})
 }

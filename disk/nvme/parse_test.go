@@ -50,7 +50,7 @@ func TestReportsAreReadAsTheyWereMade(t *testing.T) {
 			t.Fatalf("%+v, %v; want %+v", got, err, want)
 		}
 		if got, err := parseReport(b[:r.IntN(len(b))]); err == nil {
-			t.Fatalf("a part of a report was read as %+v: a key that is missing would count as removed", got)
+			t.Fatalf("parseReport of a truncated report = %+v, want an error, because a missing key would be considered removed", got)
 		}
 	}
 }
@@ -65,7 +65,7 @@ func TestFormatsAreReadAsTheyWereMade(t *testing.T) {
 		f, err := parseNamespace(&b)
 		if usable := metadata == 0 && (shift == 9 || shift == 12); usable != (err == nil) ||
 			usable && (f.size != int64(blocks<<shift) || f.blockSize != 1<<shift) {
-			t.Fatalf("%d blocks of 2^%d with %d bytes of metadata, in format %d: %+v, %v", blocks, shift, metadata, index, f, err)
+			t.Fatalf("parseNamespace of %d blocks of 2^%d with %d bytes of metadata in format %d = %+v, %v; want usable = %v, with those sizes if usable", blocks, shift, metadata, index, f, err, usable)
 		}
 	}
 }

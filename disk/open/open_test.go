@@ -14,7 +14,7 @@ func TestOpen(t *testing.T) {
 	for _, bad := range []string{"", "san", "nfs://x/y", "/dev/null", "iscsi://host/nothing", "file:///nonexistent/x"} {
 		if l, err := Open(ctx, bad, Options{InitiatorName: "iqn.2026-11.test:x"}); err == nil {
 			l.Close()
-			t.Errorf("%q was opened", bad)
+			t.Errorf("Open(%q) succeeded, want an error", bad)
 		}
 	}
 	l, err := Open(ctx, "file://"+filepath.Join(t.TempDir(), "f"), Options{FileSize: 1 << 20})

@@ -76,15 +76,15 @@ func TestLUNsOfTheKernel(t *testing.T) {
 	}
 	if w := list[1].Withheld; len(w) != 2 || !strings.Contains(w[0], "nvme0n3 is mounted at /srv") ||
 		!strings.Contains(w[1], `now the LUN "uuid.7"`) {
-		t.Errorf("withheld: %q", w)
+		t.Errorf("Withheld = %q, want the mounted nvme0n3 and the device that is now uuid.7", w)
 	}
 	if slices.Sort(opened); !slices.Equal(opened, []string{"uuid.1", "uuid.4", "uuid.6"}) {
-		t.Errorf("commands were sent to %q", opened)
+		t.Errorf("opened LUNs = %q, want uuid.1, uuid.4 and uuid.6", opened)
 	}
 	if url, err := s.Find(t.Context(), "uuid.1"); err != nil || url != "/dev/disk/by-id/nvme-uuid.1" {
 		t.Errorf("Find(uuid.1) = %s, %v; want its /dev/disk/by-id name", url, err)
 	}
 	if url, err := s.Find(t.Context(), "uuid.3"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("the mounted one: %s, %v", url, err)
+		t.Errorf("Find of the mounted uuid.3 = %s, %v; want ErrNotFound", url, err)
 	}
 }

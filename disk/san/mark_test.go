@@ -51,17 +51,17 @@ func TestMarkSparesData(t *testing.T) {
 			t.Errorf("%s: probeMark = %+v, %v; want Spared = %v", name, res, err, c.spared)
 		}
 		if _, err := probeCheck(t.Context(), p, ProbeRequest{Victim: key}); (err != nil) != c.spared {
-			t.Errorf("%s, read back: %v", name, err)
+			t.Errorf("%s: probeCheck = %v, want failure = %v", name, err, c.spared)
 		}
 		if _, err := probeCheck(t.Context(), p, ProbeRequest{Victim: key + 1}); err == nil {
-			t.Errorf("%s passes for another node's mark", name)
+			t.Errorf("%s: probeCheck for another node's mark succeeded, want an error", name)
 		}
 		if res, err := probeUnmark(t.Context(), p, ProbeRequest{}); err != nil || res.Spared != c.spared {
-			t.Errorf("%s, emptied: %+v, %v", name, res, err)
+			t.Errorf("%s: probeUnmark = %+v, %v; want Spared = %v", name, res, err, c.spared)
 		}
 		b, _, err := p.readEnd(t.Context(), int64(len(c.end)))
 		if err != nil || c.spared && string(b) != string(c.end) || !c.spared && !empty(b) {
-			t.Errorf("%s was not left as it was: %v", name, err)
+			t.Errorf("%s: the end of the LUN is wrong after probeUnmark (readEnd: %v), want it unchanged if spared and empty otherwise", name, err)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func TestProbeTakesOver(t *testing.T) {
 		res, err := c.on.Probe(ctx, c.r)
 		if err != nil || res.Conflict != c.conflict || res.Spared || (res.Error != "") != (c.fault != "") ||
 			!strings.Contains(res.Error, c.fault) {
-			t.Fatalf("%s: %+v, %v; conflict %v expected", c.r.Step, res, err, c.conflict)
+			t.Fatalf("Probe(%s) = %+v, %v; want Conflict = %v, not spared, and error text %q", c.r.Step, res, err, c.conflict, c.fault)
 		}
 	}
 	lun, err := b.Open(ctx, seen[0].LUNs[0].URL, "reader")
@@ -112,6 +112,6 @@ func TestProbeTakesOver(t *testing.T) {
 	}
 	defer lun.Close()
 	if end, _, err := (&probe{lun: lun}).readEnd(context.WithoutCancel(ctx), markEdge); err != nil || !empty(end) {
-		t.Errorf("something is left at the end of the LUN: %v", err)
+		t.Errorf("the end of the LUN is not empty after the probe (readEnd: %v)", err)
 	}
 }

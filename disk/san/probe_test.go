@@ -18,7 +18,7 @@ func TestProbe(t *testing.T) {
 	_, portal := startTarget(t)
 	a, b := openSan(t, t.TempDir()), openSan(t, t.TempDir())
 	if a.InitiatorName() == b.InitiatorName() {
-		t.Fatal("two nodes of one name")
+		t.Fatal("two nodes have the same initiator name")
 	}
 	if _, err := a.Login(ctx, portal, "", iscsi.CHAP{}); err != nil {
 		t.Fatal(err)
@@ -34,13 +34,13 @@ func TestProbe(t *testing.T) {
 		r.URL, r.Session = url, "v1"
 		res, err := s.Probe(ctx, r)
 		if err != nil || res.Error != "" || res.Conflict != conflict {
-			t.Fatalf("%s: %+v, %v; conflict %v expected", r.Step, res, err, conflict)
+			t.Fatalf("Probe(%s) = %+v, %v; want no error and Conflict = %v", r.Step, res, err, conflict)
 		}
 		return res
 	}
 	if c := step(a, ProbeRequest{Step: "capabilities"}, false); !c.Reservations || c.Persist != tgttest.LIO() ||
 		c.PreemptAbort != tgttest.LIO() {
-		t.Errorf("capabilities: %+v", c)
+		t.Errorf("Probe(capabilities) = %+v, want Reservations, and Persist and PreemptAbort on LIO and only there", c)
 	}
 	step(a, ProbeRequest{Step: "register", Key: ka}, false)
 	step(a, ProbeRequest{Step: "reserve", Key: ka, Type: 5}, false)
@@ -51,20 +51,20 @@ func TestProbe(t *testing.T) {
 	step(a, ProbeRequest{Step: "preempt", Key: ka, Victim: kb, Type: 5}, false)
 	step(b, ProbeRequest{Step: "write"}, true)
 	if k := step(b, ProbeRequest{Step: "read-keys"}, false); len(k.Keys) != 1 || k.Keys[0] != ka || k.Type != 5 {
-		t.Errorf("keys after the preempt: %+v", k)
+		t.Errorf("Probe(read-keys) after the preempt = %+v, want type 5 with only key %v", k, ka)
 	}
 	if l := step(b, ProbeRequest{Step: "latency"}, false); len(l.Latency) != latencyReads || l.Latency[0] <= 0 {
-		t.Errorf("latency: %+v", l)
+		t.Errorf("Probe(latency) = %+v, want %d positive latencies", l, latencyReads)
 	}
 	step(a, ProbeRequest{Step: "clear", Key: ka}, false)
 	if l := step(b, ProbeRequest{Step: "load"}, false); len(l.Latency) == 0 || l.Latency[0] <= 0 || !slices.IsSorted(l.Latency) {
-		t.Errorf("writes under load: %+v", l)
+		t.Errorf("Probe(load) = %+v, want sorted positive latencies", l)
 	}
 	step(b, ProbeRequest{Step: "write"}, false)
 	step(b, ProbeRequest{Step: "register", Key: kb}, false)
 	step(b, ProbeRequest{Step: "close"}, false)
 	if k := step(a, ProbeRequest{Step: "read-keys"}, false); len(k.Keys) != 0 {
-		t.Errorf("keys after the close: %+v", k)
+		t.Errorf("Probe(read-keys) after close = %+v, want no keys", k)
 	}
 	for _, r := range []ProbeRequest{
 		{URL: url, Step: "dance", Session: "v1"},
@@ -73,7 +73,7 @@ func TestProbe(t *testing.T) {
 		{URL: luns[0].URL, Step: "write", Session: "v1"},
 	} {
 		if _, err := a.Probe(ctx, r); err == nil {
-			t.Errorf("%+v was taken", r)
+			t.Errorf("Probe(%+v) succeeded, want an error", r)
 		} else if strings.Contains(err.Error(), "\n") {
 			t.Errorf("Probe error = %q, want a single line", err)
 		}
@@ -99,10 +99,10 @@ func TestCloseTakesKeysBack(t *testing.T) {
 	}
 	a.Close()
 	if res, err := b.Probe(ctx, ProbeRequest{URL: url, Step: "read-keys", Session: "w"}); err != nil || len(res.Keys) != 0 || res.Type != 0 {
-		t.Errorf("left: %+v, %v", res, err)
+		t.Errorf("Probe(read-keys) after Close = %+v, %v; want no keys and no reservation", res, err)
 	}
 	if _, err := a.Probe(ctx, ProbeRequest{URL: url, Step: "read-keys", Session: "x"}); err == nil {
-		t.Error("a probe began after Close")
+		t.Error("Probe after Close succeeded, want an error")
 	}
 }
 

@@ -51,14 +51,14 @@ func TestFavourites(t *testing.T) {
 	s := openSan(t, dir)
 	seen, err := s.Discover(ctx, portal, iscsi.CHAP{})
 	if err != nil || len(seen) != 1 || len(seen[0].LUNs) != 2 || seen[0].Favourite || seen[0].Error != "" {
-		t.Fatalf("discovered %+v, %v", seen, err)
+		t.Fatalf("Discover = %+v, %v; want one target with 2 LUNs that is not a favourite", seen, err)
 	}
 	if kept, _ := s.List(ctx); len(kept) != 0 {
-		t.Fatalf("kept without login: %+v", kept)
+		t.Fatalf("List before any Login = %+v, want none", kept)
 	}
 	if _, err := s.Login(ctx, portal, "iqn.2026-11.test:none", iscsi.CHAP{}); !errors.Is(err, ErrNotFound) ||
 		!strings.Contains(err.Error(), testIQN) {
-		t.Fatalf("login to a target that is not there: %v", err)
+		t.Fatalf("Login to a missing target = %v, want ErrNotFound that names %s", err, testIQN)
 	}
 	if _, err := s.Login(ctx, portal, "", iscsi.CHAP{}); err != nil {
 		t.Fatal(err)
@@ -71,29 +71,29 @@ func TestFavourites(t *testing.T) {
 	}
 	luns, err := again.LUNs(ctx)
 	if err != nil || len(luns) != 2 || luns[0].Serial != "A0001" || luns[0].Holds != "" {
-		t.Fatalf("after the restart: %+v, %v", luns, err)
+		t.Fatalf("LUNs after the restart = %+v, %v; want 2, the first empty and with serial A0001", luns, err)
 	}
 	for _, name := range []string{luns[1].ID, luns[1].Serial, luns[1].URL} {
 		if url, err := again.Find(ctx, name); err != nil || url != luns[1].URL {
-			t.Errorf("%s: found %q, %v", name, url, err)
+			t.Errorf("Find(%s) = %q, %v; want %q", name, url, err, luns[1].URL)
 		}
 	}
 	if _, err := again.Find(ctx, "X"); !errors.Is(err, ErrNotFound) {
-		t.Errorf("found what is not there: %v", err)
+		t.Errorf("Find of an unknown LUN = %v, want ErrNotFound", err)
 	}
 	if fi, err := os.Stat(filepath.Join(dir, "san.yaml")); err != nil || fi.Mode().Perm() != 0o600 {
-		t.Errorf("san.yaml: %v, %v", fi.Mode(), err)
+		t.Errorf("mode of san.yaml = %v, %v; want 0600", fi.Mode(), err)
 	}
 	target.Kill()
 	kept, err := again.List(ctx)
 	if err != nil || len(kept) != 1 || kept[0].Error == "" || !kept[0].Favourite {
-		t.Errorf("with the target gone: %+v, %v", kept, err)
+		t.Errorf("List with the target down = %+v, %v; want one favourite with an error", kept, err)
 	}
 	if err := again.Logout(testIQN); err != nil {
 		t.Error(err)
 	}
 	if err := again.Logout(testIQN); !errors.Is(err, ErrNotFound) {
-		t.Errorf("logged out twice: %v", err)
+		t.Errorf("second Logout = %v, want ErrNotFound", err)
 	}
 }
 
@@ -103,10 +103,10 @@ func TestCHAP(t *testing.T) {
 	_, portal := startTarget(t, func(o *tgt.Options) { o.User, o.Password = "node", "a-secret-of-12" })
 	s := openSan(t, t.TempDir())
 	if got, err := s.Login(ctx, portal, testIQN, iscsi.CHAP{User: "node", Password: "wrong-secret-1"}); err == nil {
-		t.Fatalf("logged in with a wrong secret: %+v", got)
+		t.Fatalf("Login with a wrong secret = %+v, want an error", got)
 	}
 	if kept, _ := s.List(ctx); len(kept) != 0 {
-		t.Fatalf("kept: %+v", kept)
+		t.Fatalf("List after the failed Login = %+v, want none", kept)
 	}
 	got, err := s.Login(ctx, portal, testIQN, iscsi.CHAP{User: "node", Password: "a-secret-of-12"})
 	if err != nil || len(got) != 1 || len(got[0].LUNs) != 2 {
@@ -116,10 +116,10 @@ func TestCHAP(t *testing.T) {
 		t.Fatalf("LUNs = %+v, %v; want 2", luns, err)
 	}
 	if s.CHAP(got[0].LUNs[0].URL).Password != "a-secret-of-12" {
-		t.Error("the secret is not found by URL")
+		t.Error("CHAP for the LUN's URL did not return the saved secret")
 	}
 	if again, err := s.Login(ctx, portal, testIQN, iscsi.CHAP{}); err != nil || len(again) != 1 {
-		t.Errorf("login with the secret that is kept: %+v, %v", again, err)
+		t.Errorf("Login with the saved secret = %+v, %v; want one target", again, err)
 	}
 }
 
@@ -151,7 +151,7 @@ func TestHolds(t *testing.T) {
 	}
 	key := ProbeKeys | 1
 	if _, err := s.Probe(ctx, ProbeRequest{URL: luns[0].URL, Step: "register", Key: key, Session: "d"}); !errors.Is(err, ErrInUse) {
-		t.Errorf("registered on data: %v", err)
+		t.Errorf("Probe(register) on a LUN with data = %v, want ErrInUse", err)
 	}
 	user, err := s.Open(ctx, luns[1].URL, "user")
 	if err != nil {
@@ -166,7 +166,7 @@ func TestHolds(t *testing.T) {
 	for _, step := range []string{"register", "write", "clear", "preempt"} {
 		r := ProbeRequest{URL: luns[1].URL, Step: step, Key: key, Session: "k"}
 		if _, err := s.Probe(ctx, r); !errors.Is(err, ErrInUse) {
-			t.Errorf("%s beside another's key: %v", step, err)
+			t.Errorf("Probe(%s) on a LUN with a foreign key = %v, want ErrInUse", step, err)
 		}
 	}
 }
@@ -182,10 +182,10 @@ func TestInitiatorName(t *testing.T) {
 	}
 	o.InitiatorName = "iqn.2026-11.test:configured"
 	if got, err := initiatorName(o); got != o.InitiatorName || err != nil {
-		t.Errorf("configured: %q, %v", got, err)
+		t.Errorf("initiatorName = %q, %v; want the configured %q", got, err, o.InitiatorName)
 	}
 	if _, err := initiatorName(Options{StateDir: state, InitiatorName: "nonsense"}); err == nil {
-		t.Error("a bad name in the configuration passes")
+		t.Error("initiatorName with an invalid configured name succeeded, want an error")
 	}
 	for text, want := range map[string]string{
 		"# comment\n\nInitiatorName=iqn.1993-08.org.debian:x\n": "iqn.1993-08.org.debian:x",

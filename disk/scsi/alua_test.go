@@ -11,11 +11,11 @@ var portDesignators = []byte{0x51, 0x94, 0, 4, 0, 0, 0, 3, 0x51, 0x95, 0, 4, 0, 
 func TestAccessStateOfAPort(t *testing.T) {
 	for group, want := range map[int]Access{7: Standby, portGroup(portDesignators): Optimized, 1: ""} {
 		if got, found := groupAccess(twoGroups, group); got != want || found != (want != "") {
-			t.Errorf("group %d: %q, %v", group, got, found)
+			t.Errorf("groupAccess(%d) = %q, %v; want %q, %v", group, got, found, want, want != "")
 		}
 	}
 	if got := portGroup(portDesignators[:15]); got != -1 {
-		t.Errorf("a designator that is cut off: %d", got)
+		t.Errorf("portGroup of a truncated designator = %d, want -1", got)
 	}
 }
 

@@ -53,13 +53,13 @@ func TestRunDistinguishesErrors(t *testing.T) {
 		t.Errorf("Run with sense 29/00 = %v, want an AttentionError", err)
 	}
 	if _, err := Run(ctx, &script{results: []Result{{Status: 0x40}}}, "x", Command{}); !errors.As(err, &ua) || !ua.Reservation() {
-		t.Errorf("TASK ABORTED: %v", err)
+		t.Errorf("Run with TASK ABORTED = %v, want a unit attention that affects reservations", err)
 	}
 	// ABORTED COMMAND for a reset is a unit attention too. Other aborts are retried, as are a controller
 	// takeover and a unit that is becoming ready.
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 0xb, ASC: 0x29, ASCQ: 3}}}, "x", Command{}); !errors.As(err, &ua) ||
 		!ua.Reservation() {
-		t.Errorf("0b/29/03: %v", err)
+		t.Errorf("Run with sense 0b/29/03 = %v, want a unit attention that affects reservations", err)
 	}
 	for _, r := range []Result{
 		{Status: 2, Key: 0xb, ASC: 0x47},
@@ -69,14 +69,14 @@ func TestRunDistinguishesErrors(t *testing.T) {
 	} {
 		s := &script{results: []Result{r, r, r, {}}}
 		if _, err := Run(ctx, s, "x", Command{}); err != nil || s.n != 4 {
-			t.Errorf("%+v: %v after %d", r, err, s.n)
+			t.Errorf("Run with three results %+v = %v after %d commands, want nil after 4", r, err, s.n)
 		}
 	}
 	// A standby path is a lost path, not a sense error that would be reported to the writer.
 	var sense *disk.SenseError
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 2, ASC: 4, ASCQ: 0xb}}}, "x", Command{}); !errors.Is(err,
 		disk.ErrPathLost) || errors.As(err, &sense) || disk.Uncertain(err) {
-		t.Errorf("02/04/0b: %v", err)
+		t.Errorf("Run with sense 02/04/0b = %v, want a certain ErrPathLost without a SenseError", err)
 	}
 	// A thin LUN that gets no space is full, like any other disk.
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 7, ASC: 0x27, ASCQ: 7}}}, "x", Command{}); !errors.Is(err,
@@ -89,16 +89,16 @@ func TestRunDistinguishesErrors(t *testing.T) {
 		t.Errorf("Run with sense 05/25/00 = %v, want a certain ErrNoUnit without a SenseError", err)
 	}
 	if _, err := Run(ctx, &script{results: []Result{{Status: 2, Key: 3, ASC: 0x11}}}, "x", Command{}); !errors.As(err, &sense) {
-		t.Errorf("an unreadable block: %v", err)
+		t.Errorf("Run with an unreadable block = %v, want a SenseError", err)
 	}
 	// 3f/0e and BUSY are retried.
 	s := &script{results: []Result{{Status: 2, Key: 6, ASC: 0x3f, ASCQ: 0x0e}, {Status: 8}, {}}}
 	if _, err := Run(ctx, s, "x", Command{}); err != nil || s.n != 3 {
-		t.Errorf("%v after %d", err, s.n)
+		t.Errorf("Run with sense 3f/0e and BUSY = %v after %d commands, want nil after 3", err, s.n)
 	}
 	s = &script{results: []Result{{Status: 2, Key: 6, ASC: 0x3f, ASCQ: 0x0e}}}
 	if _, err := Run(ctx, s, "x", Command{}); err == nil {
-		t.Error("a unit attention for ever was taken for success")
+		t.Error("Run with an endless unit attention succeeded, want an error")
 	}
 }
 
@@ -115,7 +115,7 @@ func TestReservationsAreReadAtOneGeneration(t *testing.T) {
 	held[21] = 1
 	s := &script{results: make([]Result, 2), data: [][]byte{keys, held}}
 	if _, err := Reservations(context.Background(), s); err == nil {
-		t.Error("two generations were taken for one")
+		t.Error("Reservations with responses of two generations succeeded, want an error")
 	}
 	binary.BigEndian.PutUint32(held, 5)
 	r, err := Reservations(context.Background(), s)
@@ -158,7 +158,7 @@ func TestCaching(t *testing.T) {
 	} {
 		reported, cache, fua, err := caching(context.Background(), &script{results: make([]Result, 1), data: [][]byte{c.page}})
 		if err != nil || reported != c.reported || cache != c.cache || fua != c.fua {
-			t.Errorf("%s: reported %v, cache %v, FUA %v, %v", c.name, reported, cache, fua, err)
+			t.Errorf("%s: caching = reported %v, cache %v, FUA %v, %v; want %v, %v, %v, nil", c.name, reported, cache, fua, err, c.reported, c.cache, c.fua)
 		}
 	}
 }
@@ -184,7 +184,7 @@ func TestForcedWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(s.sent) != 3 || s.sent[0][0] != 0x8a || s.sent[0][1] != 8 || s.sent[1][1] != 8 || s.sent[2][1] != 0 {
-		t.Errorf("sent %x", s.sent)
+		t.Errorf("CDBs sent = %x, want two WRITE(16) with FUA and one without", s.sent)
 	}
 }
 
@@ -198,15 +198,15 @@ func TestUnitInUseHasReservations(t *testing.T) {
 		data:    [][]byte{nil, nil, keys, keys, nil},
 	}
 	if c, err := Capabilities(context.Background(), s); err != nil || !c.Reservations || !c.WriteCache {
-		t.Errorf("reserved by another: %+v, %v", c, err)
+		t.Errorf("Capabilities of a unit reserved by another node = %+v, %v; want Reservations and WriteCache", c, err)
 	}
 	s = &script{results: []Result{{}, {}, {Status: statusCheck, Key: 4, ASC: 0x44}}}
 	if c, err := Capabilities(context.Background(), s); err == nil {
-		t.Errorf("with a fault of the target's hardware it can %+v", c)
+		t.Errorf("Capabilities with a hardware error = %+v, want an error", c)
 	}
 	s = &script{results: []Result{{}, {}, {Status: statusCheck, Key: 5, ASC: 0x20}}}
 	if c, err := Capabilities(context.Background(), s); err != nil || c.Reservations {
-		t.Errorf("without the command: %+v, %v", c, err)
+		t.Errorf("Capabilities of a unit that rejects the reservation command = %+v, %v; want Reservations = false and no error", c, err)
 	}
 }
 
