@@ -28,13 +28,13 @@ func TestFailoverPrefersNodesWithKVM(t *testing.T) {
 	for want, accelerators := range map[uint64][]string{3: {"tcg", "kvm", "kvm"}, 1: {"tcg", "tcg", "tcg"}} {
 		w := townWith(t, accelerators...)
 		if w.loseNode2(); w.State().Groups["sql"].Owner != want {
-			t.Errorf("with %v: %s", accelerators, w.where())
+			t.Errorf("with the accelerators %v, placement after the failover = %s, want sql on node %d", accelerators, w.where(), want)
 		}
 	}
 	w := townWith(t, "tcg", "kvm", "kvm")
 	w.State().Nodes[3].Facts.MemoryMib = 512
 	if w.loseNode2(); w.State().Groups["sql"].Owner != 1 {
-		t.Errorf("if no node with KVM has capacity, the VM must run emulated; placement: %s", w.where())
+		t.Errorf("placement when no node with KVM has capacity = %s, want sql emulated on node 1", w.where())
 	}
 }
 
@@ -69,7 +69,7 @@ func TestVMStartsOnANodeWithKVM(t *testing.T) {
 			actions := actionsWhenOff(w.State(), l, w.State().Groups["off"])
 			starts := slices.ContainsFunc(actions, func(a Action) bool { _, is := a.(StartMachine); return is })
 			if w.step(); starts != c.starts || w.State().Groups["off"].Owner != c.owner {
-				t.Errorf("the owner starts the VM: %v; placement: %s", starts, w.where())
+				t.Errorf("the owner starts the VM = %v, placement = %s; want %v and the VM on node %d", starts, w.where(), c.starts, c.owner)
 			}
 		})
 	}

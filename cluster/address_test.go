@@ -111,7 +111,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 		return Local{Node: node, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: lease, Addresses: held}
 	}
 	if acts := addressActions(d.State(), d.Holdings(), local(1, false)); len(acts) != 0 {
-		t.Fatalf("actions without a lease = %v", acts)
+		t.Fatalf("actions without a lease = %v, want none", acts)
 	}
 	acts := addressActions(d.State(), d.Holdings(), local(1, true))
 	if h, ok := acts[0].(HoldAddress); !ok || h.Address != "192.168.100.200" || h.Subnet != "192.168.100.0/24" ||
@@ -123,7 +123,7 @@ func TestNodeHoldsTheAddressThatItOwns(t *testing.T) {
 	}
 	for _, l := range []Local{local(2, true, "192.168.100.200"), local(1, true, "192.168.100.199", "192.168.100.200")} {
 		if acts := addressActions(d.State(), d.Holdings(), l); len(acts) != 1 || acts[0] != (DropAddress{Address: l.Addresses[0]}) {
-			t.Fatalf("with addresses %v, actions = %v", l.Addresses, acts)
+			t.Fatalf("actions with the addresses %v = %v, want only DropAddress of the first", l.Addresses, acts)
 		}
 	}
 	// An address that could not be added stays failed, and is retried later.
@@ -160,7 +160,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	stays := func(what string) {
 		t.Helper()
 		if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 0 {
-			t.Fatalf("%s: unexpected actions %v", what, acts)
+			t.Fatalf("%s: actions = %v, want none", what, acts)
 		}
 	}
 	report(2, 1)
@@ -172,7 +172,7 @@ func TestAddressLeavesANodeThatItsNetworkHasLost(t *testing.T) {
 	report(2, 1)
 	report(3, 1)
 	if acts := addressActions(d.State(), d.Holdings(), local); len(acts) != 1 || acts[0] != (DropAddress{Address: "192.168.100.200"}) {
-		t.Fatalf("s1 is cut off; unexpected actions %v", acts)
+		t.Fatalf("actions when s1 is cut off = %v, want only DropAddress of 192.168.100.200", acts)
 	}
 	d.refused(move(d, 2), "is up")
 	local.Addresses = nil
@@ -208,7 +208,7 @@ func TestAddressThatIsSetAgainStaysWithItsOwner(t *testing.T) {
 		again.By = 2
 		d.must(again)
 		if got := d.State().Groups[ClusterGroup].Owner; got != c.owner {
-			t.Errorf("%s: the address is owned by the wrong node %d", c.what, got)
+			t.Errorf("%s: owner of the address = node %d, want node %d", c.what, got, c.owner)
 		}
 	}
 }

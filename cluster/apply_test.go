@@ -23,10 +23,10 @@ func TestEveryKindOfCommandIsApplied(t *testing.T) {
 			}
 		}
 		if taken != 1 {
-			t.Errorf("%d subjects apply %s: name it in one of their functions", taken, f.Name())
+			t.Errorf("%d appliers handle the command %s, want exactly 1: name the command in one of their functions", taken, f.Name())
 		}
 	}
 	if res := newDB(t).apply(&pb.Command{Id: 99}); !strings.Contains(res.Message, "no kind") {
-		t.Errorf("a command without a kind: %v", res)
+		t.Errorf("result of a command without a kind = %v, want a refusal that contains \"no kind\"", res)
 	}
 }

@@ -58,7 +58,7 @@ func TestStandbyCopyIsNotBackedUpAndBothSitesWarn(t *testing.T) {
 	b.scheduleBackups()
 	a.hear(b)
 	if lacking := Unscheduled(a.State(), "sql") + Unscheduled(b.State(), "sql"); lacking != "" {
-		t.Errorf("with a schedule at the second site, %q still lacks one", lacking)
+		t.Errorf("Unscheduled with a schedule at both sites = %q, want empty", lacking)
 	}
 }
 

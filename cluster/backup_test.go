@@ -76,12 +76,12 @@ func TestOperationInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 		attempt := d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running)))).Number
 		d.must(ask)
 		if got := BackupInterrupted(d.s.Groups["sql"], attempt); got != why || begins() != 0 {
-			t.Errorf("%s: the backup is interrupted by %q, and %d actions begin", why, got, begins())
+			t.Errorf("%s: BackupInterrupted = %q and %d actions begin, want that reason and no action before the backup ends", why, got, begins())
 		}
 		only[CleanBackup](t, d.storageActs(2, running))
 		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "its connection was closed"})
 		if j := d.s.Groups["sql"].Backups.Jobs[0]; begins() != 1 || j.Failures != 0 || j.Reason != why {
-			t.Errorf("%s: %d actions begin, and the job is %v", why, begins(), j)
+			t.Errorf("%s: after the backup ended, %d actions begin and job = %v; want 1 action, and a job with that reason and no failures", why, begins(), j)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestBackupFailsAfterItsRetries(t *testing.T) {
 		d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running, func(l *Local) { l.WallMS = 5000 }))))
 		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "no space left"})
 		if acts := d.storageActs(2, running); len(acts) != 0 {
-			t.Fatalf("immediately after the failure, actions = %v", acts)
+			t.Fatalf("actions immediately after the failure = %v, want none", acts)
 		}
 	}
 	if e := d.newestEvent(); !strings.HasPrefix(e, "error backup-failed") || d.s.Groups["sql"].Backups.Failed["nas"] != "no space left" {
@@ -151,7 +151,7 @@ func TestFewBackupsRunAtOnce(t *testing.T) {
 	}
 	if n := d.must(&pb.Command{Kind: &pb.Command_BackupCancel{BackupCancel: &pb.BackupCancel{}}}).Number; n != 4 ||
 		!CaptureOpen(d.s.Groups["b"]) {
-		t.Errorf("%d were cancelled; b has %v", n, d.s.Groups["b"].Backups)
+		t.Errorf("BackupCancel cancelled %d jobs, backups of b = %v; want 4 jobs and the capture of b still open", n, d.s.Groups["b"].Backups)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	})
 	d.refused(&pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: "nas"}}}, "remove it first")
 	if step(at(1, 21)) != 0 || step(at(1, 22)) != 1 || jobs() != 1 {
-		t.Fatalf("%d jobs in the first night", jobs())
+		t.Fatalf("jobs in the first night = %d, want 1, queued at 22:00 and not before", jobs())
 	}
 	if step(at(2, 5)); jobs() != 0 ||
 		!strings.Contains(d.newestEvent(), "error backup-missed backups of the schedule nightly did not begin in time: sql") {
@@ -189,7 +189,7 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 		t.Fatalf("newest event = %q, want the missed slot reported and one job", d.newestEvent())
 	}
 	if late := Overdue(d.s, at(4, 23), nil); late["sql"] != "nightly" {
-		t.Errorf("overdue: %v", late)
+		t.Errorf("Overdue after missed backups = %v, want sql with the schedule nightly", late)
 	}
 	d.must(beginBackup(only[RunBackup](t, d.storageActs(2, running))))
 	if step(at(5, 6)); jobs() != 1 {
@@ -197,7 +197,7 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	}
 	d.endAttempt(&pb.BackupEnd{Point: &pb.BackupPoint{Id: "p", AtMs: at(4, 23).UnixMilli()}})
 	if late := Overdue(d.s, at(6, 12), nil); len(late) != 0 {
-		t.Errorf("overdue: %v", late)
+		t.Errorf("Overdue after a successful backup = %v, want none", late)
 	}
 	d.must(&pb.Command{
 		Kind: &pb.Command_BackupRead{BackupRead: &pb.BackupRead{Machine: "sql", Target: "nas", Point: "p", Damage: "a checksum"}},
@@ -208,7 +208,7 @@ func TestScheduleQueuesOnceAndReportsMissedBackups(t *testing.T) {
 	// A leader whose clock is a year ahead does not suspend backups for a year.
 	step(at(370, 12))
 	if step(at(6, 23)); jobs() != 1 {
-		t.Errorf("%d jobs after the clock was corrected", jobs())
+		t.Errorf("jobs after the clock was corrected = %d, want 1", jobs())
 	}
 }
 
@@ -216,12 +216,12 @@ func TestMachineRecordsWhenItGotItsName(t *testing.T) {
 	d := newDB(t)
 	g := &pb.Group{Name: "db-new"}
 	if d.renameInBackups(&pb.Command{AtMs: 5}, g, "db"); g.Backups != nil {
-		t.Errorf("without a target, a rename records %v", g.Backups)
+		t.Errorf("Backups after a rename without a backup target = %v, want nil", g.Backups)
 	}
 	d.State().BackupTargets = map[string]*pb.BackupTarget{"nas": {Name: "nas"}}
 	d.renameInBackups(&pb.Command{AtMs: 7}, g, "db")
 	if added := d.firstBackups(&pb.Command{AtMs: 9}); g.Backups.GetNamedMs() != 7 || added.GetNamedMs() != 9 {
-		t.Errorf("a rename at 7 records %v, and an addition at 9 records %v", g.Backups, added)
+		t.Errorf("Backups after a rename = %v, after an addition = %v; want NamedMs 7 and 9", g.Backups, added)
 	}
 }
 

@@ -154,7 +154,7 @@ func TestWorkOnCheckpointsExcludesTheRest(t *testing.T) {
 	d.must(beginWork())
 	d.refused(workStep(work, &pb.CheckpointsStep{Step: &pb.CheckpointsStep_Taken{Taken: &pb.CheckpointTaken{Id: id}}}), "has ended")
 	if cp := d.checkpoints(); !cp.List[0].Deleted || cp.Failed != id || cp.Top != id {
-		t.Errorf("after the interruption: %v", cp)
+		t.Errorf("checkpoints after the interruption = %v, want checkpoint %d deleted, failed and on top", cp, id)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestOldAndLargeCheckpointsAreWarnedOfOnce(t *testing.T) {
 			kinds = append(kinds, e.Kind)
 		}
 		if strings.Join(kinds, " ") != c.want {
-			t.Errorf("%+v: the events are %v", c, kinds)
+			t.Errorf("%+v: events = %v, want %q", c, kinds, c.want)
 		}
 	}
 }
@@ -216,6 +216,6 @@ func TestOnlyANewerTreeIsAdopted(t *testing.T) {
 	d.must(adopt(other.checkpoints()))
 	d.must(adopt(&pb.Checkpoints{Revision: 1}))
 	if cp := d.checkpoints(); len(UsableCheckpoints(cp)) != 2 || !CheckpointsUnsettled(d.State().Groups["sql"]) {
-		t.Errorf("the database has %v", cp)
+		t.Errorf("checkpoints after an older index was offered = %v, want 2 usable checkpoints, still unsettled", cp)
 	}
 }

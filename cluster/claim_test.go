@@ -46,7 +46,7 @@ func TestClaimEndsWhenItsNodeIsFenced(t *testing.T) {
 func TestClaimWithoutAHolderIsReleased(t *testing.T) {
 	d, task := during(t, opClone, false)
 	if acts := abandonedClaims(d.s, Local{Node: 1, Claims: map[uint64]bool{7: true}}); len(acts) > 0 {
-		t.Errorf("a claim that a request holds gets the actions %v", acts)
+		t.Errorf("abandonedClaims while a request holds the claim = %v, want none", acts)
 	}
 	if got := only[ReleaseClaim](t, abandonedClaims(d.s, Local{Node: 1})); got.Task != task.Id {
 		t.Errorf("after a restart the node releases %v, want task %d", got, task.Id)
@@ -114,11 +114,11 @@ func TestFilesOnAVolumeThatDoesNotAnswerHoldUpNothing(t *testing.T) {
 	d.must(end)
 	d.must(askBackup("sql"))
 	if !slices.ContainsFunc(d.ownerActs(true), is[RunBackup]) {
-		t.Error("the backup does not begin")
+		t.Error("the backup does not begin while files are left on an unresponsive volume")
 	}
 	l := Local{Node: 1, Lease: true, Volumes: map[string]LocalVolume{"Volume2": {State: "paused"}}}
 	if acts := leftoverActions(d.s, l); len(acts) > 0 {
-		t.Errorf("on a paused volume, the node's actions = %v", acts)
+		t.Errorf("leftoverActions on a paused volume = %v, want none", acts)
 	}
 	l.Volumes["Volume2"] = LocalVolume{State: "direct"}
 	if got := only[RemoveLeftover](t, leftoverActions(d.s, l)); got.Volume != "Volume2" || got.Move != cleanup.Ref {

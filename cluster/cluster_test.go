@@ -87,7 +87,7 @@ func (d *db) must(c *pb.Command) *pb.Result {
 	d.t.Helper()
 	res := d.do(c)
 	if res.Code != pb.Code_CODE_OK {
-		d.t.Fatalf("refused: %s", res.Message)
+		d.t.Fatalf("command %v was refused with %q, want success", c, res.Message)
 	}
 	return res
 }
@@ -161,7 +161,7 @@ func TestMigrationPassesOwnershipOnce(t *testing.T) {
 	first := sw()
 	d.must(first)
 	if res, err := d.Apply(first, 7); err != nil || res.Code != pb.Code_CODE_OK {
-		t.Fatalf("a command that was committed twice got the result %v", res)
+		t.Fatalf("Apply of a command that was committed twice = %v, %v, want CODE_OK", res, err)
 	}
 	d.refused(sw(), "epoch")
 	if g := d.State().Groups["sql"]; g.Owner != 1 || g.Epoch != 2 || g.Migration != nil {
@@ -207,7 +207,7 @@ func TestReplicasAgree(t *testing.T) {
 			}
 		}
 		if !proto.Equal(a.State(), b.State()) {
-			t.Fatalf("seed %d: replicas differ", seed)
+			t.Fatalf("seed %d: the replicas differ after applying the same commands", seed)
 		}
 	}
 }
@@ -369,46 +369,46 @@ func TestFailover(t *testing.T) {
 		return kinds(got)
 	}
 	if got := step(1400 * time.Millisecond); got != "" {
-		t.Fatalf("the controller decided too early: %s", got)
+		t.Fatalf("decisions after 1.4 s of silence = %q, want none", got)
 	}
 	if got := step(1500 * time.Millisecond); got != "NodeDown" {
-		t.Fatalf("unexpected controller decisions %q", got)
+		t.Fatalf("decisions after 1.5 s of silence = %q, want NodeDown", got)
 	}
 	leader := Local{
 		Node: 1, Keeper: true, KeeperEpoch: 1, Lease: true,
 		Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}},
 	}
 	if got := step(2990 * time.Millisecond); got != "" {
-		t.Fatalf("before the lease expired, the controller decided %q", got)
+		t.Fatalf("decisions before the lease expired = %q, want none", got)
 	}
 	if acts := Act(d.State(), leader); len(acts) != 0 {
-		t.Fatalf("actions before the lease expired = %v; the key's owner could still register it again", acts)
+		t.Fatalf("actions before the lease expired = %v, want none: the key's owner could still register it again", acts)
 	}
 	if got := step(3100 * time.Millisecond); got != "FenceProof" {
-		t.Fatalf("unexpected controller decisions %q", got)
+		t.Fatalf("decisions after the lease expired = %q, want FenceProof", got)
 	}
 	acts := Act(d.State(), leader)
 	if len(acts) != 1 || acts[0].(FenceDisk).VictimKey != Key(KeyTag("c1"), 2, 1) {
-		t.Fatalf("unexpected actions of the leader's node: %v", acts)
+		t.Fatalf("actions of the leader's node = %v, want only FenceDisk with the key of node 2", acts)
 	}
 	if got := step(3105 * time.Millisecond); got != "" {
-		t.Fatalf("after the lease expired but before the key was removed, the controller decided %q", got)
+		t.Fatalf("decisions after the lease expired but before the key was removed = %q, want none", got)
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if got := step(3110 * time.Millisecond); got != "VolumeAssign GroupAssign" {
-		t.Fatalf("unexpected controller decisions %q", got)
+		t.Fatalf("decisions after the key was removed = %q, want VolumeAssign and GroupAssign", got)
 	}
 	if got := step(3120 * time.Millisecond); got != "" {
-		t.Fatalf("after the failover, the controller still decides %q", got)
+		t.Fatalf("decisions after the failover = %q, want none", got)
 	}
 	acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1})
 	if len(acts) != 1 || acts[0].(Report).Command.GetNodeUp() == nil {
-		t.Fatalf("unexpected actions of the returning node: %v", acts)
+		t.Fatalf("actions of the returning node = %v, want only a NodeUp report", acts)
 	}
 	d.must(acts[0].(Report).Command)
 	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 ||
 		!reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
-		t.Fatalf("unexpected actions of the node after it came up: %v", acts)
+		t.Fatalf("actions of the node after it came up = %v, want only Configure with epoch 2", acts)
 	}
 }
 
@@ -420,7 +420,7 @@ func TestDeposedLeaderDecidesNothing(t *testing.T) {
 	in.Term = 6
 	got := NewController(normal).Step(in)
 	if kinds(got) != "NodeDown" {
-		t.Fatalf("unexpected controller decisions %q", kinds(got))
+		t.Fatalf("decisions after an hour of silence = %q, want NodeDown", kinds(got))
 	}
 	d.refused(got.Commands[0], "term 6")
 }
@@ -430,7 +430,7 @@ func TestNodeDeclaredDeadStopsAndReportsIt(t *testing.T) {
 	d.must(down(2, 1))
 	acts := Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "active", KeeperEpoch: 1, Lease: true})
 	if len(acts) != 1 || acts[0] != (Release{Epoch: 1}) {
-		t.Fatalf("unexpected actions %v", acts)
+		t.Fatalf("actions of a node that was declared dead = %v, want only Release of epoch 1", acts)
 	}
 	said := down(2, 1)
 	said.GetNodeDown().SaidStopped = true
@@ -450,7 +450,7 @@ func TestNewLeaderWaitsNoLongerThanTheOldOneWould(t *testing.T) {
 	}
 	// The new leader knows how long the silence lasted before its election.
 	if got := kinds(NewController(normal).Step(in)); got != "" {
-		t.Fatalf("while noded may still renew its lease, the controller decided %s", got)
+		t.Fatalf("decisions while noded may still renew its lease = %q, want none", got)
 	}
 }
 
@@ -472,7 +472,7 @@ func TestGossipOnlyAnnotatesDecisions(t *testing.T) {
 	in = input(d, now, Heard{Raft: now, Renewed: now, Granted: now})
 	in.Gossip = map[uint64]string{2: "dead"}
 	if got := kinds(NewController(normal).Step(in)); got != "" {
-		t.Fatalf("unexpected controller decisions %q", got)
+		t.Fatalf("decisions when only gossip reports the node dead = %q, want none", got)
 	}
 }
 
@@ -486,7 +486,7 @@ func TestSilentClusterdAloneCostsNothing(t *testing.T) {
 	}
 	in = input(d, now, Heard{Raft: now, Renewed: now.Add(-time.Minute), Granted: now.Add(-time.Minute)})
 	if got := kinds(NewController(normal).Step(in)); got != "NodeDown" {
-		t.Fatalf("after noded died, the controller decided %q", got)
+		t.Fatalf("decisions after noded died = %q, want NodeDown", got)
 	}
 }
 
@@ -534,7 +534,7 @@ func TestAgentStartsOnlyItsOwnGroups(t *testing.T) {
 	l.Volumes["Volume1"] = LocalVolume{State: "direct", Epoch: 1, Key: Key(KeyTag("c1"), 1, 1)}
 	l.Machines["sql"] = LocalMachine{Running: true}
 	if !has(l, "KillMachine") {
-		t.Error("the agent runs a VM that another node owns")
+		t.Error("the agent does not kill a VM that another node owns")
 	}
 }
 
@@ -556,6 +556,6 @@ func TestRestartDelayIsPerOwner(t *testing.T) {
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_POWER_OFF, ""))
 	d.must(assign(1, 1))
 	if g := d.State().Groups["sql"]; g.Restarts != 0 || inRestartDelay(Local{WallMS: 1<<50 + 1}, g) {
-		t.Errorf("the new owner delays the start: %v", g)
+		t.Errorf("group on its new owner = %v, want no restarts and no restart delay", g)
 	}
 }

@@ -17,13 +17,13 @@ func TestRecentCPUModelsWaitForTheirFormat(t *testing.T) {
 				s := &pb.State{Cluster: &pb.Cluster{CpuModel: migration.AutoModel, Format: format}, Nodes: map[uint64]*pb.Node{1: {Facts: facts}}}
 				chosen = chosen || CPUModelOf(s) == model
 				if err := CheckCPUModelFormat(s, model); (err == nil) != (format == recentModelsFormat) {
-					t.Errorf("setting %s in format %d: %v", model, format, err)
+					t.Errorf("CheckCPUModelFormat(%s) in format %d = %v, want success only in format %d", model, format, err, recentModelsFormat)
 				}
 			}
 			lacking := &pb.Node{Facts: &pb.NodeFacts{CpuModels: []*pb.CpuModel{{Name: model, Missing: []string{"avx2"}}}}}
 			refused := cannotRun(&pb.Group{Status: &pb.GroupStatus{CpuModel: model}}, lacking, format) != ""
 			if want := format == recentModelsFormat; chosen != want || refused != want {
-				t.Errorf("%s in format %d: chosen %v, refused on a node that lacks it %v", model, format, chosen, refused)
+				t.Errorf("%s in format %d: chosen = %v, refused on a node that lacks it = %v; want both %v", model, format, chosen, refused, want)
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 	} {
 		got := DevicesLacking(s, g, node(c.has))
 		if got != "" && c.want == nil {
-			t.Errorf("%v lacks %s", c.has, got)
+			t.Errorf("DevicesLacking on a node with %v = %q, want empty", c.has, got)
 		}
 		for _, want := range c.want {
 			if !strings.Contains(got, want) {
@@ -35,6 +35,6 @@ func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 		}
 	}
 	if needsDevices(&pb.Group{}) || !needsDevices(g) {
-		t.Error("the groups that need devices are not identified correctly")
+		t.Errorf("needsDevices = %v for a group without devices and %v for one with devices, want false and true", needsDevices(&pb.Group{}), needsDevices(g))
 	}
 }

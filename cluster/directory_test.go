@@ -32,7 +32,7 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		}
 	}
 	if got == nil || got.Directory != "/mnt/shared" || got.DirectoryID != "id1" || got.Path != "/ClusterStorage/Shared" {
-		t.Fatalf("node 1 attaches the volume with the wrong action %+v", got)
+		t.Fatalf("Attach on node 1 = %+v, want directory /mnt/shared with ID id1 at /ClusterStorage/Shared", got)
 	}
 	says := func(node uint64, state string) {
 		d.must(&pb.Command{
@@ -50,7 +50,7 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 		}
 	}
 	if v.Size != 100<<30 || v.Warned != 95 {
-		t.Errorf("wrong space recorded for the volume: %v", v)
+		t.Errorf("volume after the space report = %v, want a size of 100 GiB and a warning at 95%%", v)
 	}
 
 	d.must(&pb.Command{
@@ -67,10 +67,10 @@ func TestDirectoryIsAVolumeWithoutACoordinator(t *testing.T) {
 	}
 	says(2, PathLost)
 	if k := step(time.Second); k != "" {
-		t.Fatalf("just after the node lost the directory, the leader decided %s", k)
+		t.Fatalf("decisions just after the node lost the directory = %q, want none", k)
 	}
 	if k := step(time.Second + normal.PathLost); k != "NodeDown" {
-		t.Fatalf("long after the node lost the directory, the leader decided %q", k)
+		t.Fatalf("decisions long after the node lost the directory = %q, want NodeDown", k)
 	}
 	d.must(down(2, 1))
 	if disks := d.State().Nodes[2].Fence.Disks; len(disks) != 1 || disks[0] != "v" {

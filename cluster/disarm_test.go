@@ -26,7 +26,7 @@ func TestDisarmedClusterDeclaresNoNodeDead(t *testing.T) {
 			d.must(cmd)
 		}
 		if len(got.Changes) > 0 && disarmed(d.State()) != nil {
-			t.Errorf("after %v votes change: %v", after, got.Changes)
+			t.Errorf("vote changes after %v = %v, want none while the cluster is disarmed", after, got.Changes)
 		}
 		return kinds(got)
 	}
@@ -44,14 +44,14 @@ func TestDisarmedClusterDeclaresNoNodeDead(t *testing.T) {
 		t.Fatalf("node = %v, want up and held", n)
 	}
 	if got := step(61 * time.Second); got != "Arm" {
-		t.Fatalf("after the disarm period expired, the leader decided %q", got)
+		t.Fatalf("decisions after the disarm period expired = %q, want Arm", got)
 	}
 	if e := d.State().Events[len(d.State().Events)-1]; e.Level != Warning ||
 		!strings.Contains(e.Text, "armed again because the time limit expired; it will now act on: s2") {
-		t.Errorf("unexpected event %v", e)
+		t.Errorf("newest event = %v, want a warning that the time limit expired and the cluster will act on s2", e)
 	}
 	if got := step(61 * time.Second); got != "NodeDown" {
-		t.Fatalf("the node's groups do not fail over; the leader decided %q", got)
+		t.Fatalf("decisions after the cluster was armed = %q, want NodeDown", got)
 	}
 }
 
@@ -72,11 +72,11 @@ func TestDisarmCountdownSurvivesLeaderChange(t *testing.T) {
 			}
 		}
 		if spent += 70 * time.Second; spent > 12*time.Minute {
-			t.Fatalf("the disarm period does not end: %v", disarmed(d.State()))
+			t.Fatalf("disarm state after %v = %v, want the period to end within 12 minutes", spent, disarmed(d.State()))
 		}
 	}
 	if spent < 10*time.Minute {
-		t.Errorf("the disarm period ended after %v", spent)
+		t.Errorf("the disarm period ended after %v, want at least 10 minutes", spent)
 	}
 }
 
@@ -125,13 +125,13 @@ func TestDisarmedClusterMovesNothing(t *testing.T) {
 	now := t0.Add(time.Hour)
 	got := c.Step(input(d, now, Heard{}))
 	if kinds(got) != "VolumeAssign" {
-		t.Fatalf("unexpected controller decisions %q", kinds(got))
+		t.Fatalf("decisions for a stopped node while disarmed = %q, want only VolumeAssign", kinds(got))
 	}
 	d.must(got.Commands[0])
 	d.refused(assign(1, 1), "the cluster is disarmed: sql stays with s2")
 	d.must(&pb.Command{Kind: &pb.Command_Arm{Arm: &pb.Arm{}}})
 	if got := kinds(c.Step(input(d, now, Heard{}))); got != "GroupAssign" {
-		t.Fatalf("after the cluster was armed, the leader decided %q", got)
+		t.Fatalf("decisions after the cluster was armed = %q, want GroupAssign", got)
 	}
 }
 
@@ -142,7 +142,7 @@ func TestDrainPausesWhileDisarmed(t *testing.T) {
 	w.drain(0)
 	for range 15 {
 		if got := w.step(); got != "" {
-			t.Fatalf("while the cluster is disarmed, the leader decided %q", got)
+			t.Fatalf("decisions for a drain while the cluster is disarmed = %q, want none", got)
 		}
 		w.work()
 	}

@@ -186,7 +186,7 @@ func (w *town) until(seconds int, what string, is func() bool) {
 		w.work()
 	}
 	if !is() {
-		w.t.Fatalf("condition not met: %s, after %d s; drain %v, placement %v", what, seconds, w.State().Nodes[2].Drain, w.where())
+		w.t.Fatalf("timed out waiting for %q after %d s; drain = %v, placement = %v", what, seconds, w.State().Nodes[2].Drain, w.where())
 	}
 }
 
@@ -248,7 +248,7 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 	w.drain(0)
 	w.until(30, "drained", w.isDrained)
 	if w.most != defaultMoves {
-		t.Errorf("%d VMs migrated concurrently", w.most)
+		t.Errorf("most concurrent migrations = %d, want %d", w.most, defaultMoves)
 	}
 	for name, g := range w.State().Groups {
 		if g.Owner == 2 {
@@ -256,13 +256,13 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 		}
 	}
 	if v := w.State().Volumes["Volume1"]; v.Coordinator == 2 || v.MoveTo != 0 {
-		t.Errorf("unexpected volume state after the drain: %v", v)
+		t.Errorf("volume after the drain = %v, want a coordinator other than node 2 and no pending move", v)
 	}
 	if got := w.event("node-drained"); !strings.Contains(got, "moved away: off, mail, shop, sql, web, wiki, Volume1") {
-		t.Errorf("unexpected event text %q", got)
+		t.Errorf("node-drained event = %q, want it to list off, mail, shop, sql, web, wiki and Volume1 as moved away", got)
 	}
 	if got := w.step(); got != "" {
-		t.Errorf("after the drain completed, the controller still decides %s", got)
+		t.Errorf("decisions after the drain completed = %q, want none", got)
 	}
 	w.resume(true)
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
@@ -275,7 +275,7 @@ func TestDrainMovesEverythingAndFailsBack(t *testing.T) {
 		t.Error("the volume did not fail back")
 	}
 	if got := w.step(); got != "" {
-		t.Errorf("after the failback completed, the controller still decides %s", got)
+		t.Errorf("decisions after the failback completed = %q, want none", got)
 	}
 }
 
@@ -289,7 +289,7 @@ func TestDrainSurvivesItsLeader(t *testing.T) {
 		w.work()
 	}
 	if !w.isDrained() || w.most > defaultMoves {
-		t.Fatalf("drain = %v, with %d concurrent migrations", w.State().Nodes[2].Drain, w.most)
+		t.Fatalf("drain = %v with %d concurrent migrations, want it completed with at most %d", w.State().Nodes[2].Drain, w.most, defaultMoves)
 	}
 }
 
@@ -310,7 +310,7 @@ func TestDrainReportsMissingCapacity(t *testing.T) {
 		t.Fatalf("drain = %v, want it to wait for memory for wiki", d)
 	}
 	if got := w.event("node-drain-waits"); !strings.Contains(got, "is waiting, and will continue automatically") {
-		t.Errorf("unexpected event text %q", got)
+		t.Errorf("node-drain-waits event = %q, want it to say that the drain will continue automatically", got)
 	}
 	w.room(8192, 8192, 1024)
 	w.until(30, "drained", w.isDrained)
@@ -438,7 +438,7 @@ func TestDrainedNodeIsNoTarget(t *testing.T) {
 			Heard: map[uint64]Heard{2: {Raft: w.now, Renewed: w.now}},
 		}
 		if got := kinds(w.c.Step(in)); got != "" {
-			t.Fatalf("the drained node gets groups of other nodes: %s", got)
+			t.Fatalf("decisions when only the drained node is left = %q, want none", got)
 		}
 	}
 	// the node returns with the volume that it coordinates
@@ -454,7 +454,7 @@ func TestNodeDrainedIsRefusedUntilTheNodeIsEmpty(t *testing.T) {
 	me := w.State().Nodes[2]
 	for i := 0; len(Undrained(w.State(), me)) > 0; i++ {
 		if i == 30 {
-			t.Fatal("the node still has groups or volumes")
+			t.Fatal("the draining node still has groups or volumes after 30 steps")
 		}
 		w.step()
 		w.refused(said, "still has")
@@ -475,7 +475,7 @@ func TestNodeDrainedIsRefusedUntilTheNodeIsEmpty(t *testing.T) {
 		}
 	}
 	if got := reportDrained(w.State(), Local{Node: 2}); len(got) != 1 {
-		t.Errorf("with nothing left, the node reports %v", got)
+		t.Errorf("reportDrained with nothing left = %v, want one report", got)
 	}
 	w.must(said)
 }
@@ -506,7 +506,7 @@ func TestDrainWithoutAnotherNode(t *testing.T) {
 	}
 	for _, l := range DrainPlan(w.State(), 2, w.now) {
 		if want := map[bool]string{true: LeaveStays, false: LeaveNot}[l.Name == "off"]; l.How != want || l.To != 0 {
-			t.Errorf("drain plan item = %+v, although there is no other node", l)
+			t.Errorf("drain plan item without another node = %+v, want How %v and no target", l, want)
 		}
 	}
 	w.refused(&pb.Command{Kind: &pb.Command_NodeDrain{NodeDrain: &pb.NodeDrain{Node: 2}}}, "no other node is up that could take over from s2")
@@ -529,11 +529,11 @@ func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	w.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	w.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if got := w.step(); got != "" || !w.isDrained() {
-		t.Fatalf("after a restart of the node's clusterd, the leader decided %q", got)
+		t.Fatalf("decisions after a restart of the node's clusterd = %q, want none and the node still drained", got)
 	}
 	w.State().Nodes[2].Facts.BootId = "b"
 	if got := w.step(); got != "NodeResume" {
-		t.Fatalf("after the node rebooted, the leader decided %q", got)
+		t.Fatalf("decisions after the node rebooted = %q, want NodeResume", got)
 	}
 	w.must(&pb.Command{
 		Kind: &pb.Command_VolumeReport{
@@ -542,7 +542,7 @@ func TestDrainForAShutdownEndsAfterIt(t *testing.T) {
 	})
 	w.until(30, "all is back", func() bool { return w.State().Nodes[2].Returning == nil })
 	if w.State().Groups["web"].Owner != 2 {
-		t.Error("no group failed back")
+		t.Error("web did not fail back to node 2 after the reboot")
 	}
 }
 
@@ -556,7 +556,7 @@ func TestFailbackTimesOut(t *testing.T) {
 	w.until(int(failbackTimeout.Seconds())+60, "it is given up", func() bool { return w.State().Nodes[2].Returning == nil })
 	if got := w.event("node-returned"); !strings.Contains(got,
 		"these stay on the nodes that have them now: wiki (no node can run it; not s2: 0 MiB are free, 1024 are needed)") {
-		t.Errorf("unexpected event text %q", got)
+		t.Errorf("node-returned event = %q, want it to say that wiki stays because s2 has no free memory", got)
 	}
 }
 
@@ -627,7 +627,7 @@ func TestDrainOfManyMachines(t *testing.T) {
 	w.drain(0)
 	for range 40 {
 		if n := len(strings.Fields(w.step())); n > maxLooked {
-			t.Fatalf("one step returned %d decisions", n)
+			t.Fatalf("one step returned %d decisions, want at most %d", n, maxLooked)
 		}
 		w.work()
 	}
@@ -641,7 +641,7 @@ func TestRemovalThatWouldWaitForAResumeIsRefused(t *testing.T) {
 	}
 	s.Nodes[1].Drain, s.Nodes[2].Drain = &pb.Drain{}, &pb.Drain{}
 	if err := CheckHandOver(s, 2); err == nil || !strings.Contains(err.Error(), "clusterctl node resume s1") {
-		t.Errorf("the coordinator: %v", err)
+		t.Errorf("CheckHandOver of the coordinator with all nodes drained = %v, want an error that suggests `clusterctl node resume s1`", err)
 	}
 	if err := CheckHandOver(s, 1); err != nil {
 		t.Errorf("a node that has nothing to hand over: %v", err)

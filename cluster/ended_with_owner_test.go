@@ -31,7 +31,7 @@ func TestStoppedGroupOfALostNode(t *testing.T) {
 		}
 		step()
 		if got := d.State().Groups["sql"].Status.State; got != last {
-			t.Fatalf("%v is reported before the node is fenced", got)
+			t.Fatalf("group state before the node is fenced = %v, want still %v", got, last)
 		}
 		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 		d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
@@ -40,7 +40,7 @@ func TestStoppedGroupOfALostNode(t *testing.T) {
 			t.Fatalf("the group's state changed from %v to %v, want offline", last, got)
 		}
 		if got := kinds(c.Step(input(d, now, Heard{}))); strings.Contains(got, "GroupReport") {
-			t.Fatalf("the state is reported a second time: %s", got)
+			t.Fatalf("decisions after the group was reported offline = %q, want no second GroupReport", got)
 		}
 	}
 }

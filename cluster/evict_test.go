@@ -81,7 +81,7 @@ func TestNodeThatCannotOpenAVolumeDoesNotBlockIt(t *testing.T) {
 	without.Volumes, without.Unreached = nil, map[string]string{"Volume1": "path-lost"}
 	reports(without)
 	if evicted(time.Second) || !evicted(normal.PathLost) {
-		t.Fatal("the node is evicted at once, or never")
+		t.Fatalf("a node that cannot open the volume is evicted at once or never, want it evicted after %v", normal.PathLost)
 	}
 	opened := at(d, 1)
 	v := opened.Volumes["Volume1"]

@@ -23,12 +23,12 @@ func TestFailoverIsRecorded(t *testing.T) {
 		p.line(line)
 	}
 	if p.running["a"] != 1 || p.running["b"] != 1 || len(p.State().Failovers) != 1 {
-		t.Fatalf("%v run, and %d failovers are recorded", p.running, len(p.State().Failovers))
+		t.Fatalf("running VMs = %v with %d failover records, want a and b on node 1 and one record", p.running, len(p.State().Failovers))
 	}
 	r := p.State().Failovers[0]
 	if r.Name != "s2" || r.Found.AtMs-r.SilentMs != killed || r.Fenced.GetAtMs() < r.Found.AtMs || len(r.Proofs) < 2 || r.Count != 2 ||
 		len(r.Groups) != 2 {
-		t.Fatalf("the record is %v", r)
+		t.Fatalf("failover record = %v, want s2 silent since %d, then fenced with at least 2 proofs, and 2 groups", r, killed)
 	}
 	for i, want := range []string{"a online", "b stopped before it ran"} {
 		f := r.Groups[i]
@@ -41,7 +41,7 @@ func TestFailoverIsRecorded(t *testing.T) {
 	for _, part := range FailoverParts(r, normal) {
 		parts += fmt.Sprintf("%s %s/", part.What, part.Group)
 		if part.Target <= 0 {
-			t.Errorf("%s has no target", part.What)
+			t.Errorf("target duration of phase %s = %v, want a positive one", part.What, part.Target)
 		}
 		if ran := time.Duration(r.Groups[0].Online.GetAtMs()-killed) * ms; part.What == "whole" && part.Took != ran {
 			t.Errorf("the whole failover took %v, want %v", part.Took, ran)
@@ -63,7 +63,7 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	p.line("kill s2")
 	p.line("wait 10s")
 	if r := p.State().Failovers[0]; len(r.Groups) != maxRecorded || r.Count != maxRecorded+1 {
-		t.Errorf("of %d VMs, %d are recorded", r.Count, len(r.Groups))
+		t.Errorf("the failover record counts %d VMs and lists %d, want %d and %d", r.Count, len(r.Groups), maxRecorded+1, maxRecorded)
 	}
 	n := p.State().Nodes[2]
 	for range maxRecords {
@@ -73,7 +73,7 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	}
 	all := p.State().Failovers
 	if len(all) != maxRecords || all[0].Id != 2 || all[maxRecords-1].Id != maxRecords+1 {
-		t.Errorf("%d records are kept, with IDs from %d to %d", len(all), all[0].Id, all[len(all)-1].Id)
+		t.Errorf("%d records are kept, with IDs from %d to %d; want %d, from 2 to %d", len(all), all[0].Id, all[len(all)-1].Id, maxRecords, maxRecords+1)
 	}
 }
 
@@ -84,11 +84,11 @@ func TestForcedQuorumIsNoFailoverOfItsOwnNode(t *testing.T) {
 	d.Force(1, 1000)
 	all := d.State().Failovers
 	if len(all) != 1 || all[0].Node != 2 {
-		t.Fatalf("unexpected failover records %v", all)
+		t.Fatalf("failover records after Force on node 1 = %v, want only one for node 2", all)
 	}
 	for _, part := range FailoverParts(all[0], normal) {
 		if part.What == "detect" || part.What == "arbitrate" {
-			t.Errorf("phase %s has the implausible duration %v", part.What, part.Took)
+			t.Errorf("the record of a forced quorum has the phase %s, which took %v; want no such phase", part.What, part.Took)
 		}
 	}
 }

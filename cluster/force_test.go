@@ -21,7 +21,7 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 	}
 	if said := strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n"); !strings.Contains(said, "sql is stopped here") ||
 		!strings.Contains(said, "s1 answers") {
-		t.Errorf("unexpected warnings on the node that runs the VM:\n%s", said)
+		t.Errorf("ForceWarnings on the node that runs the VM =\n%s\nwant \"sql is stopped here\" and \"s1 answers\"", said)
 	}
 	d.Force(1, 5)
 	s := d.State()
@@ -81,7 +81,7 @@ func TestForceCancelsMigrations(t *testing.T) {
 		g.Owner, g.Migration = from, &pb.Migration{Id: 1, From: from, To: to, Epoch: g.Epoch}
 		d.holdings = HoldingsOf(d.s)
 		if d.Force(1, 5); g.Migration != nil {
-			t.Fatalf("from %d to %d: %v", from, to, g.Migration)
+			t.Fatalf("migration from node %d to %d after Force = %v, want nil", from, to, g.Migration)
 		}
 	}
 }
@@ -97,13 +97,13 @@ func TestQuorumForcedOnTwoNodesMakesTwoIncarnations(t *testing.T) {
 		two.Force(2, 5)
 		a, b := one.s.Cluster.Incarnation, two.s.Cluster.Incarnation
 		if a == b || a <= before || b <= before {
-			t.Fatalf("after incarnation %d, the next incarnations are %d and %d", before, a, b)
+			t.Fatalf("Force on two nodes in incarnation %d gave %d and %d, want two different, higher incarnations", before, a, b)
 		}
 		for _, has := range []uint64{a, b} {
 			next := newDB(t)
 			next.s.Cluster.Incarnation = has
 			if next.Force(1, 5); next.s.Cluster.Incarnation <= max(a, b) {
-				t.Fatalf("after incarnation %d, the next incarnation is %d", has, next.s.Cluster.Incarnation)
+				t.Fatalf("Force in incarnation %d gave %d, want more than %d", has, next.s.Cluster.Incarnation, max(a, b))
 			}
 		}
 		before = b
@@ -119,6 +119,6 @@ func TestForceNeverReusesAnID(t *testing.T) {
 	lost, forced := add(newDB(t)), newDB(t)
 	forced.Force(1, 1000)
 	if next := add(forced); next <= lost || forced.State().Nodes[lost] != nil {
-		t.Errorf("a node unknown to the database copy has ID %d, and a new node gets %d", lost, next)
+		t.Errorf("a node unknown to the forced database has ID %d and a new node gets %d, want a higher ID and the lost one unused", lost, next)
 	}
 }

@@ -86,7 +86,7 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 			t.Fatalf("parsing line %q: %v", line, err)
 		}
 		if have := seen[protoreflect.FullName(name)]; have != came {
-			t.Errorf("%s came with format %d, and is of format %d now: older nodes know it as it was", name, came, have)
+			t.Errorf("%s was introduced in format %d but now declares format %d; want it unchanged, because older nodes rely on it", name, came, have)
 		}
 		delete(seen, protoreflect.FullName(name))
 	}
@@ -125,7 +125,7 @@ func TestEverySettingOfAMachineHasItsFormat(t *testing.T) {
 			at := slices.IndexFunc(lines, func(line string) bool { return strings.HasSuffix(line, " "+name) })
 			switch {
 			case at >= 0 && declared && lines[at] != fmt.Sprint(since, " ", name):
-				t.Errorf("%s declares format %d, and came with: %s", name, since, lines[at])
+				t.Errorf("%s declares format %d, want the recorded format %q", name, since, lines[at])
 			case at >= 0:
 			case since != Format:
 				t.Errorf("%s is new: give it the tag `since:\"%d\"`", name, Format)
@@ -155,7 +155,7 @@ func TestNamesOfFieldsAreThoseOfTheirLists(t *testing.T) {
 		}
 	}
 	if len(setBy) != 4 {
-		t.Errorf("%d commands have a list of fields: name all of them here", len(setBy))
+		t.Errorf("%d commands have a list of fields, want 4: name all of them in this test", len(setBy))
 	}
 }
 
@@ -183,7 +183,7 @@ func TestLaterNamesWaitForTheirFormat(t *testing.T) {
 	}
 	d.State().Cluster.Format = Format - 1
 	if err := Allowed(d.State(), watch()); err == nil {
-		t.Error("a name of a later format may be proposed")
+		t.Error("Allowed accepted a name of a later format")
 	}
 	d.refused(watch(), "clusterctl cluster upgrade")
 	d.refused(service("a", "y"), "clusterctl cluster upgrade")
@@ -217,7 +217,7 @@ func TestUnknownCommandDoesNotMakeReplicasDiffer(t *testing.T) {
 			t.Errorf("%s: Apply = %v, want ErrTooNew", what, err)
 		}
 		if after, err := d.Snapshot(); err != nil || !bytes.Equal(before, after) {
-			t.Errorf("%s: the database was changed: %v", what, err)
+			t.Errorf("%s: Snapshot after the refused command differs or fails (error %v), want the database unchanged", what, err)
 		}
 	}
 	newDB(t).refused(&pb.Command{}, "has no kind") // in every version
@@ -277,7 +277,7 @@ func TestNoUnknownValueIsApplied(t *testing.T) {
 	withUnknownValues((&pb.Command{}).ProtoReflect().Descriptor(), nil, map[protoreflect.FullName]bool{}, commands)
 	for _, name := range []string{"quorate.cluster.v1.Proof.kind", "quorate.cluster.v1.GroupStatus.state", "quorate.cluster.v1.Group.desire"} {
 		if commands[name] == nil {
-			t.Errorf("no command has %s", name)
+			t.Errorf("no generated command has an unknown value in %s, want one", name)
 		}
 	}
 	d := newDB(t)
@@ -311,7 +311,7 @@ func TestDatabaseOfALaterFormatIsRefused(t *testing.T) {
 	}
 	d.State().Cluster.Format = OldestFormat
 	if err := d.Restore(snap); !errors.Is(err, ErrTooNew) || FormatOf(d.State()) != OldestFormat {
-		t.Fatalf("got error %v and database format %d", err, FormatOf(d.State()))
+		t.Fatalf("Restore of a later format = %v and left format %d, want ErrTooNew and format %d", err, FormatOf(d.State()), OldestFormat)
 	}
 }
 
@@ -376,7 +376,7 @@ func TestFormatIsUpgradedWhenAllNodesSupportIt(t *testing.T) {
 	}
 	d.must(upgrade(Format))
 	if FormatOf(d.State()) != Format {
-		t.Fatalf("unexpected database format %d", FormatOf(d.State()))
+		t.Fatalf("database format after the upgrade = %d, want %d", FormatOf(d.State()), Format)
 	}
 	d.refused(upgrade(Format), "already")
 	add := func(format uint32) *pb.Command {

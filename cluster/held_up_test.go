@@ -91,7 +91,7 @@ func TestNodeThatHoldsAVolumeUpIsTakenDown(t *testing.T) {
 				t.Fatalf("%v are taken down, want %d", got, c.want)
 			}
 			if c.want == 1 && !strings.Contains(got[1], "s1 blocks Volume1: it has not answered the coordinator s2 for 20 s") {
-				t.Errorf("unexpected reason %q", got[1])
+				t.Errorf("reason for NodeDown = %q, want it to say that s1 blocks Volume1 and has not answered s2 for 20 s", got[1])
 			}
 		})
 	}
@@ -111,7 +111,7 @@ func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 	l.Volumes["Volume1"] = v
 	d.State().Volumes["Volume1"].ReadyEpoch = 1
 	if a, ok := find[Coordinate](Act(d.State(), l)); !ok || len(a.Evicted) != 1 || a.Evicted[0] != 1 {
-		t.Fatalf("the coordinator is not told to evict the node: %+v", a)
+		t.Fatalf("Coordinate action = %+v, want one that evicts only node 1", a)
 	}
 	d.must(proof(1, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 1, Epoch: 1}}})
@@ -125,7 +125,7 @@ func TestNodeThatHeldAVolumeUpIsEvictedAndComesBack(t *testing.T) {
 		l.Volumes["Volume1"] = v
 		reportVolumes(d, l)
 		if got := downs(d); len(got) > 0 {
-			t.Errorf("the node is back at epoch 2, but %s still applies: %v", what, got)
+			t.Errorf("nodes declared dead by %s after the node returned at epoch 2 = %v, want none", what, got)
 		}
 	}
 }

@@ -26,7 +26,7 @@ func TestHoldingsFollowMigrations(t *testing.T) {
 			names = append(names, g.Name)
 		}
 		if got := d.Holdings().of(node).wanted; !slices.Equal(names, groups) || got != wanted {
-			t.Fatalf("node %d has %v, of which %d should run", node, names, got)
+			t.Fatalf("holdings of node %d = %v, of which %d should run; want %v and %d", node, names, got, groups, wanted)
 		}
 	}
 	has(2, 1, "sql")
@@ -111,7 +111,7 @@ func TestPlanChangesNothing(t *testing.T) {
 		}
 	}
 	if planned < 1000 {
-		t.Errorf("just %d losses were planned", planned)
+		t.Errorf("only %d losses were planned, want at least 1000", planned)
 	}
 }
 

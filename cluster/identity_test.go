@@ -25,7 +25,7 @@ func TestTwoMachinesNeverRunWithOneIdentity(t *testing.T) {
 	w.must(claim("b", "2", "m3"))
 	w.report(a, pb.GroupState_GROUP_STATE_OFFLINE)
 	if w.must(claim("b", "2", "m2")); a.Identity != nil {
-		t.Errorf("a keeps %v, with which it would start without a claim", a.Identity)
+		t.Errorf("identity of a after b claimed its MAC address = %v, want nil, or a would start without a claim", a.Identity)
 	}
 }
 
@@ -42,10 +42,10 @@ func TestLostFilesAreReportedOnceAndOnlyWhileTheMachineRuns(t *testing.T) {
 	}
 	if got := []uint64{report("/v/a"), report("/v/a"), report(), report("/v/a")}; !slices.Equal(got, []uint64{1, 0, 1, 1}) ||
 		LostFiles(g) == nil {
-		t.Errorf("lost, lost, found, lost made %v events and left %v", got, LostFiles(g))
+		t.Errorf("the reports lost, lost, found, lost made %v events and left the lost files %v; want [1 0 1 1] and the file still lost", got, LostFiles(g))
 	}
 	if w.report(g, pb.GroupState_GROUP_STATE_OFFLINE); LostFiles(g) != nil || report() != 0 {
-		t.Errorf("a stopped VM has the lost files %v, or its files are reported as found", LostFiles(g))
+		t.Errorf("LostFiles of a stopped VM = %v, want nil and no event that the files were found", LostFiles(g))
 	}
 }
 

@@ -42,11 +42,11 @@ func TestNodeLeaves(t *testing.T) {
 	step("", quorum.Change{Kind: quorum.Demote, ID: 2}, quorum.Change{Kind: quorum.Demote, ID: FirstWitness})
 	local := Local{Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true}
 	if acts := Act(d.State(), local); len(acts) != 1 || acts[0] != (Release{Epoch: 1, Leaving: true}) {
-		t.Fatalf("unexpected actions of the leaving node: %v", acts)
+		t.Fatalf("actions of the leaving node = %v, want only Release of epoch 1 with Leaving", acts)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeDown{NodeDown: &pb.NodeDown{Node: 2, Epoch: 1, Fencer: 2, SaidStopped: true}}})
 	if acts := Act(d.State(), local); len(acts) != 0 {
-		t.Fatalf("the leaving node tries to come up again: %v", acts)
+		t.Fatalf("actions of the leaving node after it stopped = %v, want none", acts)
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}}, "is being removed from the cluster")
 	noVote := []quorum.Change{{Kind: quorum.Demote, ID: 2}, {Kind: quorum.Demote, ID: FirstWitness}}
@@ -76,7 +76,7 @@ func TestDeadNodeIsRemovedOnlyWhenFenced(t *testing.T) {
 			d.must(cmd)
 		}
 		if d.State().Nodes[2] == nil {
-			t.Fatal("the node was removed before its key")
+			t.Fatal("the node was removed while its key was still on the LUN")
 		}
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))

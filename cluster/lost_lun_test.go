@@ -59,11 +59,11 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	d.refused(up, "not yet fenced")
 	d.must(volumeSeen("Volume2", 1, 1, PathLost))
 	if fenced, without := FencedWhereReached(d.State(), d.State().Nodes[2]); !fenced || !slices.Equal(without, []string{"Volume2"}) {
-		t.Fatalf("FencedWhereReached = %v, without %v", fenced, without)
+		t.Fatalf("FencedWhereReached = %v, %v, want true, [Volume2]", fenced, without)
 	}
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
 	if v := d.State().Volumes["Volume2"]; !leftKey(v, 2) || leftKey(d.State().Volumes["Volume1"], 2) {
-		t.Fatalf("the key that must still be removed from the LUN was forgotten: %v", v.LeftKeys)
+		t.Fatalf("LeftKeys of Volume2 = %v, want the key of node 2 left on Volume2 and not on Volume1", v.LeftKeys)
 	}
 	d.must(volumeSeen("Volume2", 2, 2, PathLost))
 	if !leftKey(d.State().Volumes["Volume2"], 2) {
@@ -72,7 +72,7 @@ func TestNodeIsFencedWhereALUNIsReached(t *testing.T) {
 	d.must(volumeSeen("Volume2", 1, 1, "direct"))
 	l := at(d, 1)
 	if f, ok := find[FenceDisk](Act(d.State(), l)); !ok || f.Volume != "Volume2" || f.Node != 2 || f.Epoch != 1 {
-		t.Fatalf("the LUN is back on another node, which does not remove the key: %+v", f)
+		t.Fatalf("FenceDisk after node 1 reached the LUN again = %+v, want Volume2, node 2, epoch 1", f)
 	}
 	d.must(volumeSeen("Volume2", 2, 2, "direct"))
 	if leftKey(d.State().Volumes["Volume2"], 2) {
@@ -115,7 +115,7 @@ func TestVMOnALostLUNCanBeRemoved(t *testing.T) {
 			Name: "Volume1", Node: 1, NodeEpoch: 1, CloseEpoch: d.State().Volumes["Volume1"].CloseEpoch, Status: &pb.VolumeStatus{State: Abandoned},
 		}}})
 		if cmds := removeVolumes(d.State()); len(cmds) != 1 {
-			t.Fatalf("the volume is not removed: %v", d.State().Volumes["Volume1"])
+			t.Fatalf("removeVolumes returned %d commands for the abandoned volume %v, want 1", len(cmds), d.State().Volumes["Volume1"])
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestPlacementUsesStartedSize(t *testing.T) {
 	has := func(when string, memory uint64, cpus uint32, networks ...string) {
 		t.Helper()
 		if g.MemoryMib != memory || g.Cpus != cpus || !slices.Equal(g.Cards.GetNetworks(), networks) {
-			t.Errorf("%s: the VM has %d MiB, %d vCPUs and the NICs %v", when, g.MemoryMib, g.Cpus, g.Cards)
+			t.Errorf("%s: the VM has %d MiB, %d vCPUs and the NICs %v; want %d, %d and %v", when, g.MemoryMib, g.Cpus, g.Cards, memory, cpus, networks)
 		}
 		if err := d.holdings.Check(d.State()); err != nil {
 			t.Errorf("%s: holdings.Check = %v, want nil", when, err)
@@ -36,7 +36,7 @@ func TestPlacementUsesStartedSize(t *testing.T) {
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024, "a"), sizeOf(4096, "b")))
 	has("it runs", 1024, 2, "a")
 	if n := needNow(g); n.MemoryMiB != 4096 || n.CPUs != 8 {
-		t.Errorf("placement uses the wrong requirements %+v", n)
+		t.Errorf("needNow = %+v, want the next size of 4096 MiB and 8 vCPUs", n)
 	}
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_PAUSED)) // a report without the size
 	has("nobody says", 1024, 2, "a")
@@ -61,7 +61,7 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	has := func(when string) {
 		t.Helper()
 		if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1024 {
-			t.Errorf("%s: the VM is counted with %d MiB, and placed with %d", when, g.MemoryMib, n.MemoryMiB)
+			t.Errorf("%s: the VM is counted with %d MiB and placed with %d, want 1024 for both", when, g.MemoryMib, n.MemoryMiB)
 		}
 	}
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
@@ -77,7 +77,7 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	g.Saved = nil // the saved state has been used
 	d.must(sized(1, 2, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
 	if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1<<20 {
-		t.Errorf("after resuming, the VM is counted with %d MiB, and with %d for its next start", g.MemoryMib, n.MemoryMiB)
+		t.Errorf("after resuming, the VM is counted with %d MiB, and with %d for its next start; want 1024 and %d", g.MemoryMib, n.MemoryMiB, 1<<20)
 	}
 }
 
@@ -88,13 +88,13 @@ func TestSizesCountFromTheirFormatOn(t *testing.T) {
 	d.State().Groups["sql"].MemoryMib = 128
 	d.must(sized(2, 1, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), nil))
 	if m := d.State().Groups["sql"].MemoryMib; m != 128 {
-		t.Errorf("%d MiB in format %d", m, SizeFormat-1)
+		t.Errorf("memory after a size report = %d MiB in format %d, want still 128", m, SizeFormat-1)
 	}
 	d.must(canFormat(1, SizeFormat))
 	d.must(canFormat(2, SizeFormat))
 	d.must(&pb.Command{Kind: &pb.Command_ClusterUpgrade{ClusterUpgrade: &pb.ClusterUpgrade{Format: SizeFormat}}})
 	if m := d.State().Groups["sql"].MemoryMib; m != 1024 {
-		t.Errorf("%d MiB in format %d", m, SizeFormat)
+		t.Errorf("memory = %d MiB after the upgrade to format %d, want the reported 1024", m, SizeFormat)
 	}
 }
 
@@ -121,7 +121,7 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	once := func(when string) {
 		t.Helper()
 		if first, again := reportsOf(d, l), reportsOf(d, l); len(first) != 1 || len(again) != 0 {
-			t.Errorf("%s: reported %v, and then %v", when, first, again)
+			t.Errorf("%s: reports = %v and then %v, want one and then none", when, first, again)
 		}
 	}
 	once("it runs")
@@ -129,11 +129,11 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	once("its settings are changed")
 	l.Settings = nil
 	if again := reportsOf(d, l); len(again) != 0 {
-		t.Errorf("clusterd was restarted, and has read no settings yet: reported %v", again)
+		t.Errorf("reports of a restarted clusterd that has read no settings yet = %v, want none", again)
 	}
 	l.Settings = map[string]*pb.MachineSize{"sql": sizeOf(2048)}
 	if g.MemoryMib != 1024 || g.Next.GetMemoryMib() != 2048 {
-		t.Errorf("the VM has %d MiB, and the next size %v", g.MemoryMib, g.Next)
+		t.Errorf("the VM has %d MiB and the next size %v, want 1024 and 2048 MiB", g.MemoryMib, g.Next)
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
 	off := status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)
@@ -141,13 +141,13 @@ func TestChangedSettingsAreReportedOnce(t *testing.T) {
 	d.must(off)
 	events := d.State().Events
 	if e := events[len(events)-1]; e.Kind != "group-state" || e.Level != Warning || !strings.Contains(e.Text, "its power was cut") {
-		t.Errorf("unexpected event %v", e)
+		t.Errorf("newest event = %v, want a group-state warning that the power was cut", e)
 	}
 	for _, late := range []pb.GroupState{
 		pb.GroupState_GROUP_STATE_ONLINE, pb.GroupState_GROUP_STATE_PAUSED, pb.GroupState_GROUP_STATE_STOPPING,
 	} {
 		if r := d.do(status(2, 1, late)); r.Code != pb.Code_CODE_STALE {
-			t.Errorf("after a report that predates its stop, the VM is %v: %v", late, r)
+			t.Errorf("result of a %v report that predates the stop = %v, want CODE_STALE", late, r)
 		}
 	}
 	l.Machines = nil

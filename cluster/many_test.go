@@ -75,18 +75,18 @@ func TestStepAssignsABoundedNumberOfGroups(t *testing.T) {
 			}
 			g := in.State.Groups[k.Name]
 			if !up(in.State, k.To) || up(in.State, g.Owner) || g.Epoch != k.Epoch {
-				t.Fatalf("%v for %v", k, g)
+				t.Fatalf("assignment %v for group %v, want one from a lost node to a node that is up, in the group's epoch", k, g)
 			}
 			g.Owner, g.Epoch = k.To, g.Epoch+1
 			given++
 		}
 		if given == 0 || given > maxAssigned || steps > 100 {
-			t.Fatalf("step %d assigns %d groups, and %d are left", steps, given, left)
+			t.Fatalf("step %d assigns %d groups with %d left, want 1 to %d per step and at most 100 steps", steps, given, left, maxAssigned)
 		}
 		left -= given
 	}
 	if d := c.Step(in); len(d.Commands) != 0 {
-		t.Fatalf("all groups have an owner, but the controller decides %v", d.Commands)
+		t.Fatalf("decisions when all groups have an owner = %v, want none", d.Commands)
 	}
 }
 

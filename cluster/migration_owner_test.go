@@ -42,7 +42,7 @@ func TestStaleTargetNeverRuns(t *testing.T) {
 	// The VM was started there, so a paused process belongs to this ownership.
 	d.must(status(node, 2, pb.GroupState_GROUP_STATE_ONLINE))
 	if got := OwnerOfLeftover(d.s.Groups["sql"], node, true); got != migration.OwnerSelf {
-		t.Errorf("the process that runs on the target gets the wrong owner %v", got)
+		t.Errorf("OwnerOfLeftover for the process that runs on the target = %v, want OwnerSelf", got)
 	}
 	// A successful migration.
 	d = newDB(t)

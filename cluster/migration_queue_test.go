@@ -79,14 +79,14 @@ func begin(d *db, name string) *pb.Command {
 func TestMigrationsWaitForOneAnother(t *testing.T) {
 	d := movers(t, nil)
 	if got := moves(d); got != "m0? m7?" { // m7 has priority; it goes to another node
-		t.Fatalf("initial migration actions = %s", got)
+		t.Fatalf("initial migration actions = %q, want \"m0? m7?\"", got)
 	}
 	d.must(begin(d, "m7"))
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m0")) // idempotent
 	d.refused(begin(d, "m1"), "s2 already has 2 outgoing migrations, which is the limit")
 	if got := moves(d); got != "m0 (m1) m7" {
-		t.Fatalf("with two migrations in progress: %s", got)
+		t.Fatalf("actions with two migrations in progress = %q, want \"m0 (m1) m7\"", got)
 	}
 	var said []string
 	for _, w := range MigrationQueue(d.State()) {
@@ -99,7 +99,7 @@ func TestMigrationsWaitForOneAnother(t *testing.T) {
 		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}},
 	})
 	if got := moves(d); got != "m0 m1?" {
-		t.Fatalf("after one migration ended, actions = %s", got)
+		t.Fatalf("actions after one migration ended = %q, want \"m0 m1?\"", got)
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationBegin{MigrationBegin: &pb.MigrationBegin{Group: "m7", Id: 8}}}, "has ended")
 }
@@ -126,24 +126,24 @@ func TestNextTargetIsPrepared(t *testing.T) {
 	d.must(begin(d, "m0"))
 	d.must(begin(d, "m7"))
 	if got := moves(d, "m0", "m7"); got != "(m1)" {
-		t.Fatalf("with two migrations copying, actions = %s", got)
+		t.Fatalf("actions with two migrations copying = %q, want \"(m1)\"", got)
 	}
 	if got := moves(d, "m0", "m7", "m1"); got != "" {
-		t.Fatalf("with the next migration prepared, actions = %s", got)
+		t.Fatalf("actions with the next migration prepared = %q, want none", got)
 	}
 	d.must(&pb.Command{
 		Kind: &pb.Command_MigrationEnd{MigrationEnd: &pb.MigrationEnd{Group: "m7", Id: d.s.Groups["m7"].Migration.Id, Reason: "x"}},
 	})
 	if got := moves(d, "m0", "m1"); got != "m1?" {
-		t.Fatalf("after one migration ended, actions = %s", got)
+		t.Fatalf("actions after one migration ended = %q, want \"m1?\"", got)
 	}
 	d.must(begin(d, "m1"))
 	d.must(&pb.Command{Kind: &pb.Command_MigrationCancel{MigrationCancel: &pb.MigrationCancel{Group: "m2"}}})
 	if begun, there := MigrationTurn(d.State(), "m2", d.s.Groups["m2"].Migration.Id); begun || !there {
-		t.Errorf("MigrationTurn after a cancellation in the queue = begun %v, exists %v", begun, there)
+		t.Errorf("MigrationTurn after a cancellation in the queue = begun %v, exists %v; want false, true", begun, there)
 	}
 	if begun, there := MigrationTurn(d.State(), "m7", 8); begun || there {
-		t.Errorf("MigrationTurn after the end = begun %v, exists %v", begun, there)
+		t.Errorf("MigrationTurn after the end = begun %v, exists %v; want false, false", begun, there)
 	}
 }
 

@@ -48,7 +48,7 @@ func TestQueuedMoveHoldsUpNoBackupAndNoChange(t *testing.T) {
 			attempt := d.must(beginBackup(only[RunBackup](t, runs)))
 			g := d.s.Groups["sql"]
 			if why := BackupInterrupted(g, attempt.Number); why != "" {
-				t.Errorf("a %v beside a queued %v is interrupted: %s", job, move, why)
+				t.Errorf("BackupInterrupted of a %v beside a queued %v = %q, want empty", job, move, why)
 			}
 			d.must(leaveQueue(d))
 			if copies, _ := MigrationTurn(d.s, "sql", g.Migration.GetId()); copies || BackupInterrupted(g, attempt.Number) == "" {
@@ -123,7 +123,7 @@ func TestSlowMigrationYieldsToABackup(t *testing.T) {
 		job := d.must(askBackup("sql")).Number
 		yield := Action(CancelMove{Group: "sql", Yield: true, Backup: job})
 		if got := slices.Contains(d.actsWhileMoving(c.seconds*1000), yield); got != c.yields {
-			t.Errorf("%+v: the migration yields: %v", c, got)
+			t.Errorf("%+v: the migration yields to the backup = %v, want %v", c, got, c.yields)
 		}
 	}
 }

@@ -63,6 +63,6 @@ func TestOldNamesMayDifferInCase(t *testing.T) {
 	d.must(volume("w", "volume2"))
 	d.must(volume("x", ""))
 	if d.State().Volumes["Volume3"] == nil {
-		t.Errorf("the volumes are %v", d.State().Volumes)
+		t.Errorf("volumes after adding volume2 and an unnamed one = %v, want the last one named Volume3", d.State().Volumes)
 	}
 }

@@ -46,11 +46,11 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 		"192.168.101.0/24": pb.NetworkRole_NETWORK_ROLE_CLUSTER,
 	} {
 		if n := d.State().Networks[subnet]; n.GetRole() != want || !strings.HasPrefix(n.GetName(), "Cluster Network ") {
-			t.Errorf("%s is %v", subnet, n)
+			t.Errorf("network %s = %v, want the role %v and a name that begins with \"Cluster Network\"", subnet, n, want)
 		}
 	}
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.101.11:7400", "192.168.100.11:7400"}) {
-		t.Errorf("s1 is reached at %v", got)
+		t.Errorf("endpoints of s1 = %v, want [192.168.101.11:7400 192.168.100.11:7400]", got)
 	}
 	// A node gets another address and leaves one network.
 	d.must(&pb.Command{
@@ -59,7 +59,7 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 		},
 	})
 	if n := d.State().Networks["10.1.0.0/16"]; n.GetRole() != pb.NetworkRole_NETWORK_ROLE_CLUSTER {
-		t.Fatalf("the new network is %v", n)
+		t.Fatalf("newly reported network = %v, want the role NETWORK_ROLE_CLUSTER", n)
 	}
 	d.must(&pb.Command{
 		Kind: &pb.Command_NodeReport{
@@ -71,7 +71,7 @@ func TestNetworksAreFoundByTheirSubnets(t *testing.T) {
 	}
 	// A node that is on no cluster network is reached at any of its addresses.
 	if got := Addresses(d.State(), &pb.Node{Addresses: []*pb.NodeAddress{{Network: "192.168.0.0/24", Host: "192.168.0.9"}}}); len(got) != 1 {
-		t.Errorf("the node is reached at the wrong addresses %v", got)
+		t.Errorf("Addresses of a node on no cluster network = %v, want its only address", got)
 	}
 }
 
@@ -84,12 +84,12 @@ func TestNetworkIsSet(t *testing.T) {
 	d.refused(netset("192.168.100.0/24", "", none, 0), "no other network for the cluster") // this is the only cluster network of s3
 	d.must(netset("192.168.101.0/24", "Migration", 0, 20000))
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.100.11:7400", "192.168.101.11:7400"}) {
-		t.Errorf("s1 is reached at %v", got)
+		t.Errorf("endpoints of s1 after the metric was raised = %v, want [192.168.100.11:7400 192.168.101.11:7400]", got)
 	}
 	d.refused(netset("192.168.100.0/24", "migration", 0, 0), "already")
 	d.must(netset("Migration", "", none, 0))
 	if got := endpoints(d, 1); !slices.Equal(got, []string{"192.168.100.11:7400"}) {
-		t.Errorf("s1 is reached at %v", got)
+		t.Errorf("endpoints of s1 after a network got the role none = %v, want [192.168.100.11:7400]", got)
 	}
 	// An administrator's settings survive later network discovery.
 	d.must(&pb.Command{Kind: &pb.Command_PortalAdd{PortalAdd: &pb.PortalAdd{Portal: "192.168.100.1:3260"}}})
@@ -123,7 +123,7 @@ func TestLostPathIsOneEventForANodeAndANetwork(t *testing.T) {
 	}
 	d.must(report(1))
 	if kinds("network-path-restored") != 0 {
-		t.Fatal("s3 still reports a lost path")
+		t.Fatal("the path is reported as restored while s3 still reports it lost")
 	}
 	d.must(report(3))
 	if kinds("network-path-restored") != 1 {

@@ -167,7 +167,7 @@ func (d *db) taskOf(op pb.Operation) *pb.Task {
 			return t
 		}
 	}
-	d.t.Fatalf("there is no task for %v, only %v", op, OpenTasks(d.s))
+	d.t.Fatalf("found no task for %v among the open tasks %v", op, OpenTasks(d.s))
 	return nil
 }
 
@@ -302,11 +302,11 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 				d.endAttempt(&pb.BackupEnd{Reason: g.Backups.Attempt.Interrupted})
 			case opMerge:
 				if !MergeYields(d.s, g, true) {
-					t.Error("the merge continues")
+					t.Error("the merge does not yield after it was cancelled")
 				}
 				d.endWork("")
 				if slices.ContainsFunc(d.ownerActs(true), is[TendCheckpoints]) || !checkpointsDue(d.s, Local{WallMS: 2 * 3600_000}, g) {
-					t.Error("the merge begins again at once, or not after two hours")
+					t.Error("the cancelled merge begins again at once or never, want it retried within two hours")
 				}
 				return
 			}

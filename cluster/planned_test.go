@@ -56,7 +56,7 @@ func TestDrainedNodeThatFallsSilentIsFencedWithoutAlarm(t *testing.T) {
 	w.drainForShutdown()
 	w.stepWithoutNode2(normal.Dead)
 	if n.State != pb.NodeState_NODE_STATE_DOWN || n.Fence.CutMs != 0 {
-		t.Fatalf("the node must be down, and its power must not be cut during its reboot: %v", n)
+		t.Fatalf("node that is silent during its reboot = %v, want it down and its power not cut", n)
 	}
 	up := &pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}}
 	w.refused(up, "not yet fenced")
@@ -65,7 +65,7 @@ func TestDrainedNodeThatFallsSilentIsFencedWithoutAlarm(t *testing.T) {
 	w.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	w.must(up)
 	if got := alarms(); got != "" || len(w.State().Failovers) > 0 || w.event("node-stopped") == "" {
-		t.Errorf("alarms %q, failovers %v, node-stopped %q", got, w.State().Failovers, w.event("node-stopped"))
+		t.Errorf("alarms = %q, failovers = %v, node-stopped event = %q; want only the event", got, w.State().Failovers, w.event("node-stopped"))
 	}
 }
 
@@ -85,7 +85,7 @@ func TestUnplannedLossIsStillAnError(t *testing.T) {
 			alarms := w.alarms()
 			c.lose(w)
 			if got := alarms(); !strings.HasPrefix(got, "node-down") || len(w.State().Failovers) != 1 {
-				t.Errorf("alarms %q, failovers %v", got, w.State().Failovers)
+				t.Errorf("alarms = %q, failovers = %v; want node-down first and one failover", got, w.State().Failovers)
 			}
 		})
 	}
@@ -100,7 +100,7 @@ func TestEvictionRaisesNoAlarm(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: 1, To: 1}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
 	if got := alarms(); got != "" {
-		t.Errorf("unexpected alarms %q", got)
+		t.Errorf("alarms after an eviction = %q, want none", got)
 	}
 }
 
@@ -116,10 +116,10 @@ func TestWaitingForACoordinatorRaisesNoAlarm(t *testing.T) {
 		}
 	}
 	if pause(csv.ReasonNoCoordinator); alarms() != "" {
-		t.Errorf("unexpected alarms %q", alarms())
+		t.Errorf("alarms while waiting for a coordinator = %q, want none", alarms())
 	}
 	if pause(csv.ReasonWithdrawn); alarms() != "volume-state" {
-		t.Errorf("a pause after the loss of a path gives the alarms %q", alarms())
+		t.Errorf("alarms for a pause after the loss of a path = %q, want volume-state", alarms())
 	}
 }
 
@@ -153,6 +153,6 @@ func TestPowerCutIsNotReportedAsUnmonitored(t *testing.T) {
 	d, cut := newDB(t), t0.Add(time.Minute)
 	last := Heard{Raft: cut.Add(-normal.LeaseBeat), Renewed: cut, Granted: cut}
 	if got := kinds(NewController(normal).Step(input(d, last.Raft.Add(normal.Dead), last))); got != "" {
-		t.Errorf("just before the node is declared dead, the leader decides %q", got)
+		t.Errorf("decisions just before the node is declared dead = %q, want none", got)
 	}
 }

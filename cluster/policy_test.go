@@ -57,7 +57,7 @@ func TestFailbackIsOpenWithinItsHours(t *testing.T) {
 			t.Fatal(err)
 		}
 		if FailbackOpen(p, c.at) != c.open {
-			t.Errorf("%s is open at %v: %v", c.word, c.at, !c.open)
+			t.Errorf("FailbackOpen(%s) at %v = %v, want %v", c.word, c.at, !c.open, c.open)
 		}
 	}
 }
@@ -82,7 +82,7 @@ wait 60s`, "\n") {
 		got := strings.Join(Notes(s, s.Groups[name], now), "\n")
 		for _, w := range want {
 			if !strings.Contains(got, w) {
-				t.Errorf("%q is not in\n%s", w, got)
+				t.Errorf("the notes of %s do not contain %q:\n%s", name, w, got)
 			}
 		}
 	}

@@ -57,7 +57,7 @@ func TestNodeWaitsForAnAttemptToSwitchItOff(t *testing.T) {
 func TestFenceAgentHasASensibleTime(t *testing.T) {
 	for ms, fits := range map[int64]bool{0: true, 1_000: true, 240_000: true, 3_600_000: true, -1: false, 999: false, 3_600_001: false} {
 		if err := CheckPowerSwitch(&pb.PowerSwitch{Agent: "fence_azure_arm", TimeoutMs: ms}); (err == nil) != fits {
-			t.Errorf("%d ms: %v", ms, err)
+			t.Errorf("CheckPowerSwitch with a timeout of %d ms = %v, want accepted = %v", ms, err, fits)
 		}
 	}
 }

@@ -16,17 +16,17 @@ func TestClusterHasACPUModel(t *testing.T) {
 		return &pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{CpuModel: &model}}}
 	}
 	if got := CPUModelOf(d.State()); got != "x86-64-v2" {
-		t.Fatalf("VMs get the wrong CPU model %s", got)
+		t.Fatalf("default CPU model = %s, want x86-64-v2", got)
 	}
 	d.must(set("EPYC-Rome"))
 	if got := CPUModelOf(d.State()); got != "EPYC-Rome" {
-		t.Fatalf("VMs get the wrong CPU model %s", got)
+		t.Fatalf("CPU model after ClusterSet = %s, want EPYC-Rome", got)
 	}
 	d.refused(set(""), "1 to 63 characters")
 	d.refused(set("EPYC,+avx2"), "contain only letters")
 	events := d.State().Events
 	if last := events[len(events)-1]; !strings.Contains(last.Text, "EPYC-Rome when they start, it was x86-64-v2") {
-		t.Errorf("the event says %q", last.Text)
+		t.Errorf("newest event = %q, want it to name the new model EPYC-Rome and the previous x86-64-v2", last.Text)
 	}
 }
 
@@ -45,30 +45,30 @@ func TestAutoFollowsTheNodes(t *testing.T) {
 	}}
 	const newer, older = "IvyBridge-IBRS,+spec-ctrl,+ssbd", "SandyBridge-IBRS,+spec-ctrl"
 	if got := CPUModelOf(s); got != newer {
-		t.Fatalf("VMs get the wrong CPU model %s", got)
+		t.Fatalf("CPU model with one node = %s, want %s", got, newer)
 	}
 	s.Nodes[2] = node(2, "s2", []string{"SandyBridge-IBRS"}, "spec-ctrl")
 	if got := CPUModelOf(s); got != older {
-		t.Errorf("with an older node, VMs get the wrong CPU model %s", got)
+		t.Errorf("CPU model after an older node joined = %s, want %s", got, older)
 	}
 	runs := &pb.Group{Status: &pb.GroupStatus{CpuModel: newer}}
 	if got := CannotRun(runs, s.Nodes[2]); got != "QEMU on s2 does not know this model" {
-		t.Errorf("CannotRun for the running VM on s2 = %q", got)
+		t.Errorf("CannotRun for the running VM on s2 = %q, want \"QEMU on s2 does not know this model\"", got)
 	}
 	runs.Status.CpuModel = "SandyBridge-IBRS,+spec-ctrl,+ssbd"
 	if got := CannotRun(runs, s.Nodes[2]); got != "s2 lacks ssbd" {
-		t.Errorf("CannotRun for the running VM on s2 = %q", got)
+		t.Errorf("CannotRun for the running VM on s2 = %q, want \"s2 lacks ssbd\"", got)
 	}
 	runs.Owner = 1
 	if got := Notes(s, runs, time.Time{}); len(got) != 1 || !strings.Contains(got[0], "s2 lacks ssbd: it cannot move there until") {
-		t.Errorf("`explain` says %q", got)
+		t.Errorf("Notes = %q, want one note that the VM cannot move to s2, which lacks ssbd", got)
 	}
 	// Replicas of an earlier version apply the same commands, but check fewer CPU models.
 	if got := cannotRun(runs, s.Nodes[2], 10); got != "" {
-		t.Errorf("in a database of format 10: %q", got)
+		t.Errorf("cannotRun in a database of format 10 = %q, want empty", got)
 	}
 	if FirstCPUModel(10) != "" || MayBeAutoCPU(&pb.State{Cluster: &pb.Cluster{Format: 10}}) || !MayBeAutoCPU(s) {
-		t.Error("the setting auto is allowed although nodes of an earlier version do not know it")
+		t.Error("the CPU model auto is allowed in format 10 or refused in format 11, want it allowed from format 11 on")
 	}
 }
 
@@ -87,7 +87,7 @@ func TestVMDoesNotMigrateToANodeWithoutItsCPUModel(t *testing.T) {
 		}
 	}
 	if got := CannotRun(&pb.Group{Status: &pb.GroupStatus{CpuModel: "EPYC"}}, &pb.Node{Name: "s3"}); got != "" {
-		t.Errorf("CannotRun for a node that has not reported its CPU = %q", got)
+		t.Errorf("CannotRun for a node that has not reported its CPU = %q, want empty", got)
 	}
 }
 
@@ -103,7 +103,7 @@ func TestStartedCPUModelIsReported(t *testing.T) {
 	}
 	g.Status = out[0].(Report).Command.GetGroupReport().Status
 	if g.Status.CpuModel != "EPYC" || g.Status.CpuFrom != CPUFromCluster {
-		t.Fatalf("unexpected status report %v", g.Status)
+		t.Fatalf("reported status = %v, want the CPU model EPYC from the cluster", g.Status)
 	}
 	if out := report(l, g, online, ""); len(out) != 0 {
 		t.Fatalf("the same CPU model is reported twice: %v", out)

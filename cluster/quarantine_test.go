@@ -13,7 +13,7 @@ func TestQuarantinedNodeLeavesItsGroupsToOthers(t *testing.T) {
 	}
 	n := p.State().Nodes[2]
 	if n.Fence.GetDoneMs() == 0 || p.State().Groups["web"].Owner != 2 {
-		t.Fatalf("the node is not fenced, or no longer has a VM: %v", n)
+		t.Fatalf("killed node = %v, want it fenced and still the owner of web", n)
 	}
 	comes := func() bool {
 		for _, a := range p.Act(Local{Node: 2, Keeper: true, WallMS: p.now.UnixMilli()}) {

@@ -56,7 +56,7 @@ func TestRenamedMachineIsKnownEverywhere(t *testing.T) {
 	now := proto.CloneOf(s)
 	now.Events, now.Failovers, now.Recent, now.EndedTasks = nil, nil, nil, nil
 	if text := prototext.Format(now); strings.Contains(text, `"sql"`) {
-		t.Errorf("something still has the old name:\n%s", text)
+		t.Errorf("the database still contains the old name sql after the rename:\n%s", text)
 	}
 	d.must(rename("vWS08-SQL01", "VWS08-sql01"))
 }

@@ -153,11 +153,11 @@ func TestFormerPrimaryLearnsOfAFailover(t *testing.T) {
 	}
 	a.hear(b)
 	if g := a.State().Groups["sql"]; g.Desire != pb.Desire_DESIRE_STOPPED || !g.HardStop || !a.replica().LocalNewest || a.mayStart() {
-		t.Errorf("at the former primary: %v, %v", g, a.replica())
+		t.Errorf("at the former primary, group = %v and replica = %v; want a hard stop, LocalNewest and no start allowed", g, a.replica())
 	}
 	a.hear(b)
 	if b.replica() != nil || !a.replica().Abandoned {
-		t.Errorf("after the sites exchanged statuses, the records are %v and %v", a.replica(), b.replica())
+		t.Errorf("after the sites exchanged statuses, the replica records are %v and %v, want abandoned and nil", a.replica(), b.replica())
 	}
 }
 
@@ -214,7 +214,7 @@ func TestLateReplicaIsReportedOnce(t *testing.T) {
 	}
 	if got := slices.Concat(kinds(11*time.Minute), []string{"|"}, kinds(time.Second), kinds(time.Hour), kinds(0)); strings.Join(got,
 		" ") != "| replica-late replica-current" {
-		t.Errorf("the events are %v", got)
+		t.Errorf("events = %v, want [| replica-late replica-current]", got)
 	}
 }
 
@@ -249,9 +249,9 @@ func TestReplicaRestorePointsAreThinned(t *testing.T) {
 	}
 	if newest := times[len(times)-1]; len(times) != 23+ReplicaPointsKept || newest.Sub(times[0]) < 23*time.Hour ||
 		newest.Sub(times[0]) > 24*time.Hour {
-		t.Errorf("%d restore points are left: %v", len(times), times)
+		t.Errorf("%d restore points are left (%v), want %d that span 23 to 24 hours", len(times), times, 23+ReplicaPointsKept)
 	}
 	if expired := ExpiredPoints(times, 0); len(expired) != len(times)-1 {
-		t.Errorf("without a retention time, %d of %d restore points expire", len(expired), len(times))
+		t.Errorf("without a retention time, %d of %d restore points expire, want all but one", len(expired), len(times))
 	}
 }

@@ -86,14 +86,14 @@ func TestSavedStateIsUsedOnce(t *testing.T) {
 	d.refused(discard(), "no saved state")
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_ONLINE))
 	if d.events("group-state-lost") != 0 {
-		t.Error("the saved state is reported as lost")
+		t.Error("the saved state is reported as lost although the VM resumed from it")
 	}
 	// The saved state was used, but the VM was never reported as running.
 	d, g = savedDB(t, 0)
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	d.must(resumeOf(g.Saved.Id, 1, 1, d.must(starting(2, 1, g.Saved.Id, pb.GroupState_GROUP_STATE_STARTING, "")).Number))
 	if got := OwnerOfLeftover(g, 2, true); got != migration.OwnerSelf {
-		t.Errorf("the process that loaded the state gets the wrong owner %v", got)
+		t.Errorf("OwnerOfLeftover for the process that loaded the state = %v, want OwnerSelf", got)
 	}
 	d.must(down(2, 1))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_SAID_STOPPED, ""))
@@ -171,7 +171,7 @@ func TestSavedMachineStaysSaved(t *testing.T) {
 	}
 	d.must(desire("sql", pb.Desire_DESIRE_STARTED))
 	if g.Saved.Fault != "" {
-		t.Error("the operation is not retried")
+		t.Errorf("fault of the saved state after a new start request = %q, want it cleared for a retry", g.Saved.Fault)
 	}
 	d.must(discard())
 	if s, _ := find[StartMachine](Act(d.State(), at(d, 1))); s.Saved != 0 {
@@ -239,7 +239,7 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	v, g := d.State().Volumes["Volume1"], d.State().Groups["sql"]
 	d.must(save(false))
 	if g.Saving == nil || !slices.Equal(v.Held, []string{"sql"}) {
-		t.Fatalf("%v, held %v", g, v.Held)
+		t.Fatalf("after maintenance began, group = %v and held VMs = %v; want sql being saved and held", g, v.Held)
 	}
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); ok {
 		t.Fatal("the volume is closed while its VM is being saved")
@@ -248,11 +248,11 @@ func TestMaintenanceSavesMachinesFirst(t *testing.T) {
 	d.must(savedOf(id, 1, 1))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE))
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); !ok {
-		t.Fatal("the volume is not closed")
+		t.Fatal("the volume is not closed after its VM was saved")
 	}
 	d.must(maintenance(false, false))
 	if s, ok := find[StartMachine](Act(d.State(), at(d, 2))); !ok || s.Saved != id {
-		t.Fatalf("unexpected result after the maintenance: %+v", s)
+		t.Fatalf("StartMachine after the maintenance = %+v, want a start from saved state %d", s, id)
 	}
 	d.refused(save(false), "the start of sql is in progress (task ")
 	// The VM cannot be saved in its current state, or the save fails.
@@ -627,7 +627,7 @@ func TestSaveAndResumeSurviveCrashes(t *testing.T) {
 		})
 		t.Logf("to %d: %d runs", to, runs)
 		if runs < 5000 {
-			t.Errorf("only %d scenarios were run", runs)
+			t.Errorf("only %d scenarios were run, want at least 5000", runs)
 		}
 	}
 }

@@ -24,7 +24,7 @@ var updateScripts = flag.Bool("update-scripts", false, "write what the scripts i
 func TestPolicies(t *testing.T) {
 	files, err := filepath.Glob("testdata/policy/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no scripts: %v", err)
+		t.Fatalf("Glob of testdata/policy = %v, %v, want at least one script", files, err)
 	}
 	for _, file := range files {
 		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
@@ -565,7 +565,7 @@ func (p *play) guest(name string, now []string) {
 func (p *play) raise(word []string) {
 	p.t.Helper()
 	if word[0] != "cluster" {
-		p.t.Fatalf("a script begins with its cluster, not with %q", word)
+		p.t.Fatalf("first line of the script = %q, want a cluster line", word)
 	}
 	if i := slices.Index(word, "at"); i > 0 {
 		at, err := time.Parse("15:04", word[i+1])
@@ -639,7 +639,7 @@ func (p *play) node(name string) uint64 {
 			return id
 		}
 	}
-	p.t.Fatalf("there is no node %q", name)
+	p.t.Fatalf("the script names the unknown node %q", name)
 	return 0
 }
 
@@ -683,7 +683,7 @@ func (p *play) lead() {
 	}
 	for _, cmd := range p.c.Step(in).Commands {
 		if res := p.do(cmd); res.Code != pb.Code_CODE_OK {
-			p.t.Fatalf("%v is refused: %s", cmd, res.Message)
+			p.t.Fatalf("the controller's decision %v was refused with %q, want success", cmd, res.Message)
 		}
 	}
 	p.events()
@@ -869,12 +869,12 @@ func (p *play) obeyed() {
 	for name, at := range p.running {
 		g := s.Groups[name]
 		if why := notPossible(g, at); why != "" {
-			p.t.Fatalf("%s runs on %s: %s", name, p.nodeName(at), why)
+			p.t.Fatalf("%s runs on %s, which is not a possible owner: %s", name, p.nodeName(at), why)
 		}
 		for _, r := range relationsOf(s, name) {
 			for _, other := range r.others {
 				if r.rule.Hard && !together(r.rule) && p.running[other.Name] == at {
-					p.t.Fatalf("%s and %s run on %s, against %s", name, other.Name, p.nodeName(at), r.rule.Name)
+					p.t.Fatalf("%s and %s both run on %s, which violates the hard rule %s", name, other.Name, p.nodeName(at), r.rule.Name)
 				}
 			}
 		}
@@ -940,7 +940,7 @@ func (p *play) plan(names []string) {
 		return
 	}
 	if after, err := p.Snapshot(); err != nil || string(after) != string(before) {
-		p.t.Fatalf("the plan has changed the database (%v)", err)
+		p.t.Fatalf("Snapshot after PlanLoss differs or fails (error %v), want the database unchanged", err)
 	}
 	for _, l := range plan {
 		to := "nowhere"

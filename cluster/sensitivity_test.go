@@ -79,7 +79,7 @@ func TestUpgradeShortensLease(t *testing.T) {
 		want := func(what string, want Profile) {
 			t.Helper()
 			if got := TimingsOf(d.State(), normal).Long; got != want {
-				t.Fatalf("sensitivity %q, %s: leases are judged by %+v", named, what, got)
+				t.Fatalf("sensitivity %q, %s: timings for leases = %+v, want %+v", named, what, got, want)
 			}
 		}
 		want("before the upgrade", normal)
@@ -91,7 +91,7 @@ func TestUpgradeShortensLease(t *testing.T) {
 			d.must(sensitivity("normal"))
 		}
 		if c := configuration(d.State(), d.State().Nodes[1]); c.Lease != short.Lease || c.Beat != short.LeaseBeat {
-			t.Fatalf("noded gets the wrong configuration %+v", c)
+			t.Fatalf("configuration of noded = %+v, want lease %v and beat %v", c, short.Lease, short.LeaseBeat)
 		}
 		for id := range uint64(3) {
 			want("not all have reported", normal)
@@ -126,7 +126,7 @@ func TestNodeReportsItsTimings(t *testing.T) {
 				t.Errorf("%s: the node reports too early that it uses the profile fast", name)
 			}
 			if c, ok := a.(Configure); ok && c.Lease != fast.Lease {
-				t.Errorf("%s: noded gets the wrong configuration %v", name, c)
+				t.Errorf("%s: configuration of noded = %v, want lease %v", name, c, fast.Lease)
 			}
 		}
 	}
@@ -152,7 +152,7 @@ func TestLeaseIsJudgedByTheLongerTimings(t *testing.T) {
 		t.Fatalf("decisions in a healthy cluster = %v, want none", cmds)
 	}
 	if end := c.LeaseEnd(in, 2); end.Before(now.Add(wan.Lease)) {
-		t.Fatalf("the lease expires after %v", end.Sub(now))
+		t.Fatalf("the lease expires after %v, want at least %v", end.Sub(now), wan.Lease)
 	}
 	in.Now = now.Add(wan.Dead - time.Millisecond)
 	if cmds := c.Step(in).Commands; len(cmds) != 0 {

@@ -65,7 +65,7 @@ func TestSpaceIsWarnedOfOnce(t *testing.T) {
 		"above the one before")
 	d.must(&pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{50}}}})
 	if got := tell(60); len(got) != 0 {
-		t.Errorf("between the volume's own threshold, already reported, and the default threshold, events = %q", got)
+		t.Errorf("events between the volume's own threshold, already reported, and the default threshold = %q, want none", got)
 	}
 	if v := d.State().Volumes["Volume1"]; v.Warned != 50 || !slices.Equal(WarnAt(v), []uint32{50}) {
 		t.Errorf("volume = %v, want the threshold 50 set and reported", v)
@@ -92,10 +92,10 @@ func TestFullVolumeReportsAtOnce(t *testing.T) {
 		return false
 	}
 	if reports(size/2 - 1) {
-		t.Error("a change of one byte is reported")
+		t.Error("a change in free space of one byte is reported")
 	}
 	if !reports(size / 5) {
-		t.Error("a threshold is not reported")
+		t.Error("crossing a space threshold is not reported")
 	}
 	if !reports(0) {
 		t.Error("a full volume is not reported")
@@ -130,6 +130,6 @@ func TestVMOnAFullVolumeResumesWithFreeSpace(t *testing.T) {
 	}
 	d.must(hasFree(size, RoomToResume))
 	if !resumes() {
-		t.Error("the VM does not resume")
+		t.Error("the VM does not resume although enough space was freed")
 	}
 }

@@ -76,7 +76,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	d.refused(&pb.Command{Kind: &pb.Command_MigrationStart{MigrationStart: &pb.MigrationStart{Group: "sql", To: 1}}},
 		"`clusterctl task cancel 1`")
 	if acts := d.storageActs(1, nil); len(acts) != 0 {
-		t.Errorf("a node that does not own the VM has the actions %v", acts)
+		t.Errorf("storage actions of a node that does not own the VM = %v, want none", acts)
 	}
 	move := only[MoveStorage](t, d.storageActs(2, running))
 	if move.Move != id || move.From != "Volume1" || move.To != "Volume2" || move.Epoch != 1 {
@@ -106,7 +106,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 		t.Fatalf("group after the switch = %v, want on Volume2", g)
 	}
 	if d.holdings.nodes[2].volumes["Volume2"] != 1 {
-		t.Errorf("the VM is counted on the wrong volumes %v", d.holdings.nodes[2].volumes)
+		t.Errorf("VMs per volume after the switch = %v, want 1 on Volume2", d.holdings.nodes[2].volumes)
 	}
 	d.refused(StorageFailed("sql", id, "x"), "already on Volume2")
 	d.refused(storageStart("Volume1"), "the cleanup after the storage move of sql on Volume1")
@@ -123,7 +123,7 @@ func TestMachineMovesToAnotherVolume(t *testing.T) {
 	only[CleanStorage](t, d.storageActs(1, running))
 	d.must(StorageEnded("sql", id))
 	if acts := d.storageActs(1, running); len(acts) != 0 {
-		t.Errorf("unexpected actions after the storage move: %v", acts)
+		t.Errorf("actions after the storage move = %v, want none", acts)
 	}
 	d.must(status(1, 2, pb.GroupState_GROUP_STATE_ONLINE))
 	d.must(storageStart("Volume1")) // move the VM back
@@ -150,7 +150,7 @@ func TestStaleStorageSwitchIsRefused(t *testing.T) {
 		g := d.State().Groups["sql"]
 		for epoch := range uint64(4) {
 			if res := d.do(storageSwitch(id, epoch)); res.Code == pb.Code_CODE_OK || g.Volume != "Volume1" {
-				t.Errorf("%s: the switch is committed", what)
+				t.Errorf("%s: the stale storage switch was committed, want it refused", what)
 			}
 		}
 		if mv := g.StorageMove; mv.Id == id && mv.Step != pb.StorageStep_STORAGE_STEP_UNDOING {

@@ -20,12 +20,12 @@ func TestDiskFaultThatNodedReportsIsCommitted(t *testing.T) {
 	report("it is read-only")
 	report("it is read-only")
 	if got := alarms(); got != "node-unmonitored node-disk-failed" {
-		t.Errorf("alarms %q", got)
+		t.Errorf("alarms after two reports of a disk fault = %q, want node-unmonitored and node-disk-failed", got)
 	}
 	if why := Candidates(d.State())[1].Unfit; !strings.Contains(why, "read-only") {
-		t.Errorf("the node cannot start a VM, and is unfit because %q", why)
+		t.Errorf("Unfit of the node with the disk fault = %q, want it to contain \"read-only\"", why)
 	}
 	if report(""); d.State().Nodes[2].DiskFault != "" || Candidates(d.State())[1].Unfit != "" {
-		t.Errorf("the fault has not ended: %v", d.State().Nodes[2])
+		t.Errorf("node after its disk recovered = %v, want no fault and fit for VMs", d.State().Nodes[2])
 	}
 }

@@ -21,10 +21,10 @@ func TestTrashEvictsOldestEntriesAsNeeded(t *testing.T) {
 		expired, evicted := TrashDue(entries, time.Duration(keep), missing)
 		for i, e := range entries {
 			if old := keep == 0 || int64(e.Age) >= keep; old != (i < expired) {
-				t.Fatalf("entry %d is too old: %v, and %d have expired", i, old, expired)
+				t.Fatalf("entry %d is too old = %v, but TrashDue expires the first %d entries; want exactly the old ones expired", i, old, expired)
 			}
 			if i >= expired && (missing > 0) != (i < expired+evicted) {
-				t.Fatalf("%d bytes are missing at entry %d; %d have expired and %d are evicted", missing, i, expired, evicted)
+				t.Fatalf("%d bytes are missing at entry %d, but TrashDue = %d expired, %d evicted; want evictions exactly while bytes are missing", missing, i, expired, evicted)
 			}
 			if i < expired+evicted {
 				missing -= e.Bytes

@@ -40,7 +40,7 @@ func TestCAIsRotatedStepByStep(t *testing.T) {
 	lost := d.must(authority("lost", "old")).Number
 	id := d.must(authority("new", "")).Number // no node has a certificate from the first CA
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "new"}) || id == lost {
-		t.Fatalf("trusted CAs = %q, with the IDs %d and %d", got, lost, id)
+		t.Fatalf("trusted CAs = %q after proposals with the IDs %d and %d, want old and new, and different IDs", got, lost, id)
 	}
 	step := TrustStep(d.State())
 	d.refused(advance(step), "has no certificate from the new CA")
@@ -54,7 +54,7 @@ func TestCAIsRotatedStepByStep(t *testing.T) {
 	d.must(advance(step))
 	step = TrustStep(d.State())
 	if !step.Retire {
-		t.Fatalf("the next step is %v", step)
+		t.Fatalf("TrustStep after the first advance = %v, want Retire", step)
 	}
 	follows(d, 1, &pb.NodeTrust{Has: id, Shows: id})
 	d.must(down(2, 1))
@@ -64,7 +64,7 @@ func TestCAIsRotatedStepByStep(t *testing.T) {
 	d.must(advance(step))
 	d.must(advance(step)) // idempotent
 	if got := certificates(d.State()); !slices.Equal(got, []string{"new"}) || TrustStep(d.State()) != nil {
-		t.Fatalf("unexpected trusted CAs %q", got)
+		t.Fatalf("trusted CAs after the rotation = %q, want only new and no pending step", got)
 	}
 	if d.State().Cluster.Trust.Gossip != before+1 {
 		t.Error("the gossip key was not replaced, although removed nodes know it")
@@ -81,13 +81,13 @@ func TestCAWithLostKeyIsReplaced(t *testing.T) {
 	follows(d, 1, &pb.NodeTrust{Has: lost, Shows: lost})
 	id := d.must(authority("new", "")).Number
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "lost", "new"}) {
-		t.Fatalf("unexpected trusted CAs %q", got)
+		t.Fatalf("trusted CAs after the lost key was replaced = %q, want old, lost and new", got)
 	}
 	d.State().Cluster.Trust.Authorities[2].Shown = true
 	follows(d, 1, &pb.NodeTrust{Fault: "noded does not answer"})
 	d.must(authority("newer", ""))
 	if got := certificates(d.State()); !slices.Equal(got, []string{"old", "lost", "new", "newer"}) {
-		t.Fatalf("trusted CAs = %q, although nodes present certificates from the third CA", got)
+		t.Fatalf("trusted CAs = %q, want old, lost, new and newer, because nodes present certificates from new", got)
 	}
 	id++
 	for _, want := range [][]string{{"old", "lost", "new", "newer"}, {"newer"}} {
@@ -144,7 +144,7 @@ func TestLastHolderOfTheCAKey(t *testing.T) {
 		}
 		s.Cluster.Trust = nil
 		if TakesTheKey(s, 1) {
-			t.Errorf("%s: a cluster from an older version waits", name)
+			t.Errorf("%s: TakesTheKey in a cluster from an older version = true, want false", name)
 		}
 	}
 }
@@ -175,10 +175,10 @@ func TestWhichAdministratorsAreAdmitted(t *testing.T) {
 	}
 	remove := &pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "anna"}}}
 	if n := d.must(remove).Number; n != 2 {
-		t.Errorf("%d certificates were revoked", n)
+		t.Errorf("AdministratorRemove of anna revoked %d certificates, want 2", n)
 	}
 	if AdmitsAdministrator(s, "anna", 1, []byte("1")) == nil || AdmitsAdministrator(s, "ben", 1, []byte("3")) != nil {
-		t.Error("the wrong certificate was revoked")
+		t.Error("after anna was removed, anna is admitted or ben is refused")
 	}
 	d.refused(&pb.Command{Kind: &pb.Command_AdministratorRemove{AdministratorRemove: &pb.AdministratorRemove{User: "nobody"}}}, "user list")
 }
@@ -201,7 +201,7 @@ func TestGossipKeyChangesWhenANodeHasLeft(t *testing.T) {
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
 	tr := d.State().Cluster.Trust
 	if tr.GetGossip() != 1 || len(tr.GossipHash) > 0 {
-		t.Fatalf("after a node was removed: %v", tr)
+		t.Fatalf("trust after a node was removed = %v, want gossip generation 1 and no key hash yet", tr)
 	}
 	d.refused(key(0, "x"), "epoch")
 	d.must(key(1, "a"))
@@ -268,7 +268,7 @@ func TestNodesFollowACARotation(t *testing.T) {
 		at[id] = &TrustStand{Knows: []uint64{1}, Shows: 1, Signs: 1, Leads: id == 1}
 	}
 	if got := FollowTrust(d.State(), 1, *at[1]); len(got) > 0 {
-		t.Fatalf("a cluster from an older version has the actions %v", got)
+		t.Fatalf("FollowTrust in a cluster from an older version = %v, want no actions", got)
 	}
 	newest := d.must(authority("new", "old")).Number
 	at[3].Signs = newest // the node that created the CA
@@ -289,7 +289,7 @@ func TestNodesFollowACARotation(t *testing.T) {
 			signs = newest
 		}
 		if n.Shows != newest || n.Signs != signs || !slices.Equal(n.Knows, []uint64{newest}) || string(n.Gossip) != "k1" {
-			t.Errorf("node %d: %+v", id, *n)
+			t.Errorf("node %d after the rotation = %+v, want it to show and know only CA %d, with Signs %d and the gossip key k1", id, *n, newest, signs)
 		}
 	}
 	if TrustStep(d.State()) != nil {

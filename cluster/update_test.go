@@ -67,7 +67,7 @@ func TestUnhealthyNodeGetsNoFailback(t *testing.T) {
 	s.Volumes["V1"].Status = map[uint64]*pb.VolumeStatus{1: {State: "offline"}, 2: {State: "offline"}}
 	s.Volumes["V2"].Maintenance, s.Volumes["V2"].Status[1].State = true, "closed"
 	if got := unhealthyReason(s, s.Nodes[1]); got != "" {
-		t.Errorf("the node is considered unhealthy because %q", got)
+		t.Errorf("unhealthyReason with only closed or unreachable volumes = %q, want empty", got)
 	}
 }
 
@@ -93,10 +93,10 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 		}
 	}
 	if res := d.updateStart(&pb.Command{}, &pb.UpdateStart{}); res.Code != pb.Code_CODE_INVALID {
-		t.Errorf("an empty update got the result %v", res)
+		t.Errorf("result of an empty update = %v, want CODE_INVALID", res)
 	}
 	if res := d.updateStart(&pb.Command{}, &pb.UpdateStart{Update: right()}); res.Code != pb.Code_CODE_OK || res.Number != 1 {
-		t.Errorf("a valid update got the result %v", res)
+		t.Errorf("result of a valid update = %v, want CODE_OK and number 1", res)
 	}
 }
 
@@ -105,24 +105,24 @@ func TestWrongUpdatesAreRefused(t *testing.T) {
 func TestBalanceSettingsRoundTrip(t *testing.T) {
 	for _, word := range []string{"off", "rules", "low", "medium", "high"} {
 		if l, err := ParseBalanceLevel(word); err != nil || BalanceLevelOf(l) != word {
-			t.Errorf("the level %s is read as %v, %v", word, l, err)
+			t.Errorf("ParseBalanceLevel(%q) = %v, %v, want a round trip", word, l, err)
 		}
 	}
 	for _, word := range []string{"any", "22-6", "22-6,12-13"} {
 		if h, err := ParseBalanceHours(word); err != nil || BalanceHoursOf(h) != word {
-			t.Errorf("the hours %s are read as %v, %v", word, h, err)
+			t.Errorf("ParseBalanceHours(%q) = %v, %v, want a round trip", word, h, err)
 		}
 	}
 	for _, word := range []string{"", "22", "22-24", "5-5", "a-b", "1-2,"} {
 		if h, err := ParseBalanceHours(word); err == nil {
-			t.Errorf("%q is read as %v", word, h)
+			t.Errorf("ParseBalanceHours(%q) = %v, want an error", word, h)
 		}
 	}
 	if l, err := ParseBalanceLevel("wild"); err == nil {
-		t.Errorf("the invalid level wild is parsed as %v", l)
+		t.Errorf("ParseBalanceLevel(\"wild\") = %v, want an error", l)
 	}
 	rule := "hot: when db processor over 80% for 5m move to big"
 	if r, err := ParseBalanceRules(rule); err != nil || BalanceRuleOf(r[0]) != rule {
-		t.Errorf("a rule is read as %v, %v", r, err)
+		t.Errorf("ParseBalanceRules(%q) = %v, %v, want a round trip", rule, r, err)
 	}
 }

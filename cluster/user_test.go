@@ -31,7 +31,7 @@ func TestRolesOfUsers(t *testing.T) {
 	hasNone := func(name, cert string) {
 		t.Helper()
 		if role, err := RoleOfUser(s, name, []byte(cert)); err == nil || AdmitsAdministrator(s, name, 0, []byte(cert)) == nil {
-			t.Errorf("user %s with the certificate %s has the wrong role %v", name, cert, role)
+			t.Errorf("user %s with the certificate %s has the role %v or is admitted, want a refusal", name, cert, role)
 		}
 	}
 	hasNone("anna", "1")
@@ -45,7 +45,7 @@ func TestRolesOfUsers(t *testing.T) {
 	has("anna", "4", reader)
 	d.refused(user("ben", "5", admin, "9"), "revoked")
 	if n := d.must(revoke("anna")).Number; n != 3 {
-		t.Errorf("%d certificates were revoked", n)
+		t.Errorf("revoking anna revoked %d certificates, want 3", n)
 	}
 	for _, cert := range []string{"1", "2", "4"} {
 		hasNone("anna", cert)
@@ -72,7 +72,7 @@ func TestRolesNeedAListOfAllUsers(t *testing.T) {
 		t.Error("a revoked certificate is still valid")
 	}
 	if role, err := RoleOfUser(s, "carl", []byte("9")); err != nil || role != pb.UserRole_USER_ROLE_ADMIN {
-		t.Errorf("an administrator from an older version is %v, %v", role, err)
+		t.Errorf("RoleOfUser of an administrator from an older version = %v, %v, want USER_ROLE_ADMIN", role, err)
 	}
 	s.Cluster.Trust = FirstTrust(Format, []byte("ca"))
 	s.Cluster.Format = MachineFormat - 1

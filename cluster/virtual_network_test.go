@@ -64,7 +64,7 @@ func TestVirtualNetworkIsABridgeOnEachNode(t *testing.T) {
 	bridges("a", "b")
 	last := d.State().Events[len(d.State().Events)-1]
 	if want := "uses the bridge br7, on s1 a, on s2 b, it was br7"; !strings.Contains(last.Text, want) {
-		t.Errorf("the event says %q", last.Text)
+		t.Errorf("newest event = %q, want it to contain %q", last.Text, want)
 	}
 	for _, bad := range []string{"", " x", "a  b", "a,b", strings.Repeat("x", 65)} {
 		d.refused(newVnet(bad, "br0", nil), "the name of a virtual network")
@@ -89,7 +89,7 @@ func TestVirtualNetworkOfANodeThatLeft(t *testing.T) {
 	n.State, n.Fence = pb.NodeState_NODE_STATE_DOWN, &pb.Fence{DoneMs: 1}
 	d.must(&pb.Command{Kind: &pb.Command_NodeRemove{NodeRemove: &pb.NodeRemove{Node: 2}}})
 	if own := d.State().VirtualNetworks["x"].Nodes; len(own) > 0 {
-		t.Errorf("the network still has the per-node bridges %v", own)
+		t.Errorf("per-node bridges after the node was removed = %v, want none", own)
 	}
 }
 
@@ -104,7 +104,7 @@ func TestVirtualNetworkStaysWhileItIsUsed(t *testing.T) {
 	d.must(desire("sql", pb.Desire_DESIRE_STOPPED))
 	d.must(status(2, 1, pb.GroupState_GROUP_STATE_OFFLINE)) // this report lists no NICs
 	if got := MachinesOn(d.State(), external); !slices.Equal(got, []string{"sql"}) {
-		t.Fatalf("unexpected VMs on the network: %v", got)
+		t.Fatalf("MachinesOn after a report without NICs = %v, want [sql]", got)
 	}
 	d.refused(vnetRemove(external), "the virtual network External Virtual Network is used by sql: first assign")
 	report = proto.CloneOf(report)
@@ -146,7 +146,7 @@ func TestNetworkOnANode(t *testing.T) {
 	} {
 		there, why := NetworkAt(s, &pb.Node{Id: 2, Name: "s2"}, tc.have, tc.network)
 		if there != tc.there || !strings.Contains(why, tc.why) || (why == "") != (tc.why == "") {
-			t.Errorf("%s with %v: %v, %q", tc.network, tc.have, there, why)
+			t.Errorf("NetworkAt(%s) with %v = %v, %q, want %v, %q", tc.network, tc.have, there, why, tc.there, tc.why)
 		}
 	}
 }
@@ -168,15 +168,15 @@ func TestFailoverPrefersNodesWithTheVMsNetwork(t *testing.T) {
 	g := &pb.Group{Name: "sql", Volume: "v", MemoryMib: 512, Cards: &pb.Cards{Networks: []string{external}}}
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 ||
 		!strings.Contains(p.Explain(), "not 1: the virtual network") || !strings.Contains(p.Explain(), "is down") {
-		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
+		t.Errorf("the VM is placed on node %d (%s), want node 3 because the network is down on node 1", p.Node, p.Explain())
 	}
 	s.Nodes[3].Facts.Bridges = has()
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 1 {
-		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
+		t.Errorf("after node 3 lost its bridge, the VM is placed on node %d (%s), want node 1", p.Node, p.Explain())
 	}
 	s.Nodes[3].Facts.Bridges = nil // a node of an older version reports no bridges, and may have the network
 	if p := (placing{s: s}).placed(g, needOf(g), Candidates(s)); p.Node != 3 {
-		t.Errorf("the VM is placed on the wrong node %d: %s", p.Node, p.Explain())
+		t.Errorf("with the bridges of node 3 unknown, the VM is placed on node %d (%s), want node 3", p.Node, p.Explain())
 	}
 }
 
@@ -198,7 +198,7 @@ func TestNICsAreReported(t *testing.T) {
 	}
 	step(1)
 	if g.Cards != nil {
-		t.Fatalf("a VM without a NIC has the NICs %v", g.Cards)
+		t.Fatalf("reported NICs of a VM without any = %v, want nil", g.Cards)
 	}
 	l.Machines["sql"] = LocalMachine{Running: true, Networks: []string{external}}
 	step(1)
@@ -207,7 +207,7 @@ func TestNICsAreReported(t *testing.T) {
 	step(1)
 	step(0)
 	if len(g.Cards.GetNetworks()) > 0 {
-		t.Errorf("the VM still has the NICs %v", g.Cards)
+		t.Errorf("NICs after their removal = %v, want none", g.Cards)
 	}
 }
 
@@ -230,15 +230,15 @@ func TestVirtualNetworkHasVLANs(t *testing.T) {
 	d.must(with(vnet("DMZ", "", nil), nil, &pb.VlanList{Ids: []uint32{11, 10, 11}}))
 	want(42, 10, 11)
 	if last := d.State().Events[len(d.State().Events)-1]; !strings.Contains(last.Text, "br0, VLAN 42, trunk 10-11, it was br0, VLAN 42") {
-		t.Errorf("the event says %q", last.Text)
+		t.Errorf("newest event = %q, want it to report the change from VLAN 42 to VLAN 42 with trunk 10-11", last.Text)
 	}
 	unfiltered := &pb.Bridges{Bridges: []*pb.Bridge{{Name: "br0", Up: true, NoVlanFiltering: true}}}
 	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); there || !strings.Contains(why, "vlan_filtering 1") {
-		t.Errorf("on a bridge without VLAN filtering: %v, %q", there, why)
+		t.Errorf("NetworkAt on a bridge without VLAN filtering = %v, %q, want false and a remedy with \"vlan_filtering 1\"", there, why)
 	}
 	d.must(with(vnet("DMZ", "", nil), proto.Uint32(0), &pb.VlanList{}))
 	want(0)
 	if there, why := NetworkAt(d.State(), d.State().Nodes[1], unfiltered, "DMZ"); !there {
-		t.Errorf("without VLANs: %q", why)
+		t.Errorf("NetworkAt of a network without VLANs = false, %q, want true", why)
 	}
 }

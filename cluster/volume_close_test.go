@@ -42,7 +42,7 @@ func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	d.refused(maintenance(true, false), "sql")
 	d.must(maintenance(true, true))
 	if g := d.State().Groups["sql"]; g.Desire != pb.Desire_DESIRE_STOPPED || !slices.Equal(v.Held, []string{"sql"}) {
-		t.Fatalf("%v, held %v", g.Desire, v.Held)
+		t.Fatalf("after maintenance began, desire = %v and held VMs = %v; want sql stopped and held", g.Desire, v.Held)
 	}
 	d.refused(desire("sql", pb.Desire_DESIRE_STARTED), "maintenance")
 	d.refused(moveVolume(1), "maintenance")
@@ -69,24 +69,24 @@ func TestMaintenanceStopsMachinesFirst(t *testing.T) {
 	}
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("the volume is not closed")
+		t.Fatal("the volume is not considered closed after both nodes closed it")
 	}
 	for node := range uint64(2) {
 		gone := at(d, node+1)
 		gone.Volumes = nil
 		if acts := Act(d.State(), gone); len(acts) > 0 {
-			t.Errorf("node %d does %T with a closed volume", node+1, acts[0])
+			t.Errorf("first action of node %d with a closed volume = %T, want none", node+1, acts[0])
 		}
 	}
 	epoch := v.Epoch
 	d.must(maintenance(false, false))
 	if v.Epoch != epoch+1 || v.Maintenance || v.Held != nil || d.State().Groups["sql"].Desire != pb.Desire_DESIRE_STARTED {
-		t.Fatalf("unexpected volume state after the maintenance: %v", v)
+		t.Fatalf("volume after the maintenance = %v, want epoch %d, no maintenance, no held VMs and sql started", v, epoch+1)
 	}
 	gone := at(d, 2)
 	gone.Volumes = nil
 	if _, ok := find[Attach](Act(d.State(), gone)); !ok {
-		t.Error("the volume is not opened again")
+		t.Error("the volume is not opened again after the maintenance")
 	}
 }
 
@@ -102,11 +102,11 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	d.must(down(2, 1))
 	if f := d.State().Nodes[2].Fence; !CannotWriteTo(f, "v") {
-		t.Fatal("the node must be fenced on a LUN on which it has no key")
+		t.Fatal("the node is not considered fenced on a LUN on which it has no key")
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("the volume is not closed")
+		t.Fatal("the volume is no longer considered closed after its coordinator went down")
 	}
 	d.must(&pb.Command{Kind: &pb.Command_VolumeAssign{VolumeAssign: &pb.VolumeAssign{Name: "Volume1", Epoch: v.Epoch, To: 1}}})
 	d.must(&pb.Command{Kind: &pb.Command_NodeUp{NodeUp: &pb.NodeUp{Node: 2, Epoch: 1}}})
@@ -115,7 +115,7 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 		l.Volumes = nil
 		for _, act := range Act(d.State(), l) {
 			if a, ok := act.(CloseVolume); !ok || node != 1 || a.NodeEpoch != 2 {
-				t.Errorf("node %d does %T %+v", node+1, act, act)
+				t.Errorf("action of node %d = %T %+v, want only CloseVolume by node 2 in node epoch 2", node+1, act, act)
 			}
 		}
 	}
@@ -124,7 +124,7 @@ func TestNodeThatComesUpLeavesAClosedVolumeAlone(t *testing.T) {
 	}
 	d.must(hasClosed(2, 2, v.CloseEpoch))
 	if !IsClosed(d.State(), v) {
-		t.Fatal("the volume is not closed")
+		t.Fatal("the volume is not considered closed after the returning node has reported that")
 	}
 }
 
@@ -148,7 +148,7 @@ func TestNodeLostWhileAVolumeClosesIsFenced(t *testing.T) {
 		t.Fatal("the fencer does not open the volume")
 	}
 	if _, ok := find[CloseVolume](Act(d.State(), at(d, 1))); ok {
-		t.Fatal("the fencer closes the volume")
+		t.Fatal("the fencer closes the volume before the fence is complete")
 	}
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	d.must(proof(2, 1, pb.ProofKind_PROOF_KIND_LEASE_OVER, ""))
@@ -188,7 +188,7 @@ func TestVolumeIsRemovedWhenItIsClosed(t *testing.T) {
 	}
 	d.must(hasClosed(2, 1, v.CloseEpoch))
 	if !removed() {
-		t.Fatal("the volume was not removed")
+		t.Fatal("the volume was not removed after both nodes closed it")
 	}
 	if d.State().Volumes["Volume1"] != nil || d.State().Disks["v"].Role != pb.DiskRole_DISK_ROLE_AVAILABLE {
 		t.Fatal("the disk of the removed volume is not available")

@@ -56,7 +56,7 @@ func TestCoordinatorMovesAfterRelease(t *testing.T) {
 		}
 	}
 	if v := d.State().Volumes["Volume1"]; !said || v.Coordinator != 1 || v.Epoch != 2 || v.MoveTo != 0 {
-		t.Fatalf("unexpected volume state after the release: %v", v)
+		t.Fatalf("volume after the release = %v, want a reported release, coordinator 1, epoch 2 and no pending move", v)
 	}
 	d.refused(letGo(1, 2, 1), "epoch")
 }
@@ -68,7 +68,7 @@ func TestLateReleaseOfCancelledMoveIsIgnored(t *testing.T) {
 	d.must(moveVolume(1))
 	d.must(down(1, 1))
 	if v := d.State().Volumes["Volume1"]; v.Coordinator != 2 || v.MoveTo != 0 || v.Epoch != 2 {
-		t.Fatalf("after the target died: %v", v)
+		t.Fatalf("volume after the move's target died = %v, want coordinator 2, epoch 2 and no pending move", v)
 	}
 	d.refused(letGo(1, 2, 1), "epoch")
 	d.refused(moveVolume(1), "not up")
@@ -115,7 +115,7 @@ func TestVolumesAreSpread(t *testing.T) {
 			break
 		}
 		if len(got) != 1 || got[0].GetVolumeMove() == nil {
-			t.Fatalf("unexpected controller decisions %v", got)
+			t.Fatalf("decisions with an overloaded coordinator = %v, want one VolumeMove", got)
 		}
 		d.must(got[0])
 		if again := step(2*time.Minute + time.Duration(i)*time.Second); len(again) != 0 {
@@ -153,7 +153,7 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	}
 	got := step(normal.PathLost / 2)
 	if len(got) != 1 || got[0].GetVolumeMove().GetTo() != 1 {
-		t.Fatalf("unexpected controller decisions %v", got)
+		t.Fatalf("decisions after the coordinator lost its path = %v, want one VolumeMove to node 1", got)
 	}
 	d.must(got[0])
 	key := Key(KeyTag("c1"), 2, 1)
@@ -171,7 +171,7 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 		Volumes: map[string]LocalVolume{"Volume1": {State: "direct", Epoch: 2, Key: Key(KeyTag("c1"), 1, 1)}},
 	}
 	if a, ok := find[Coordinate](Act(d.State(), at1)); !ok || string(a.Supplant) != "session of s2" {
-		t.Fatalf("unexpected actions of the next coordinator: %v", Act(d.State(), at1))
+		t.Fatalf("actions of the next coordinator = %v, want Coordinate that supplants the session of s2", Act(d.State(), at1))
 	}
 	// The node can redirect its I/O from now on, and gets the full timeout for that.
 	if got := step(normal.PathLost); len(got) != 0 {
@@ -181,17 +181,17 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 		t.Fatalf("the node is declared dead too early: %v", got)
 	}
 	if got := step(2 * normal.PathLost); len(got) != 1 || got[0].GetNodeDown().GetNode() != 2 {
-		t.Fatalf("the node stays up without a path: %v", got)
+		t.Fatalf("decisions after the timeout without a path = %v, want NodeDown of node 2", got)
 	}
 	fenced := newDB(t)
 	fenced.s = proto.CloneOf(d.s)
 	fenced.must(down(2, 1))
 	fenced.must(proof(2, 1, pb.ProofKind_PROOF_KIND_KEYS_REMOVED, "v"))
 	if a, ok := find[Coordinate](Act(fenced.State(), at1)); !ok || a.Supplant != nil {
-		t.Fatalf("unexpected action after the previous coordinator was fenced: %v", a)
+		t.Fatalf("action after the previous coordinator was fenced = %v, want Coordinate without Supplant", a)
 	}
 	report(1, "direct", 2)
 	if v := d.State().Volumes["Volume1"]; v.Unsettled != 0 || v.Session != nil {
-		t.Fatalf("unexpected volume state once the coordinator serves it: %v", v)
+		t.Fatalf("volume once the coordinator serves it = %v, want no unsettled node and no session", v)
 	}
 }

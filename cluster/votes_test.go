@@ -54,7 +54,7 @@ func TestVoteOutlastsARestart(t *testing.T) {
 	w = NewVoteWatch(normal)
 	d.must(down(3, 1))
 	if got := d.votes(w, t0, 1, 2); !slices.Equal(got, alone) {
-		t.Fatalf("unexpected voters %v", got)
+		t.Fatalf("voters after node 3 was declared dead = %v, want %v", got, alone)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestVoteFollowsRaftNotTheNode(t *testing.T) {
 	d := three(t)
 	d.must(down(3, 1))
 	if got := d.votes(NewVoteWatch(normal), t0, 1, 2, 3); len(got) != 3 {
-		t.Fatalf("unexpected voters %v", got)
+		t.Fatalf("voters while clusterd of the down node responds = %v, want all three", got)
 	}
 }
 

@@ -17,12 +17,12 @@ func TestGuestThatHungAsItMovedIsFound(t *testing.T) {
 		{Disk: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true}, {Runs: true, Disk: true, Agent: true},
 	} {
 		if due {
-			t.Errorf("the guest is considered failed at check %d", i)
+			t.Errorf("the guest is considered failed too early, before check %d", i)
 		}
 		h, due = healthOf(w, h, s.Add(t0.Add(time.Duration(i)*5*time.Second), see))
 	}
 	if !due || h.Agent != pb.Health_HEALTH_FAILED {
-		t.Errorf("the guest agent has been silent for 10 s, but its health is %v", h.Agent)
+		t.Errorf("after 10 s of silence, health of the guest agent = %v and due = %v, want HEALTH_FAILED and true", h.Agent, due)
 	}
 }
 
@@ -59,7 +59,7 @@ func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	s.Add(t0, hangs)
 	s.Add(t0.Add(every), hangs)
 	if got := s.Add(t0.Add(time.Hour), hangs); got.Silent != 1 {
-		t.Errorf("after an hour without checks, the guest is considered silent for %v", got.Silent)
+		t.Errorf("Silent after an hour without checks = %v, want 1ns", got.Silent)
 	}
 	stuck := GuestSight{Disk: true, Unseen: true, Hangs: true}
 	for name, c := range map[string]struct {
@@ -83,6 +83,6 @@ func TestGuestIsSilentOnlyWhileItCouldAnswer(t *testing.T) {
 	s = GuestSights{}
 	s.Add(t0, GuestSight{Runs: true})
 	if got := s.Add(t0.Add(every), GuestSight{}); got.DiskSilent != every {
-		t.Errorf("DiskSilent = %v; it must keep counting while the disk stalls the VM", got.DiskSilent)
+		t.Errorf("DiskSilent while the disk stalls the VM = %v, want %v", got.DiskSilent, every)
 	}
 }

@@ -100,7 +100,7 @@ func TestWitnessGoesToAShareAndBack(t *testing.T) {
 	},
 		quorum.Configuration{Voters: []uint64{1, 2}}, func(uint64) bool { return true })
 	if a := quorum.Assign(e); !slices.Equal(a.Voters, []uint64{1, 2, FirstWitness}) {
-		t.Fatalf("unexpected voters %v", a.Voters)
+		t.Fatalf("voters with a witness on a share = %v, want nodes 1 and 2 and the witness", a.Voters)
 	}
 	d.must(witnessOnShare("/w/c"))
 	d.Force(1, 5)
@@ -120,7 +120,7 @@ func TestNoCommandIsAheadOfTheFormat(t *testing.T) {
 		d.State().Cluster.Format = format
 		for c, need := range map[*pb.Command]uint32{desire("sql", pb.Desire_DESIRE_STARTED): OldestFormat, moveVolume(1): Format} {
 			if err := Allowed(d.State(), c); (err != nil) != (need > format) {
-				t.Errorf("format %d: %v: %v", format, c, err)
+				t.Errorf("in format %d, Allowed(%v) = %v, want an error exactly below format %d", format, c, err, need)
 			}
 			if need > format {
 				d.refused(c, "cluster upgrade")

@@ -20,17 +20,17 @@ func TestKVMIsProbedAgainWithBackOff(t *testing.T) {
 		return at
 	}
 	if got := probes(false, false); len(got) != 0 {
-		t.Errorf("without /dev/kvm it probes at %v", got)
+		t.Errorf("probe times without /dev/kvm = %v, want none", got)
 	}
 	const s = time.Second
 	want := []time.Duration{0, 30 * s, 90 * s, 210 * s, 450 * s, 930 * s, 1890 * s, 3690 * s, 5490 * s}
 	if got := probes(true, false); !slices.Equal(got, want) {
-		t.Errorf("while KVM fails it probes at %v", got)
+		t.Errorf("probe times while KVM fails = %v, want %v", got, want)
 	}
 	if got := probes(true, true); len(got) != 1 {
-		t.Errorf("when KVM begins to work it probes at %v", got)
+		t.Errorf("probe times when KVM begins to work = %v, want one probe", got)
 	}
 	if got := probes(false, false); !slices.Equal(got, []time.Duration{0}) {
-		t.Errorf("when /dev/kvm disappears it probes at %v", got)
+		t.Errorf("probe times when /dev/kvm disappears = %v, want one immediate probe", got)
 	}
 }

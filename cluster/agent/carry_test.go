@@ -35,7 +35,7 @@ func TestOptionsOf(t *testing.T) {
 		}
 	}
 	if got := s.Cluster.Migration.Options.GetStreams(); got != 4 {
-		t.Errorf("the cluster's settings have changed: %d streams", got)
+		t.Errorf("streams in the cluster's settings after OptionsOf = %d, want still 4", got)
 	}
 }
 

@@ -47,21 +47,21 @@ func TestUnusableLUNIsDetached(t *testing.T) {
 	k, a, res := withLUN(t)
 	it := (&roles{a: a}).Runner("shop", res, nil, 7)
 	if err := it.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "has no file system") {
-		t.Errorf("started: %v", err)
+		t.Errorf("Start of an empty LUN = %v, want an error that it has no file system", err)
 	}
 	if q := k.Asked; q.Name != "shop:data" || q.Id != "naa.1" || q.Lun.Url != "/dev/here" || q.NodeEpoch != 7 || q.Key == 0 ||
 		q.PatienceMs == 0 || q.Empty || q.Force {
-		t.Errorf("noded was asked for %v", q)
+		t.Errorf("request to noded = %v, want shop:data on naa.1 at /dev/here in epoch 7, with a key and a timeout, and neither Empty nor Force", q)
 	}
 	if k.Disk != nil || !k.Forced {
-		t.Error("the LUN is still taken")
+		t.Error("the LUN was not detached by force after the failed start")
 	}
 	if is, err := it.Check(t.Context(), true); is || err != nil {
 		t.Errorf("Check = %v, %v; want false, nil", is, err)
 	}
 	k.Disk = &keeperpb.DiskStatus{Name: "shop:data", Path: k.File, Fault: "no path"}
 	if is, err := it.Check(t.Context(), true); !is || err == nil || !strings.Contains(err.Error(), "no path") {
-		t.Errorf("without a path: %v, %v", is, err)
+		t.Errorf("Check without a path = %v, %v, want true and an error that contains \"no path\"", is, err)
 	}
 	if err := it.Stop(t.Context()); err != nil || k.Disk != nil {
 		t.Errorf("Stop = %v, want nil and a detached disk", err)

@@ -32,7 +32,7 @@ func TestFirstTargetIsPreparedAlone(t *testing.T) {
 				time.Sleep(c.takes)
 				f.begin(t.Context(), false, wallClock{}.Wait)() // becomes the first target again
 				if f.ready != nil {
-					t.Error("there is a first one when none is prepared")
+					t.Error("a first target is still registered although none is being prepared")
 				}
 			})
 		})

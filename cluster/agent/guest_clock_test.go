@@ -75,12 +75,12 @@ func TestClockOfPausedGuestIsSet(t *testing.T) {
 			t.Fatal(err)
 		}
 		if !setClock(t.Context(), agent, zap.NewNop()) {
-			t.Errorf("%s: it is asked again", name)
+			t.Errorf("%s: setClock = false, want true (no retry needed)", name)
 		}
 		_, _ = agent.Close(), l.Close()
 		<-served
 		if len(c.agent.set) != c.sets || c.sets > 0 && time.Since(c.agent.set[0]).Abs() > time.Minute {
-			t.Errorf("%s: set to %v", name, c.agent.set)
+			t.Errorf("%s: the guest's clock was set to %v, want it set %d times to the current time", name, c.agent.set, c.sets)
 		}
 	}
 }

@@ -45,7 +45,7 @@ func TestHungQEMUIsPolledInBackground(t *testing.T) {
 		}
 	}
 	if took := time.Since(began); took > looks*qmpTimeout/2 {
-		t.Errorf("%d more looks took %v: each waits for QEMU", looks, took)
+		t.Errorf("%d more polls took %v, want at most %v: they must not wait for QEMU", looks, took, looks*qmpTimeout/2)
 	}
 	if err := unix.Kill(mc.PID(), unix.SIGCONT); err != nil {
 		t.Fatal(err)

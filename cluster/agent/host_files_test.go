@@ -93,7 +93,7 @@ func TestFilesOverTheNetwork(t *testing.T) {
 		}
 		if elsewhere := strings.Contains(want, "not below"); elsewhere &&
 			(connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "clusterctl media add FILE")) {
-			t.Errorf("%s: error %v has no remedy", path, err)
+			t.Errorf("%s: error = %v, want PermissionDenied that suggests `clusterctl media add FILE`", path, err)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestNoPathLeadsOut(t *testing.T) {
 		defer f.Close()
 		text, err := os.ReadFile(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
 		if err != nil || !strings.HasPrefix(string(text), "ClusterStorage/") && !strings.HasPrefix(string(text), "iso/") {
-			t.Fatalf("%s opens %q, %v", path, text, err)
+			t.Fatalf("opening %s read %q, %v, want a file in ClusterStorage or iso", path, text, err)
 		}
 	})
 }
@@ -190,12 +190,12 @@ func TestFilesThatSettingsName(t *testing.T) {
 		t.Error(err)
 	}
 	if err := open(h.secret); err == nil {
-		t.Error("who has a volume has files of the host's")
+		t.Error("settings that belong to the volume's non-root owner opened a file of the host")
 	}
 	if err := os.Lchown(folder+"/linked.raw", 65534, 65534); err != nil {
 		t.Fatal(err)
 	}
 	if err := open(folder + "/linked.raw"); err == nil {
-		t.Error("a link of somebody else's leads to a file of the host's")
+		t.Error("a symlink that belongs to another user opened a file of the host")
 	}
 }

@@ -53,14 +53,14 @@ func TestCopyThatIsRefusedKeepsItsIdentity(t *testing.T) {
 	write(shares)
 	if _, err := a.Identified("copy", folder, true); err == nil ||
 		!strings.Contains(err.Error(), "copy that disk, and name the copy in "+vm.SettingsPath(folder)) {
-		t.Errorf("with the disk of web1: %v", err)
+		t.Errorf("Identified of a copy that uses the disk of web1 = %v, want an error that suggests copying the disk", err)
 	}
 	if now, err := os.ReadFile(vm.SettingsPath(folder)); err != nil || string(now) != shares {
-		t.Errorf("the settings of a copy that was refused are changed: %v\n%s", err, now)
+		t.Errorf("settings of the refused copy (error %v) =\n%s\nwant them unchanged", err, now)
 	}
 	write(string(text))
 	if _, err := a.Identified("copy", folder, false); err == nil || !strings.Contains(err.Error(), "--new-identity") {
-		t.Errorf("with the UUID of web1: %v", err)
+		t.Errorf("Identified of a copy with the UUID of web1 = %v, want an error that suggests --new-identity", err)
 	}
 	if _, err := a.Identified("copy", folder, true); err != nil {
 		t.Error(err)

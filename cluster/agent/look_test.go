@@ -34,11 +34,11 @@ func TestStartingVMIsNotReportedOff(t *testing.T) {
 	a.World = World{Machines: machines{a}, Services: a.Roles}
 	a.Busy.Begin(cluster.StartMachine{Group: "web"}.Lane())
 	if l := a.poll(t.Context()); !l.Moving["web"] || len(l.Moving) != 1 {
-		t.Errorf("while it is started: %v", l.Moving)
+		t.Errorf("Moving while web is being started = %v, want only web", l.Moving)
 	}
 	a.Busy.End(cluster.StartMachine{Group: "web"}.Lane())
 	if l := a.poll(t.Context()); len(l.Moving) != 0 {
-		t.Errorf("afterwards: %v", l.Moving)
+		t.Errorf("Moving after the start ended = %v, want none", l.Moving)
 	}
 }
 
@@ -53,7 +53,7 @@ func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 	a.World.Machines = machines{a}
 	found, _, err := a.findMachines()
 	if err != nil || len(found) > 0 {
-		t.Fatalf("found %v, %v", found, err)
+		t.Fatalf("findMachines before any VM runs = %v, %v, want none", found, err)
 	}
 	mc, err := host.StartIncoming(t.Context(), settings, filepath.Join(root, "web"))
 	if err != nil {
@@ -79,12 +79,12 @@ func TestVMAdoptedDuringScanIsKept(t *testing.T) {
 		t.Error("the adopted VM was forgotten")
 	}
 	if found, _, err = a.findMachines(); err != nil || len(found) != 1 || a.updateHandles(found, nil)[0] != mc {
-		t.Errorf("at the next look: %v, %v", found, err)
+		t.Errorf("findMachines at the next poll = %v, %v, want only the adopted VM, with its handle kept", found, err)
 	}
 	release := locked(t, filepath.Join(filepath.Dir(mc.VNCPath()), "lock"))
 	found, busy, err := a.findMachines()
 	if a.updateHandles(found, busy); err != nil || len(found) != 0 || a.Machine("web") != mc {
-		t.Errorf("while it begins to wait for a migration: found %v, busy %v, %v", found, busy, err)
+		t.Errorf("findMachines while the VM is locked = found %v, busy %v, %v; want none found and the handle kept", found, busy, err)
 	}
 	release()
 }

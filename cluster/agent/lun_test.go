@@ -131,7 +131,7 @@ func TestNodeReportsUnreachableLUNs(t *testing.T) {
 		says("no group has a LUN")
 		synctest.Wait()
 		if n := luns.opened(); n != 0 {
-			t.Errorf("%d LUNs are open, and nobody looks at them", n)
+			t.Errorf("open LUNs when no group has a LUN = %d, want 0", n)
 		}
 	})
 }

@@ -41,7 +41,7 @@ func TestUnreachableISODoesNotBlockStart(t *testing.T) {
 			s.Volumes = map[string]*pb.Volume{"Volume2": {Name: "Volume2", Status: map[uint64]*pb.VolumeStatus{1: {State: state}}}}
 		})
 		if got := a.withoutUnreachableISO(s, folder).ISO; got != want {
-			t.Errorf("%s, %s: it starts with %q", what, state, got)
+			t.Errorf("%s, volume state %s: ISO image at the start = %q, want %q", what, state, got, want)
 		}
 	}
 	has("nothing installed", "path-lost", iso)

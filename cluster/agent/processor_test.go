@@ -23,7 +23,7 @@ func TestVMMigratesToNodesOfAnEarlierVersion(t *testing.T) {
 		s := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", StopTimeout: time.Hour})
 		text, err := s.Encode()
 		if err != nil || strings.Contains(string(text), "stop_timeout") != later || strings.Contains(string(text), "vhost") != later {
-			t.Errorf("in format %d it is started with\n%s, %v", format, text, err)
+			t.Errorf("settings in format %d =\n%s, %v; want stop_timeout and vhost present = %v", format, text, err, later)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func TestCloudInitDriveMovesToSCSIWithFormat16(t *testing.T) {
 		a.DB.View(func(s *pb.State) { s.Cluster = &pb.Cluster{Format: format} })
 		text, err := a.effectiveSettings(t.Context(), vm.Settings{CPUModel: "EPYC", ISO: "cloud-init.iso"}).Encode()
 		if err != nil || strings.Contains(string(text), "scsi_drive: 1") != want {
-			t.Errorf("in format %d it is started with\n%s, %v", format, text, err)
+			t.Errorf("settings in format %d =\n%s, %v; want scsi_drive present = %v", format, text, err, want)
 		}
 	}
 }

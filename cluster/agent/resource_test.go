@@ -47,7 +47,7 @@ func TestNameWithoutAServerIsWhereItsAddressIs(t *testing.T) {
 	is := func(want bool) {
 		t.Helper()
 		if got, err := it.Check(t.Context(), true); got != want || err != nil {
-			t.Errorf("with %v it is here: %v, %v", k.addresses, got, err)
+			t.Errorf("Check with the addresses %v = %v, %v, want %v, nil", k.addresses, got, err, want)
 		}
 	}
 	is(false)

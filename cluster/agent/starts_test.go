@@ -18,14 +18,14 @@ func TestStopWaitsForStarts(t *testing.T) {
 	short, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := s.wait(short, until); !errors.Is(err, context.Canceled) {
-		t.Fatalf("two are being started: %v", err)
+		t.Fatalf("cancelled wait with two starts in progress = %v, want context.Canceled", err)
 	}
 	done := make(chan error, 1)
 	go func() { done <- s.wait(t.Context(), until) }()
 	first()
 	select {
 	case err := <-done:
-		t.Fatalf("one is being started: %v", err)
+		t.Fatalf("wait returned %v while a start was still in progress", err)
 	default:
 	}
 	second()
@@ -44,6 +44,6 @@ func TestNewEpochCancelsOnlyEarlierStarts(t *testing.T) {
 	begin("hangs", 1)
 	begin("new", 2)
 	if s.cancelBefore(2); len(cancelled) != 1 || cancelled[0] != "hangs" {
-		t.Fatalf("cancelled: %v", cancelled)
+		t.Fatalf("starts cancelled by cancelBefore(2) = %v, want [hangs]", cancelled)
 	}
 }

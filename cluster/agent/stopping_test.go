@@ -141,7 +141,7 @@ func TestVMKilledByNodedIsNotAGuestShutdown(t *testing.T) {
 		{epoch: 3, valid: true}: pb.Ending_ENDING_GUEST, {epoch: 3}: pb.Ending_ENDING_UNKNOWN, {epoch: 4, valid: true}: pb.Ending_ENDING_UNKNOWN,
 	} {
 		if got := (&Agent{Keeper: noded}).classifyExit(t.Context(), 3); got != want {
-			t.Errorf("with noded at epoch %d, lease %v: %v", noded.epoch, noded.valid, got)
+			t.Errorf("classifyExit with noded at epoch %d and lease %v = %v, want %v", noded.epoch, noded.valid, got, want)
 		}
 	}
 }

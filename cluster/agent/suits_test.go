@@ -18,11 +18,11 @@ func TestSizeOf(t *testing.T) {
 	}
 	for path, want := range map[string]int64{there: 6, there + "x": -1, there + "/x": -1} {
 		if size, err := sizeOf(path); size != want || err != nil {
-			t.Errorf("%s: %d bytes, %v", path, size, err)
+			t.Errorf("sizeOf(%s) = %d, %v, want %d, nil", path, size, err, want)
 		}
 	}
 	if _, err := sizeOf("\x00"); err == nil {
-		t.Error("a path that nobody can look at was not there")
+		t.Error("sizeOf of an invalid path succeeded, want an error")
 	}
 }
 

@@ -42,14 +42,14 @@ func TestAwaitTurn(t *testing.T) {
 		}
 		synctest.Wait()
 		if len(turns["sql"])+len(turns["web"]) != 0 {
-			t.Fatal("one did not wait for its turn")
+			t.Fatal("awaitTurn returned before the migration's turn")
 		}
 		state(&pb.Group{Name: "sql", Migration: &pb.Migration{Id: 1, Begun: true}}, &pb.Group{Name: "web", Migration: &pb.Migration{Id: 3}})
 		if err := <-turns["sql"]; err != nil || !v.sources["sql"].copies {
 			t.Errorf("waiting for the turn of sql = %v with source %+v, want nil and a copying source", err, v.sources["sql"])
 		}
 		if err := <-turns["web"]; err == nil || v.sources["web"].copies {
-			t.Errorf("another migration has taken its place: %v, %+v", err, v.sources["web"])
+			t.Errorf("awaitTurn of a replaced migration = %v with source %+v, want an error and a source that does not copy", err, v.sources["web"])
 		}
 		if got := v.pendingMemory(); got != 2560 {
 			t.Errorf("pendingMemory() = %d MiB, want 2560", got)

@@ -44,6 +44,6 @@ func TestCommandOfAnUpdateIsFoundAgain(t *testing.T) {
 		})
 	}
 	if runs, _, err := commandRuns(filepath.Join(t.TempDir(), "none")); runs || err != nil {
-		t.Errorf("a command that was never begun runs: %v, %v", runs, err)
+		t.Errorf("commandRuns of a command that never started = %v, %v, want false, nil", runs, err)
 	}
 }

@@ -17,7 +17,7 @@ func TestAddressOfTheClusterAsPeopleWriteIt(t *testing.T) {
 	}
 	for _, text := range []string{"", "192.168.100", "192.168.100.020", "fe80::1%eth0", "san"} {
 		if got, err := readAddress(text); connect.CodeOf(err) != connect.CodeInvalidArgument {
-			t.Errorf("%q is %q, %v", text, got, err)
+			t.Errorf("readAddress(%q) = %q, %v, want InvalidArgument", text, got, err)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		{Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata"},
 	}
 	if !proto.Equal(&apipb.VmShowResponse{Disks: res.Msg.Disks}, &apipb.VmShowResponse{Disks: want}) {
-		t.Errorf("VmShow returned the wrong disks: %v", res.Msg.Disks)
+		t.Errorf("disks from VmShow = %v, want %v", res.Msg.Disks, want)
 	}
 	for _, d := range want {
 		if info, err := os.Stat(filepath.Join(folder, d.Path)); err != nil || info.Size() != d.Size {
@@ -82,11 +82,11 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		}
 	}
 	if _, err := os.Stat(filepath.Join(folder, "disk2.raw")); !os.IsNotExist(err) {
-		t.Errorf("the file that was to be deleted: %v", err)
+		t.Errorf("Stat of the deleted disk2.raw = %v, want it not to exist", err)
 	}
 	for _, part := range []string{"memory_mib: 96", "on_shutdown: stay-off", "stop_timeout: 1m30s"} {
 		if !strings.Contains(res.Msg.Settings, part) {
-			t.Errorf("%q is missing:\n%s", part, res.Msg.Settings)
+			t.Errorf("the settings from VmShow do not contain %q:\n%s", part, res.Msg.Settings)
 		}
 	}
 }
@@ -123,7 +123,7 @@ func TestRefusedChangeChangesNothing(t *testing.T) {
 		connect.CodeFailedPrecondition, "cannot shrink")
 	after, err := os.ReadDir(folder)
 	if err != nil || len(after) != len(before) {
-		t.Errorf("there is %v now, %v", after, err)
+		t.Errorf("files after the refused changes = %v, %v, want %v", after, err, before)
 	}
 	r.state(func(s *pb.State) {
 		s.Groups = map[string]*pb.Group{
@@ -169,12 +169,12 @@ func TestRunningMachineGetsADisk(t *testing.T) {
 	}
 	if res, err := r.change(t, addDisk(&apipb.VmDiskAdd{Size: 1 << 20})); err != nil || !res.Running || len(res.Waits) != 0 ||
 		res.Device != "disk1.raw" {
-		t.Errorf("a disk: %v, %v", res, err)
+		t.Errorf("adding a disk to a running VM = %v, %v, want disk1.raw added without a restart", res, err)
 	}
 	if res, err := r.change(t, &apipb.VmChangeRequest{
 		Change: &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{MemoryMib: proto.Int64(96)}},
 	}); err != nil || len(res.Waits) != 1 {
-		t.Errorf("memory: %v, %v", res, err)
+		t.Errorf("changing the memory of a running VM = %v, %v, want one change that waits for a restart", res, err)
 	}
 	res, err := r.root.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "web"}))
 	if err != nil || len(res.Msg.Waits) != 1 || res.Msg.Waits[0].Setting != "memory_mib" || len(res.Msg.Disks) != 2 {

@@ -27,6 +27,6 @@ func TestRefusedVolumeLeavesDiskIntact(t *testing.T) {
 	d := &pb.Disk{Id: "naa.1", Name: "Cluster Disk 1", Size: volume.MaxSize + volume.BlockSize}
 	if err := (&member.Member{Agent: &agent.Agent{}}).Format(t.Context(), d, "Volume1", true); err == nil ||
 		!strings.Contains(err.Error(), "Cluster Disk 1 cannot be a volume") {
-		t.Errorf("a disk that is too large: %v", err)
+		t.Errorf("Format of an oversized disk = %v, want an error that it cannot be a volume", err)
 	}
 }

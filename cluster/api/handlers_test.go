@@ -49,7 +49,7 @@ func TestErrorsHaveDistinctCodes(t *testing.T) {
 	}
 	var ce *connect.Error
 	if errors.As(withErrorCode(&replica.QuorumError{Votes: replica.Votes{Have: 1, Needed: 2, Total: 3}}), &ce); len(ce.Details()) != 1 {
-		t.Error("the votes are not with the error")
+		t.Errorf("a QuorumError has %d details, want one with the votes", len(ce.Details()))
 	}
 }
 
@@ -82,11 +82,11 @@ func TestLargeRequestsAreRefused(t *testing.T) {
 		keeperpbconnect.LeaseServiceRenewProcedure,
 	} {
 		if w := ask(procedure); w.Code != http.StatusTooManyRequests { // the HTTP status of "resource exhausted"
-			t.Errorf("%s: status %d, %s", procedure, w.Code, w.Body)
+			t.Errorf("oversized request to %s = status %d, %s, want 429", procedure, w.Code, w.Body)
 		}
 	}
 	// A load-balancing recording may be this large, so this one is refused for its contents.
 	if w := ask(apipbconnect.ClusterServiceBalanceTestProcedure); w.Code != http.StatusBadRequest {
-		t.Errorf("a recording: status %d, %s", w.Code, w.Body)
+		t.Errorf("large invalid recording = status %d, %s, want 400", w.Code, w.Body)
 	}
 }

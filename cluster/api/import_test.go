@@ -113,7 +113,7 @@ func TestApplianceIsImported(t *testing.T) {
 	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}})
 	wantError(t, "without a network", err, connect.CodeInvalidArgument, "VM Network")
 	if made, _ := filepath.Glob(filepath.Join(r.storage, "Volume1", "[^.]*")); len(made) > 0 {
-		t.Errorf("there is %q", made)
+		t.Errorf("files after the check and the refused import = %q, want none", made)
 	}
 	chosen := []*apipb.ImportNetwork{{From: "vm network", Network: lan}}
 	if _, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen}); err != nil {
@@ -125,7 +125,7 @@ func TestApplianceIsImported(t *testing.T) {
 		t.Fatalf("imported settings = %+v, %v; want 512 MiB, 2 vCPUs and the appliance's NIC on %s", s, err, lan)
 	}
 	if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1/web1/disk0.raw")); err != nil || !bytes.Equal(got, disk) {
-		t.Errorf("%d bytes, %v", len(got), err)
+		t.Errorf("imported disk = %d bytes, %v, want the %d bytes of the appliance's disk", len(got), err, len(disk))
 	}
 	_, err = imports(t, r.admin, &apipb.VmImportRequest{Files: []string{"web.ova"}, Networks: chosen})
 	wantError(t, "twice", err, connect.CodeFailedPrecondition, "`clusterctl vm add web1`")
@@ -159,7 +159,7 @@ func TestMachineIsImportedWithTheFilesBesideIt(t *testing.T) {
 			continue
 		}
 		if got, err := os.ReadFile(filepath.Join(r.storage, "Volume1", name, "disk0.raw")); err != nil || !bytes.Equal(got, disk) {
-			t.Errorf("%s: %d bytes, %v", name, len(got), err)
+			t.Errorf("imported disk of %s = %d bytes, %v, want the %d bytes of the source disk", name, len(got), err, len(disk))
 		}
 	}
 	if s, err := vm.Load(filepath.Join(r.storage, "Volume1/web disk")); err != nil || s.OS != "windows" ||
@@ -267,6 +267,6 @@ func TestCancelledImportLeavesNothing(t *testing.T) {
 	}
 	left, err := os.ReadDir(filepath.Join(r.storage, "Volume1"))
 	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return e.Name() != ".media" }) {
-		t.Errorf("there is %v, %v", left, err)
+		t.Errorf("files after the cancelled import = %v, %v, want nothing but .media", left, err)
 	}
 }

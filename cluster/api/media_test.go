@@ -238,7 +238,7 @@ func TestRefusedUploadLeavesNothing(t *testing.T) {
 	_, err = r.add(t, &apipb.MediumStart{Name: name, Volume: "Volume1"}, "data", false)
 	wantError(t, "ended before the image was complete", err, connect.CodeUnknown, "ended before the image was complete")
 	if got := r.list(t); len(got) != 0 {
-		t.Errorf("there is %q", got)
+		t.Errorf("images after the refused uploads = %q, want none", got)
 	}
 }
 
@@ -277,14 +277,14 @@ func TestMediumLifecycle(t *testing.T) {
 		t.Error(err)
 	}
 	if got := r.insert(t, name); got != one.Path {
-		t.Errorf("%s is in the drive", got)
+		t.Errorf("image in the drive = %s, want %s", got, one.Path)
 	}
 	r.insert(t, "")
 	if err := r.remove(t, name); err != nil {
 		t.Error(err)
 	}
 	if got := r.list(t); len(got) != 0 {
-		t.Errorf("%q is left", got)
+		t.Errorf("images after the removal = %q, want none", got)
 	}
 }
 
@@ -494,7 +494,7 @@ func TestCreateErrorsHaveRemedies(t *testing.T) {
 		}
 	}
 	if made, _ := filepath.Glob(filepath.Join(r.storage, "Volume*", "*")); len(made) > 0 {
-		t.Errorf("there is %q", made)
+		t.Errorf("files after the failed VmCreate calls = %q, want none", made)
 	}
 	r.state(func(s *pb.State) {
 		s.VirtualNetworks = map[string]*pb.VirtualNetwork{"Внешняя сеть": {Name: "Внешняя сеть", Bridge: "quorate-none"}}

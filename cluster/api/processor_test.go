@@ -51,7 +51,7 @@ func TestCPUModelsAreReported(t *testing.T) {
 	}
 	for _, m := range got.Machines {
 		if want := m.Name == "old"; m.Waits != want {
-			t.Errorf("%s waits for a start: %v", m.Name, m.Waits)
+			t.Errorf("Waits of the VM %s = %v, want %v", m.Name, m.Waits, want)
 		}
 	}
 	s.Nodes[2].Facts.CpuVendor, s.Cluster.CpuModel = "AuthenticAMD", ""
@@ -81,7 +81,7 @@ func TestAutoCPUModelIsReported(t *testing.T) {
 	for format, want := range map[uint32]string{10: "IvyBridge", 11: "auto"} {
 		s.Cluster.Format = format
 		if model, err := agent.ChosenModel(s, "auto", false); err != nil || model != want {
-			t.Errorf("in format %d: %s, %v", format, model, err)
+			t.Errorf("ChosenModel(auto) in format %d = %s, %v, want %s", format, model, err, want)
 		}
 	}
 }

@@ -13,7 +13,7 @@ func TestSlotsAreRefusedAtOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := s.take(); err == nil || !strings.Contains(err.Error(), "1 validation at a time") {
-		t.Errorf("got %v", err)
+		t.Errorf("take with no free slot = %v, want an error that contains \"1 validation at a time\"", err)
 	}
 	release()
 	if _, err := s.take(); err != nil {

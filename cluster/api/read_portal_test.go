@@ -35,6 +35,6 @@ func TestLUNsAsPeopleNameThem(t *testing.T) {
 		}
 	}
 	if member.IsLUN("", "", "", "") || !member.IsLUN("/dev/sdb", id, "", "/dev/sdb") {
-		t.Error("a LUN without a serial number, or a device, is mistaken")
+		t.Error("IsLUN matches an empty name, or does not match a LUN by its device path")
 	}
 }

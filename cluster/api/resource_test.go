@@ -16,7 +16,7 @@ func TestStartIsNotWaitedForInVain(t *testing.T) {
 		Status: &pb.GroupStatus{Epoch: 1, State: pb.GroupState_GROUP_STATE_PAUSED, Detail: "nothing of it runs"},
 	}
 	if runs, err := startedHere(s, g); runs || err != nil {
-		t.Errorf("by what was before: %v, %v", runs, err)
+		t.Errorf("startedHere with a status of an earlier epoch = %v, %v, want false, nil", runs, err)
 	}
 	g.Status.Epoch = 2
 	if _, err := startedHere(s, g); err == nil || err.Error() != "db does not start on s1: nothing of it runs" {
@@ -24,6 +24,6 @@ func TestStartIsNotWaitedForInVain(t *testing.T) {
 	}
 	g.Type = cluster.TypeVM // a VM paused by a full volume resumes by itself
 	if runs, err := startedHere(s, g); runs || err != nil {
-		t.Errorf("a machine: %v, %v", runs, err)
+		t.Errorf("startedHere of a paused VM = %v, %v, want false, nil", runs, err)
 	}
 }

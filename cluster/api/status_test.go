@@ -18,10 +18,10 @@ func TestDiskIsAsLargeAsItsVolume(t *testing.T) {
 		},
 	}
 	if got := answer.Disk(s, d).Size; got != 12<<30 {
-		t.Errorf("%d bytes", got)
+		t.Errorf("size of a disk with a larger volume = %d bytes, want the volume's 12 GiB", got)
 	}
 	s.Volumes["Volume1"].Size = 9 << 30 // the volume does not fill its disk
 	if got := answer.Disk(s, d).Size; got != 10<<30 {
-		t.Errorf("%d bytes", got)
+		t.Errorf("size of a disk with a smaller volume = %d bytes, want the disk's 10 GiB", got)
 	}
 }

@@ -38,7 +38,7 @@ func TestWitnessAloneVotes(t *testing.T) {
 		w.SetKeep(false)
 		time.Sleep(3 * time.Second)
 		if !w.Status().IsLeader || time.Since(w.Status().LastQuorum) > time.Second {
-			t.Fatalf("it may give leadership to nobody, and is %+v", w.Status())
+			t.Fatalf("status of a witness that is the only voter = %+v, want leader with a recent quorum", w.Status())
 		}
 		g.start(2, nil)
 		g.voters(w, step(raftpb.ConfChangeAddNode, 1, 2), 1, 2, testWitness)
@@ -47,7 +47,7 @@ func TestWitnessAloneVotes(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.lists[1].all(); !slices.Equal(got, []uint64{7, 8}) {
-			t.Fatalf("has %v", got)
+			t.Fatalf("commands applied on node 1 = %v, want [7 8]", got)
 		}
 	})
 }
@@ -68,7 +68,7 @@ func TestOneOfTwoWitnessesRules(t *testing.T) {
 		term := led.Status().Term
 		time.Sleep(10 * time.Second) // synctest's fake time
 		if st := led.Status(); !st.IsLeader || st.Term != term || time.Since(st.LastQuorum) > time.Second {
-			t.Fatalf("it led in term %d, and is %+v", term, st)
+			t.Fatalf("status of the witness that led in term %d = %+v, want still leader in that term with a recent quorum", term, st)
 		}
 	})
 }
@@ -99,7 +99,7 @@ func TestWitnessThatLostItsLUNDoesNotRule(t *testing.T) {
 		close(lost)
 		<-w.Done()
 		if w.Err() == nil || w.Status().LastQuorum.After(at) {
-			t.Fatalf("it ruled on: %v, %+v", w.Err(), w.Status())
+			t.Fatalf("witness that lost its LUN: Err = %v, status = %+v; want an error and no quorum after the loss", w.Err(), w.Status())
 		}
 	})
 }

@@ -94,7 +94,7 @@ func TestInflightEntriesFitOneRecord(t *testing.T) {
 		}
 	}
 	if size <= MaxCommand || size > journal.MaxRecord {
-		t.Errorf("%d bytes are in flight to one voter, a record has %d at most", size, journal.MaxRecord)
+		t.Errorf("%d bytes are in flight to one voter, want more than %d and at most one record of %d", size, MaxCommand, journal.MaxRecord)
 	}
 
 	taken := 0
@@ -107,7 +107,7 @@ func TestInflightEntriesFitOneRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		if taken += MaxCommand; taken > journal.MaxRecord {
-			t.Fatalf("%d bytes are taken in and not committed, a record has %d at most", taken, journal.MaxRecord)
+			t.Fatalf("%d bytes are accepted but not committed, want at most one record of %d", taken, journal.MaxRecord)
 		}
 	}
 	sent() // can write them
@@ -120,7 +120,7 @@ func TestACommandThatIsTooLargeIsRefused(t *testing.T) {
 	r := g.start(1, func(o *Options) { o.Fresh = true })
 	defer g.stop()
 	if _, err := r.Propose(t.Context(), 1, make([]byte, MaxCommand+1)); err == nil {
-		t.Error("it was taken")
+		t.Error("Propose accepted a command larger than MaxCommand")
 	}
 	if _, err := r.Propose(t.Context(), 7, []byte("\x00\x00\x00\x00\x00\x00\x00\x07")); err != nil {
 		t.Errorf("and nothing is afterwards: %v", err)

@@ -38,7 +38,7 @@ func TestLeaderWhoseDiskFailsStepsDown(t *testing.T) {
 		}
 		<-lead.Done()
 		if lead.Err() == nil || lead.Status().IsLeader {
-			t.Fatalf("it ended by %v and is %+v", lead.Err(), lead.Status())
+			t.Fatalf("leader with a failed disk: Err = %v, status = %+v; want an error and no leadership", lead.Err(), lead.Status())
 		}
 		g.kill(me)
 		next := g.leader(1, 2, 3)
@@ -46,7 +46,7 @@ func TestLeaderWhoseDiskFailsStepsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.lists[next.Status().ID].all(); len(got) < 2 || got[0] != 7 {
-			t.Fatalf("has %v", got)
+			t.Fatalf("commands applied on the next leader = %v, want at least two, beginning with 7", got)
 		}
 	})
 }
@@ -86,10 +86,10 @@ func TestCommandThatIsNotUnderstoodEndsTheReplica(t *testing.T) {
 		for range 2 {
 			<-g.up[1].Done()
 			if err := g.up[1].Err(); !errors.Is(err, errNotUnderstood) {
-				t.Fatalf("it ended by %v", err)
+				t.Fatalf("Err of the outdated replica = %v, want errNotUnderstood", err)
 			}
 			if got := g.lists[1].all(); len(got) > 1 {
-				t.Fatalf("it took in %v", got)
+				t.Fatalf("commands applied on the outdated replica = %v, want at most the first", got)
 			}
 			g.kill(1)
 			g.start(1, old)

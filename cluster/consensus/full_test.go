@@ -53,7 +53,7 @@ func TestFullLogIsCompactedForWhatComes(t *testing.T) {
 		}
 		for i, e := range s.Entries {
 			if e.GetTerm() != term || e.GetIndex() != 2+uint64(i) {
-				t.Errorf("entry %d is of term %d", e.GetIndex(), e.GetTerm())
+				t.Errorf("entry has index %d and term %d, want %d and %d", e.GetIndex(), e.GetTerm(), 2+i, term)
 			}
 		}
 	}
@@ -63,6 +63,6 @@ func TestFullLogIsCompactedForWhatComes(t *testing.T) {
 	appended(3, 3, area*2/5, 1)
 	kept(3)
 	if used := log.j.Used(); used > 0.9 {
-		t.Errorf("%.2f of the log is used", used)
+		t.Errorf("used fraction of the log after compaction = %.2f, want at most 0.9", used)
 	}
 }

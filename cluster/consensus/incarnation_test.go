@@ -32,10 +32,10 @@ func TestNothingOfAnotherIncarnationIsDelivered(t *testing.T) {
 		}()
 		_ = tr.Serve(a, 2)
 		if delivered != c.delivered || told != c.told {
-			t.Errorf("own %d, theirs %d: delivered %v, told %v", c.own, c.theirs, delivered, told)
+			t.Errorf("own incarnation %d, peer's %d: delivered = %v, reported = %v; want %v, %v", c.own, c.theirs, delivered, told, c.delivered, c.told)
 		}
 		if f := tr.frame(); f.Incarnation != c.own {
-			t.Errorf("it sends incarnation %d", f.Incarnation)
+			t.Errorf("incarnation of an outgoing frame = %d, want %d", f.Incarnation, c.own)
 		}
 		tr.Close()
 	}

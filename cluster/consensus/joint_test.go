@@ -59,7 +59,7 @@ func TestSeveralVotesChangeAtOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.lists[next.Status().ID].all(); !slices.Equal(got, []uint64{7, 8}) {
-			t.Fatalf("has %v", got)
+			t.Fatalf("commands applied on the next leader = %v, want [7 8]", got)
 		}
 	})
 }
@@ -96,7 +96,7 @@ func TestLeaderLostWhileVotesChange(t *testing.T) {
 				}
 				time.Sleep(100 * time.Millisecond) // synctest's fake time
 			}
-			t.Fatalf("step %d: the change is never done: %+v", after, next.Status())
+			t.Fatalf("step %d: status of the next leader after 10 s = %+v, want the configuration change completed", after, next.Status())
 		})
 	}
 }
@@ -118,7 +118,7 @@ func TestLeaderNeverRemovesItsOwnVote(t *testing.T) {
 			})
 			cancel()
 			if st := lead.Status(); !slices.Contains(st.Voters, me) || !st.IsLeader {
-				t.Fatalf("the leader has %+v", st)
+				t.Fatalf("status after a proposal to remove the leader's vote = %+v, want it still voter and leader", st)
 			}
 		}
 	})

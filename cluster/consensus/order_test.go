@@ -92,7 +92,7 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 			c.settle()
 			c.vote(raftpb.MsgPreVoteResp, 2)
 			if got := c.settle(); !slices.Equal(got, []string{"durable", "MsgVote", "MsgVote"}) {
-				t.Errorf("a candidate: %v", got)
+				t.Errorf("order of a candidate's writes and messages = %v, want [durable MsgVote MsgVote]", got)
 			}
 			c.vote(raftpb.MsgVoteResp, 2)
 			c.settle()
@@ -121,7 +121,7 @@ func TestEntriesGoOutWhileTheyAreWritten(t *testing.T) {
 			}
 			c.step(app)
 			if got := c.settle(); !slices.Equal(got, []string{"durable", "MsgAppResp"}) {
-				t.Errorf("a follower: %v", got)
+				t.Errorf("order of a follower's writes and messages = %v, want [durable MsgAppResp]", got)
 			}
 		})
 	}
@@ -151,11 +151,11 @@ func TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor(t *testing.T) {
 	}
 	out, err := c.Process(t.Context())
 	if err != nil || len(out.Applied) != 1 || out.Applied[0].ID != binary.BigEndian.Uint64([]byte("00000001")) || last() != 3 {
-		t.Fatalf("%+v, %v, entries up to %d are written", out, err, last())
+		t.Fatalf("Process = %+v, %v with entries written up to %d, want the first command applied and entries up to 3", out, err, last())
 	}
 	sent()
 	if last() != 4 {
-		t.Errorf("entries up to %d are written", last())
+		t.Errorf("last written entry = %d, want 4", last())
 	}
 	// An entry that a majority of followers stored first is applied only after the local write.
 	propose("00000003")
@@ -167,7 +167,7 @@ func TestCommittedCommandsAreAnsweredBeforeTheDiskIsWaitedFor(t *testing.T) {
 			t.Fatal(err)
 		}
 		if slices.ContainsFunc(out.Applied, func(a Applied) bool { return a.ID == binary.BigEndian.Uint64([]byte("00000003")) }) && last() != 5 {
-			t.Fatal("it was applied before it was written")
+			t.Fatal("the third command was applied before it was written")
 		}
 	}
 }
@@ -221,6 +221,6 @@ func TestSoleVoterSendsOnlyDurableEntries(t *testing.T) {
 	}
 	settle()
 	if len(order) < 2 || order[0] != "durable" || order[1] != "MsgApp" {
-		t.Errorf("a lone voter: %v", order)
+		t.Errorf("order of a sole voter's writes and messages = %v, want durable before MsgApp", order)
 	}
 }

@@ -23,7 +23,7 @@ func TestNoElectionRightAfterALeader(t *testing.T) {
 		sent()
 	}
 	if !c.Leader() {
-		t.Fatal("it does not lead any more")
+		t.Fatal("the leader stepped down although a follower kept acknowledging")
 	}
 	vote := func(typ raftpb.MessageType, from, term uint64, context string) *raftpb.Message {
 		return &raftpb.Message{
@@ -33,21 +33,21 @@ func TestNoElectionRightAfterALeader(t *testing.T) {
 	}
 	hear(t, c, vote(raftpb.MsgVote, 2, 3, campaignTransfer))
 	if out := sent(); len(out) != 1 || out[0].GetType() != raftpb.MsgVoteResp || out[0].GetReject() {
-		t.Fatalf("to whom it was handed over it answers %v", out)
+		t.Fatalf("response to the target of the leadership transfer = %v, want one granted vote", out)
 	}
 	for n := range 2 * electionTicks {
 		hear(t, c, vote(raftpb.MsgPreVote, 3, 4, ""))
 		switch out := sent(); {
 		case n < electionTicks && len(out) > 0:
-			t.Fatalf("%d ticks after it led: %v", n, out)
+			t.Fatalf("response to a pre-vote %d ticks after the transfer = %v, want none", n, out)
 		case n == electionTicks && (len(out) != 1 || out[0].GetType() != raftpb.MsgPreVoteResp || out[0].GetReject()):
-			t.Fatalf("long after it led it answers %v", out)
+			t.Fatalf("response to a pre-vote an election timeout after the transfer = %v, want one granted pre-vote", out)
 		case n == electionTicks:
 			return
 		}
 		c.Tick()
 		if out := sent(); n < electionTicks-1 && len(out) > 0 {
-			t.Fatalf("%d ticks after it led it sends %v", n+1, out)
+			t.Fatalf("messages sent %d ticks after the transfer = %v, want none", n+1, out)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestWitnessThatIsAheadTakesOver(t *testing.T) {
 		}
 	}
 	if asked != 2 || c.transferred != 4 {
-		t.Fatalf("it asks %d for their vote in term 5, after a transfer in term %d", asked, c.transferred)
+		t.Fatalf("the witness sent %d vote requests in term 5 after a transfer in term %d, want 2 and term 4", asked, c.transferred)
 	}
 }
 
@@ -107,10 +107,10 @@ func TestVoterThatJustStartedVotesOnlyIfItIsAskedForTheTime(t *testing.T) {
 		}
 	}
 	if ask(""); len(sent) > 0 {
-		t.Fatalf("it answers an earlier version: %v", sent)
+		t.Fatalf("response to the untimed vote request of an earlier version = %v, want none", sent)
 	}
 	now = now.Add(70 * time.Millisecond)
 	if ask(campaignTimed); len(sent) != 1 || sent[0].GetReject() || binary.BigEndian.Uint64(sent[0].GetContext()) != 70 {
-		t.Fatalf("70 ms after its start it answers %v", sent)
+		t.Fatalf("response to a timed vote request 70 ms after the start = %v, want one grant that reports 70 ms", sent)
 	}
 }

@@ -159,7 +159,7 @@ func (g *group) leader(among ...uint64) *Replica {
 		}
 		time.Sleep(50 * time.Millisecond) // synctest's fake time
 	}
-	g.t.Fatalf("no leader among %v", among)
+	g.t.Fatalf("timed out waiting for a leader among %v", among)
 	return nil
 }
 
@@ -206,7 +206,7 @@ func TestProposalsReachEveryReplica(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := g.lists[id+1].all(); len(got) != 10 {
-				t.Fatalf("replica %d has %v", id+1, got)
+				t.Fatalf("commands applied on replica %d = %v, want 10 commands", id+1, got)
 			}
 		}
 	})
@@ -227,7 +227,7 @@ func TestLeaderLostAndBack(t *testing.T) {
 		rest := slices.DeleteFunc([]uint64{1, 2, 3}, func(id uint64) bool { return id == old })
 		next := g.leader(rest...)
 		if st := next.Status(); st.Quiet != time.Second {
-			t.Fatalf("elected after silence, credit is %v", st.Quiet)
+			t.Fatalf("Quiet of a leader elected after silence = %v, want 1s", st.Quiet)
 		}
 		if err := propose(next, 8, 5*time.Second); err != nil {
 			t.Fatal(err)
@@ -237,7 +237,7 @@ func TestLeaderLostAndBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.lists[old].all(); !slices.Equal(got, []uint64{7, 8}) {
-			t.Fatalf("has %v", got)
+			t.Fatalf("commands applied on the restarted former leader = %v, want [7 8]", got)
 		}
 		to := rest[0]
 		if next.Status().ID == to {
@@ -245,7 +245,7 @@ func TestLeaderLostAndBack(t *testing.T) {
 		}
 		next.Transfer(to)
 		if st := g.leader(to).Status(); st.Quiet != 0 {
-			t.Fatalf("elected by transfer, credit is %v", st.Quiet)
+			t.Fatalf("Quiet of a leader elected by transfer = %v, want 0", st.Quiet)
 		}
 	})
 }
@@ -262,15 +262,15 @@ func TestCutOffLeaderCommitsNothingAndKnowsIt(t *testing.T) {
 		cut := time.Now()
 		g.isolate(old.Status().ID, true)
 		if err := propose(old, 9, 5*time.Second); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("a minority committed: %v", err)
+			t.Fatalf("Propose on an isolated leader = %v, want DeadlineExceeded", err)
 		}
 		if st := old.Status(); st.IsLeader || st.LastQuorum.After(cut) {
-			t.Fatalf("still believes to lead: %+v", st)
+			t.Fatalf("status of the isolated leader = %+v, want no leadership and no quorum after the cut", st)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		if err := old.Barrier(ctx); err == nil {
-			t.Fatal("a minority reads")
+			t.Fatal("Barrier succeeded on an isolated node")
 		}
 	})
 }
@@ -294,7 +294,7 @@ func TestPartitionInTime(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := g.lists[2].all(); !slices.Equal(got, []uint64{42}) {
-			t.Fatalf("2 came back with %v", got)
+			t.Fatalf("commands applied on node 2 after its return = %v, want [42]", got)
 		}
 	})
 }
@@ -324,7 +324,7 @@ func TestUnconfirmedWitnessSaysNothing(t *testing.T) {
 			t.Fatalf("Err() after a failed Confirm = %v, want ErrConflict", err)
 		}
 		if st := g.up[1].Status(); st.IsLeader {
-			t.Fatal("elected by a witness that holds nothing")
+			t.Fatal("node 1 was elected with the vote of an unconfirmed witness")
 		}
 	})
 }
@@ -348,12 +348,12 @@ func TestFarBehindGetsSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got := len(g.lists[3].all()); got != n {
-			t.Fatalf("has %d of %d", got, n)
+			t.Fatalf("commands applied on the lagging replica = %d, want %d", got, n)
 		}
 		g.kill(3)
 		r = g.start(3, nil)
 		if err := r.Barrier(t.Context()); err != nil || len(g.lists[3].all()) != n {
-			t.Fatalf("after a restart: %v, %d", err, len(g.lists[3].all()))
+			t.Fatalf("after a restart, Barrier = %v with %d commands applied, want nil and %d", err, len(g.lists[3].all()), n)
 		}
 	})
 }

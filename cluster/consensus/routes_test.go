@@ -16,14 +16,14 @@ func TestTwoWitnessesHaveGenerationsOfTheirOwn(t *testing.T) {
 	for voter, want := range map[uint64]struct{ node, generation uint64 }{old: {2, 9}, next: {3, 1}} {
 		nodes, local := r.Targets(voter, []uint64{2, 3})
 		if got := r.Generation(voter, 0); local || !slices.Equal(nodes, []uint64{want.node}) || got != want.generation {
-			t.Errorf("witness %d: to %v by generation %d", voter, nodes, got)
+			t.Errorf("route of witness %d = nodes %v with generation %d, want remote node %d with generation %d", voter, nodes, got, want.node, want.generation)
 		}
 	}
 	r.SetHosting(next, 2)
 	if _, local := r.Targets(next, nil); !local || r.Generation(next, 0) != 2 {
-		t.Error("the new witness is here, by generation 2")
+		t.Errorf("after SetHosting, the new witness is local = %v with generation %d, want true and 2", local, r.Generation(next, 0))
 	}
 	if nodes, _ := r.Targets(old, nil); !slices.Equal(nodes, []uint64{2}) {
-		t.Errorf("the old one is at %v", nodes)
+		t.Errorf("Targets of the old witness = %v, want [2]", nodes)
 	}
 }

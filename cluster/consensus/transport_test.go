@@ -68,7 +68,7 @@ func TestTransportReachesNodeAndHostOfWitness(t *testing.T) {
 	wait.For(t, "all paths up", func() bool { return whole(a)+whole(b) == 4 })
 	a.Send([]*raftpb.Message{message(1, 2)}, 0)
 	if got := <-inB; got.m.GetFrom() != 1 || got.m.GetTerm() != 3 {
-		t.Fatalf("got %v", got)
+		t.Fatalf("node 2 received %v, want the message from node 1 in term 3", got)
 	}
 	b.SetHosting(FirstWitness, 7)
 	wait.For(t, "1 knows the host", func() bool {
@@ -79,15 +79,15 @@ func TestTransportReachesNodeAndHostOfWitness(t *testing.T) {
 	})
 	a.Send([]*raftpb.Message{message(1, FirstWitness)}, 0)
 	if got := <-inB; got.m.GetTo() != FirstWitness || got.gen != 7 {
-		t.Fatalf("got %v", got)
+		t.Fatalf("the witness's host received %v, want a message to the witness with generation 7", got)
 	}
 	b.Send([]*raftpb.Message{message(2, FirstWitness)}, 0)
 	if got := <-inB; got.m.GetFrom() != 2 {
-		t.Fatalf("delivered locally: %v", got)
+		t.Fatalf("message delivered to the local witness = %v, want the one from node 2", got)
 	}
 	b.Send([]*raftpb.Message{message(FirstWitness, 1)}, 7)
 	if got := <-inA; got.gen != 7 || got.m.GetFrom() != FirstWitness {
-		t.Fatalf("got %v", got)
+		t.Fatalf("node 1 received %v, want a message from the witness with generation 7", got)
 	}
 }
 
@@ -141,7 +141,7 @@ func TestQuietPathIsKept(t *testing.T) {
 	a.SetKeepAlive(500 * time.Millisecond)
 	a.peers.Store(64)
 	if idle := a.Idle(); idle > readTimeout/2 {
-		t.Errorf("something is sent every %v, and the peer gives the connection up after %v", idle, readTimeout)
+		t.Errorf("Idle() = %v, want at most half of the peer's read timeout of %v", idle, readTimeout)
 	}
 }
 
@@ -184,7 +184,7 @@ func TestLargeFrameAvoidsAPathThatIsCut(t *testing.T) {
 		<-inB
 	}
 	if lost := a.Paths()[2]; !lost[addrsB[0]].Before(lost[addrsB[1]]) {
-		t.Fatalf("the paths were heard at %v", lost)
+		t.Fatalf("times at which the paths were last heard = %v, want %s earlier than %s", lost, addrsB[0], addrsB[1])
 	}
 	swallow.Store(false)
 	wait.For(t, "both paths up again", func() bool { return whole(a) == 2 })
@@ -216,12 +216,12 @@ func TestForgedFramesEndTheConnection(t *testing.T) {
 		a, b := net.Pipe()
 		go func() { b.Write(frame) }()
 		if err := tr.Serve(a, 2); err == nil {
-			t.Errorf("%s: taken", name)
+			t.Errorf("Serve with the forged frame %q = nil, want an error", name)
 		}
 		b.Close()
 	}
 	if len(in) != 0 {
-		t.Fatal("something was delivered")
+		t.Fatal("a message from a forged frame was delivered")
 	}
 }
 

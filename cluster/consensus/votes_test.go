@@ -71,12 +71,12 @@ func TestVotesAreDurableBeforeTheyCount(t *testing.T) {
 			hear(t, c, now)
 			settle(c)
 			if c.Changing() || !slices.Equal(c.conf.GetVoters(), []uint64{1, 2}) {
-				t.Fatalf("it has %v", c.conf)
+				t.Fatalf("configuration after the change = %v, want voters [1 2] and no change in progress", c.conf)
 			}
 			c = open()
 			settle(c)
 			if !slices.Equal(c.conf.GetVoters(), []uint64{1, 2}) {
-				t.Fatalf("after a loss of power %v vote", c.conf.GetVoters())
+				t.Fatalf("voters after a power loss = %v, want [1 2]", c.conf.GetVoters())
 			}
 		})
 	}
@@ -97,10 +97,10 @@ func TestChangeOfVotesCountsInItsTermAlone(t *testing.T) {
 		no := step(raftpb.ConfChangeAddLearnerNode, rest[0])
 		never := func(Status) bool { return false }
 		if err := g.up[rest[1]].Change(t.Context(), st.Term, no, never); !errors.Is(err, ErrTermOver) {
-			t.Fatalf("one that follows: %v", err)
+			t.Fatalf("Change on a follower = %v, want ErrTermOver", err)
 		}
 		if err := lead.Change(t.Context(), st.Term-1, no, never); !errors.Is(err, ErrTermOver) {
-			t.Fatalf("of an earlier term: %v", err)
+			t.Fatalf("Change for an earlier term = %v, want ErrTermOver", err)
 		}
 		data, err := proto.Marshal(no)
 		if err != nil {
@@ -117,7 +117,7 @@ func TestChangeOfVotesCountsInItsTermAlone(t *testing.T) {
 		})
 		for range 2 {
 			if err := <-said; !errors.Is(err, raft.ErrProposalDropped) {
-				t.Fatalf("it is taken: %v", err)
+				t.Fatalf("forwarded or stale configuration change = %v, want ErrProposalDropped", err)
 			}
 		}
 		if err := propose(lead, 7, 5*time.Second); err != nil {

@@ -81,7 +81,7 @@ func take(t *testing.T, l netlink.Link, addr netip.Addr) {
 			return
 		}
 	}
-	t.Fatalf("%s is not on %s", addr, l.Attrs().Name)
+	t.Fatalf("cannot remove %s, because it is not on interface %s", addr, l.Attrs().Name)
 }
 
 func on(t *testing.T, l netlink.Link) []netlink.Addr {
@@ -168,7 +168,7 @@ func TestRepeatedlyRemovedAddressIsReportedOnce(t *testing.T) {
 	}
 	told := n.fetchStatus().TakenAddresses
 	if len(told) != 1 || told[0].Address != addr.String() || told[0].Times != 1 || told[0].Lost != "" || told[0].Id == 0 {
-		t.Fatalf("told: %v", told)
+		t.Fatalf("TakenAddresses after 20 removals = %v, want one entry for %s with an ID, Times 1 and not lost", told, addr)
 	}
 	wait.For(t, "all are counted", func() bool { // the last removal is repaired before it is counted
 		n.Keeper.mu.Lock()
@@ -202,7 +202,7 @@ func TestAddressOfMissingInterfaceIsReleased(t *testing.T) {
 	n.holdAll(t) // as clusterd would
 	for _, a := range kept {
 		if !isOn(t, l, a.addr) {
-			t.Errorf("%s is not there", a.addr)
+			t.Errorf("%s is not on the new interface after HoldAddress", a.addr)
 		}
 	}
 }

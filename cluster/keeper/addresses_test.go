@@ -114,7 +114,7 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 	r.leader.set(r.leader.silent, 1, true)
 	wait.For(t, "it is gone", func() bool { return !p.holds() && len(n.fetchStatus().Addresses) == 0 })
 	if err := n.hold(); err == nil || !strings.Contains(err.Error(), "no lease") {
-		t.Fatalf("without a lease: %v", err)
+		t.Fatalf("HoldAddress without a lease = %v, want an error that contains \"no lease\"", err)
 	}
 	// The lease is lost while the address is probed.
 	r.leader.set(r.leader.silent, 1, false)
@@ -125,7 +125,7 @@ func TestAddressGoesWithTheLease(t *testing.T) {
 		wait.For(t, "fenced", func() bool { return n.fetchStatus().State == string(fenced) })
 	}
 	if err := n.hold(); err == nil || p.holds() {
-		t.Fatalf("the address was added after the lease was lost: %v", err)
+		t.Fatalf("HoldAddress that loses the lease during its probe = %v, want an error and the address not added", err)
 	}
 }
 
@@ -178,10 +178,10 @@ func TestSharesGoAfterTheAddress(t *testing.T) {
 		select {
 		case is := <-answered:
 			if is {
-				t.Errorf("%s: the share went while its address was there", how)
+				t.Errorf("%s: the share was removed before its address", how)
 			}
 		case <-time.After(time.Minute):
-			t.Fatalf("%s, and the share is exported", how)
+			t.Fatalf("%s: the share is still exported after a minute", how)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func TestAddressDoesNotOutliveItsEpoch(t *testing.T) {
 		return err
 	}
 	if err := hold(1); err == nil || p.holds() {
-		t.Fatalf("the address was added under the next epoch: %v", err)
+		t.Fatalf("HoldAddress with an ended epoch = %v, want an error and the address not added", err)
 	}
 	p.probing = nil
 	if err := hold(1); err == nil || !strings.Contains(err.Error(), "epoch 1 of the node is over") || p.holds() {
@@ -228,7 +228,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	_, err := n.api.DropAddress(background, connect.NewRequest(&keeperpb.DropAddressRequest{Address: held.String()}))
 	must(t, err)
 	if p.holds() || len(n.fetchStatus().Addresses) != 0 {
-		t.Fatal("the address was not released")
+		t.Fatal("the address is still held after DropAddress")
 	}
 }
 

@@ -86,6 +86,6 @@ func TestFenceIsTheOnlyReset(t *testing.T) {
 	stop()
 	writes.Wait()
 	if a, b, c := luns[0].resets.Load(), luns[1].resets.Load(), luns[2].resets.Load(); a != 3 || b+c != 0 {
-		t.Errorf("3 fences made %d, %d and %d resets", a, b, c)
+		t.Errorf("resets per node after 3 fences by the first node = %d, %d, %d, want 3, 0, 0", a, b, c)
 	}
 }

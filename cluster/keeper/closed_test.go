@@ -45,13 +45,13 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 		return res.Msg, nil
 	}
 	if _, err := check(false); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("one that is attached: %v", err)
+		t.Fatalf("check of an attached volume = %v, want FailedPrecondition", err)
 	}
 	_, err := a.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Volume1"}))
 	must(t, err)
 	other := r.lun.Nexus("other")
 	if k := keysOn(t, other); len(k) > 0 {
-		t.Fatalf("keys %v are left on the LUN", k)
+		t.Fatalf("keys on the LUN after Detach = %v, want none", k)
 	}
 	got, err := check(false)
 	must(t, err)
@@ -76,11 +76,11 @@ func TestClosedVolumeIsCheckedAndAdopted(t *testing.T) {
 		return res.Msg, nil
 	}
 	if _, err := adopt("cluster2", false); connect.CodeOf(err) != connect.CodeAlreadyExists {
-		t.Fatalf("another cluster's: %v", err)
+		t.Fatalf("adopting another cluster's volume = %v, want AlreadyExists", err)
 	}
 	must(t, reserve(background, other, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 0x777}))
 	if _, err := adopt("cluster1", false); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("one that somebody is registered on: %v", err)
+		t.Fatalf("adopting a volume with a registered key = %v, want FailedPrecondition", err)
 	}
 	res, err := adopt("cluster1", true)
 	must(t, err)

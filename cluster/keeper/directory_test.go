@@ -29,7 +29,7 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 		return res.Msg.Path, nil
 	}
 	if _, err := attach("id2"); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("another volume's directory: %v", err)
+		t.Fatalf("attaching another volume's directory = %v, want FailedPrecondition", err)
 	}
 	path, err := attach("id1")
 	must(t, err)
@@ -60,7 +60,7 @@ func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	_, err = a.api.Detach(background, connect.NewRequest(&keeperpb.DetachRequest{Volume: "Shared"}))
 	must(t, err)
 	if !gone() || state() != "" {
-		t.Fatal("the directory is still attached")
+		t.Fatal("the directory is still attached after Detach")
 	}
 	_, err = attach("id1")
 	must(t, err)

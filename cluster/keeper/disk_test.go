@@ -94,7 +94,7 @@ func (r *rig) put(f filesystem.Filesystem, name, text string) {
 func (r *rig) has(f filesystem.Filesystem, name, text string) {
 	r.t.Helper()
 	if b, err := os.ReadFile(filepath.Join(f.Mount, name)); string(b) != text {
-		r.t.Fatalf("%s has %q, %v", name, b, err)
+		r.t.Fatalf("ReadFile(%s) = %q, %v, want %q", name, b, err, text)
 	}
 }
 
@@ -117,7 +117,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	must(t, fa.Stop(background))
 	must(t, a.letDisk(false))
 	if k := r.keys(); len(k.Keys) != 0 {
-		t.Fatalf("keys left: %v", k)
+		t.Fatalf("reservations after the disk was released = %v, want no keys", k)
 	}
 	fb := r.takeDisk(b, 1)
 	r.has(fb, "x", "from a")
@@ -145,7 +145,7 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	r.put(fa, "z", "from a again")
 	wait.For(t, "b has let go", func() bool { return !mounted(t, fb.Mount) && len(b.fetchStatus().Disks) == 0 })
 	if k := r.keys(); len(k.Keys) != 1 || k.Keys[0] != ours|1<<16|1 || k.Type != disk.WriteExclusiveRegistrantsOnly {
-		t.Errorf("registered are %+v", k)
+		t.Errorf("reservations after the takeover = %+v, want only the key of node a, with WriteExclusiveRegistrantsOnly", k)
 	}
 
 	// Node b comes back, and learns only from the cluster that another node has the disk.
@@ -153,13 +153,13 @@ func TestDiskGoesToTheNextNode(t *testing.T) {
 	b.configure(r, 2)
 	wait.For(t, "b is active", func() bool { return b.fetchStatus().State == string(active) })
 	if _, err := b.api.AttachDisk(background, connect.NewRequest(r.diskRequest(b, 1))); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("attached by an epoch that is over: %v", err)
+		t.Errorf("AttachDisk with an ended epoch = %v, want FailedPrecondition", err)
 	}
 	fb = r.takeDisk(b, 2)
 	r.has(fb, "z", "from a again")
 	wait.For(t, "a knows that it has lost the disk", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && d[0].Fault != "" })
 	if a.fetchStatus().State != string(active) {
-		t.Error("a lost more than the disk")
+		t.Error("node a is no longer active after it lost only the disk")
 	}
 	must(t, a.letDisk(false))
 	if mounted(t, fa.Mount) {
@@ -190,7 +190,7 @@ func TestDiskWithoutAPath(t *testing.T) {
 	time.Sleep(500 * time.Millisecond)
 	select {
 	case <-wrote:
-		t.Fatal("synced without a path")
+		t.Fatal("a synced write returned without a path, want it to wait")
 	default:
 	}
 	a.onLUN(func(disk.Op) error { return nil })
@@ -202,12 +202,12 @@ func TestDiskWithoutAPath(t *testing.T) {
 		err = errors.Join(err, x.Sync(), x.Close())
 	}
 	if err == nil {
-		t.Fatal("synced without a path")
+		t.Fatal("a synced write succeeded although the path did not return")
 	}
 	wait.For(t, "the disk has failed", func() bool { d := a.fetchStatus().Disks; return len(d) == 1 && strings.Contains(d[0].Fault, "path") })
 	must(t, a.letDisk(false))
 	if mounted(t, f.Mount) {
-		t.Error("the disk is still mounted")
+		t.Error("the failed disk is still mounted after it was released")
 	}
 	a.onLUN(func(disk.Op) error { return nil })
 	f = r.takeDisk(a, 1)
@@ -241,7 +241,7 @@ func TestUnsuitableDiskIsRefused(t *testing.T) {
 	refused("a volume", same, connect.CodeAlreadyExists, "a cluster shared volume")
 	refused("a volume, to be formatted", empty, connect.CodeAlreadyExists, "a cluster shared volume")
 	if k := r.keys(); len(k.Keys) != 0 {
-		t.Errorf("keys left: %v", k)
+		t.Errorf("reservations after the refusals = %v, want no keys", k)
 	}
 }
 
@@ -275,7 +275,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 		p.kill()
 		p.start()
 		if d := p.fetchStatus().Disks; len(d) != 1 || d[0].Fault != "" {
-			t.Fatalf("noded did not go on with the disk: %v", d)
+			t.Fatalf("disks after a restart of noded = %v, want one without a fault", d)
 		}
 	}
 	goesOn()
@@ -290,7 +290,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 	must(t, err)
 	for i, line := range strings.Fields(string(b)) {
 		if line != strconv.Itoa(i+1) {
-			t.Fatalf("line %d is %s", i+1, line)
+			t.Fatalf("line %d of the written file = %q, want its line number", i+1, line)
 		}
 	}
 	must(t, f.Stop(background))
@@ -318,7 +318,7 @@ func TestDiskAfterLongNodedOutage(t *testing.T) {
 	})
 	p.start()
 	if mounted(t, f.Mount) {
-		t.Fatal("the disk is still mounted")
+		t.Fatal("the disk is still mounted after noded was down for longer than the lease")
 	}
 	p.configure(p.r, 2)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })

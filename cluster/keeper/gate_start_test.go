@@ -88,13 +88,13 @@ func TestStartedWriteFailsLikeAnyOther(t *testing.T) {
 	}
 
 	if err := r.answer(t, disk.ErrPathLost); !errors.Is(err, disk.ErrPathLost) || !r.path.Lost() || r.drained() {
-		t.Fatalf("%v; the path is lost: %v", err, r.path.Lost())
+		t.Fatalf("write without a path = %v, path lost = %v; want ErrPathLost, true and the gate not drained", err, r.path.Lost())
 	}
 	if must(t, r.WriteAt(background, ones, 0)); r.mem.Resets() != 1 {
-		t.Errorf("%d resets before the next write", r.mem.Resets())
+		t.Errorf("resets before the next write = %d, want 1", r.mem.Resets())
 	}
 
 	if err := r.answer(t, disk.ErrConflict); !errors.Is(err, disk.ErrFenced) || len(r.latched) != 1 || r.startWrite() {
-		t.Errorf("after a reservation conflict: %v", err)
+		t.Errorf("write with a reservation conflict = %v, want ErrFenced, latched once and no further write started", err)
 	}
 }

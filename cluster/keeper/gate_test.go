@@ -29,7 +29,7 @@ func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 	old, young := bytes.Repeat([]byte{1}, 512), bytes.Repeat([]byte{2}, 512)
 	must(t, g.WriteAt(background, old, 0))
 	if mem.Resets() != 0 {
-		t.Fatal("a reset for nothing")
+		t.Fatal("the LUN was reset although no write was abandoned")
 	}
 	kind = disk.OpWrite
 	if err := g.WriteAt(background, old, 0); !errors.Is(err, disk.ErrPathLost) {
@@ -37,7 +37,7 @@ func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 	}
 	kind = disk.OpReset
 	if err := g.WriteAt(background, young, 0); !errors.Is(err, disk.ErrPathLost) || !g.path.Lost() {
-		t.Fatalf("%v; the path is lost: %v", err, g.path.Lost())
+		t.Fatalf("WriteAt when the reset fails = %v, path lost = %v; want ErrPathLost and true", err, g.path.Lost())
 	}
 	got := make([]byte, 512)
 	must(t, g.ReadAt(background, got, 0))
@@ -49,7 +49,7 @@ func TestWriteWaitsForAbandonedWrite(t *testing.T) {
 		must(t, g.WriteAt(background, young, 0))
 	}
 	if mem.Resets() != 1 {
-		t.Fatalf("%d resets", mem.Resets())
+		t.Fatalf("resets after two more writes = %d, want 1", mem.Resets())
 	}
 }
 
@@ -75,7 +75,7 @@ func TestWaitForResetCanBeCancelled(t *testing.T) {
 		"flush": func() error { return g.Flush(ctx) },
 	} {
 		if err := io(); !errors.Is(err, context.Canceled) || g.path.Lost() {
-			t.Errorf("%s: %v; the path is lost: %v", what, err, g.path.Lost())
+			t.Errorf("cancelled %s = %v, path lost = %v; want context.Canceled and false", what, err, g.path.Lost())
 		}
 	}
 	close(answer)
@@ -99,7 +99,7 @@ func TestUnansweredResetTimesOut(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		if err := a.reset(background); err == nil || time.Since(began) != settleLimit {
-			t.Errorf("after %v: %v", time.Since(began), err)
+			t.Errorf("an unanswered reset returned after %v with %v, want an error after %v", time.Since(began), err, settleLimit)
 		}
 		release()
 		must(t, <-late)

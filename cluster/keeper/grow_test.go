@@ -28,7 +28,7 @@ func TestVolumeGrows(t *testing.T) {
 		return res.Msg, nil
 	}
 	if _, err := grow(a, false); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("a LUN that has not grown: %v", err)
+		t.Fatalf("Grow on a LUN that has not grown = %v, want FailedPrecondition", err)
 	}
 	const was, is = 256 << 20, 320 << 20
 	r.lun.Resize(is)
@@ -36,7 +36,7 @@ func TestVolumeGrows(t *testing.T) {
 		t.Fatalf("Grow in look-only mode = %v, %v; want LUN size %d and no extension", res, err, is)
 	}
 	if _, err := grow(b, false); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("a node that does not coordinate it: %v", err)
+		t.Fatalf("Grow on a node that is not the coordinator = %v, want FailedPrecondition", err)
 	}
 	before := a.fetchStatus().Volumes[0].Size
 	res, err := grow(a, false)
@@ -45,7 +45,7 @@ func TestVolumeGrows(t *testing.T) {
 		t.Fatalf("Grow = %v, want from %d to %d", res, was, is)
 	}
 	if got := a.fetchStatus().Volumes[0].Size - before; got != is-was {
-		t.Fatalf("the volume grew by %d bytes, which differs from the LUN's growth", got)
+		t.Fatalf("the volume grew by %d bytes, want %d", got, is-was)
 	}
 	data := bytes.Repeat([]byte("behind the old end"), 1<<20)
 	must(t, os.WriteFile(filepath.Join(pb, "x"), data, 0o600))
@@ -60,6 +60,6 @@ func TestVolumeGrows(t *testing.T) {
 		t.Fatal("the data read differs from the data written")
 	}
 	if size := b.fetchStatus().Volumes[0].Size - before; size != is-was {
-		t.Fatalf("the next coordinator has %d more", size)
+		t.Fatalf("growth of the volume at the next coordinator = %d bytes, want %d", size, is-was)
 	}
 }

@@ -33,7 +33,7 @@ func consoleOutput(t *testing.T, console string) guest.Console {
 func waitForCount(t *testing.T, console string, n uint64) {
 	t.Helper()
 	if !wait.True(wait.Limit, func() bool { return consoleOutput(t, console).Last() >= n }) {
-		t.Fatalf("the guest does not get beyond %d", n)
+		t.Fatalf("timed out waiting for the guest to count to %d", n)
 	}
 }
 

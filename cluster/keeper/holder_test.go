@@ -40,12 +40,12 @@ func TestHolderHangs(t *testing.T) {
 	_ = syscall.Kill(hung, syscall.SIGCONT) // if the old holder still existed, it would kill the VMs
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	if err != nil || string(got) != "survives" {
-		t.Fatalf("read %q, %v", got, err)
+		t.Fatalf("ReadFile after the holder was replaced = %q, %v, want \"survives\"", got, err)
 	}
 	p.kill()
 	p.start()
 	if is, _ := p.attached(); !is {
-		t.Fatal("noded did not go on with what the second holder had")
+		t.Fatal("noded did not take the volume over from the second holder")
 	}
 	must(t, m.Process.Signal(syscall.Signal(0)))
 	p.coordinate(1)

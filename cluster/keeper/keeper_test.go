@@ -29,7 +29,7 @@ func TestTwoNodes(t *testing.T) {
 	r.format(a)
 	if _, err := b.api.Format(background,
 		connect.NewRequest(&keeperpb.FormatRequest{Lun: r.at(), Volume: "X"})); connect.CodeOf(err) != connect.CodeAlreadyExists {
-		t.Fatalf("formatted over a volume: %v", err)
+		t.Fatalf("Format over an existing volume = %v, want AlreadyExists", err)
 	}
 	pa := r.attach(a, 0x101, a, 1)
 	pb := r.attach(b, 0x102, a, 1)
@@ -38,23 +38,23 @@ func TestTwoNodes(t *testing.T) {
 	reads(t, filepath.Join(pa, "x"), "from node 2")
 	v := a.fetchStatus().Volumes[0]
 	if !v.Coordinator || v.State != "direct" || v.Size == 0 || v.Used == 0 {
-		t.Fatalf("status %v", v)
+		t.Fatalf("volume status = %v, want coordinator, direct, and a nonzero size and usage", v)
 	}
 
 	// The same node may coordinate in a later epoch, but never in an earlier one.
 	r.coordinate(a, 2)
 	if _, err := a.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 1})); err == nil {
-		t.Fatal("coordinated by an epoch that is over")
+		t.Fatal("Coordinate succeeded with an ended epoch")
 	}
 
 	// A planned move.
 	_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 2}))
 	must(t, err)
 	if v := a.fetchStatus().Volumes[0]; v.Coordinator || v.ReleasedEpoch != 2 {
-		t.Fatalf("status after it let go: %v", v)
+		t.Fatalf("volume status after Relinquish = %v, want not coordinator and ReleasedEpoch 2", v)
 	}
 	if _, err := a.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2})); err == nil {
-		t.Fatal("coordinates by an epoch that it has let go")
+		t.Fatal("Coordinate succeeded with an epoch that the node has relinquished")
 	}
 	r.coordinate(b, 3)
 	r.attach(a, 0x101, b, 3)
@@ -77,7 +77,7 @@ func TestTwoNodes(t *testing.T) {
 	if _, err := b.api.Attach(background, connect.NewRequest(&keeperpb.AttachRequest{
 		Volume: "Volume1", Lun: r.at(), Key: 0x102, Epoch: 4, Coordinator: &keeperpb.Coordinator{NodeId: 1, Addrs: []string{a.addr()}},
 	})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Fatalf("attached while fenced: %v", err)
+		t.Fatalf("Attach on a fenced node = %v, want FailedPrecondition", err)
 	}
 	b.configure(r, 2)
 	wait.For(t, "node 2 active", func() bool { return b.fetchStatus().State == string(active) })
@@ -137,14 +137,14 @@ func TestLeaseLost(t *testing.T) {
 	close(hold)
 	wait.For(t, "fenced", func() bool { return a.fetchStatus().State == string(fenced) })
 	if _, err := f.WriteAt([]byte("new"), 0); err == nil {
-		t.Error("a new write was taken")
+		t.Error("a write succeeded after the node was fenced")
 	}
 	_ = f.Close()
 	if n := late.Load(); n != 0 {
-		t.Errorf("%d writes reached the LUN after the lease", n)
+		t.Errorf("%d writes reached the LUN after the lease expired, want none", n)
 	}
 	if s := a.fetchStatus(); len(s.Volumes) != 0 || s.Lease.Valid {
-		t.Errorf("status %v", s)
+		t.Errorf("status after the lease expired = %v, want no volumes and no valid lease", s)
 	}
 	wait.For(t, "unmounted", func() bool {
 		b, err := os.ReadFile("/proc/self/mounts")
@@ -163,12 +163,12 @@ func TestRelease(t *testing.T) {
 	_, err := a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 	must(t, err)
 	if s := a.fetchStatus(); s.State != string(released) || s.Lease.Valid {
-		t.Fatalf("status %v", s)
+		t.Fatalf("status after Release = %v, want released and no valid lease", s)
 	}
 	res, err := r.lun.Nexus("look").Reservations(background)
 	must(t, err)
 	if len(res.Keys) != 0 {
-		t.Fatalf("keys left: %v", res.Keys)
+		t.Fatalf("keys on the LUN after Release = %v, want none", res.Keys)
 	}
 	a.configure(r, 2)
 	wait.For(t, "active", func() bool { return a.fetchStatus().State == string(active) })
@@ -177,7 +177,7 @@ func TestRelease(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(p, "x"))
 	must(t, err)
 	if string(got) != "kept" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("file after Release and a new Attach = %q, want \"kept\"", got)
 	}
 }
 
@@ -215,7 +215,7 @@ func TestUncleanRelease(t *testing.T) {
 	_, err = a.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 	must(t, err)
 	if r.lun.Resets() != before+1 {
-		t.Fatal("no reset")
+		t.Fatalf("LUN resets during Release with an unanswered write = %d, want 1", r.lun.Resets()-before)
 	}
 }
 
@@ -252,7 +252,7 @@ func TestKillMachines(t *testing.T) {
 	must(t, os.MkdirAll(filepath.Join(dir, "machines", "vm2"), 0o700))
 	must(t, os.Chown(filepath.Join(dir, "machines", "vm2"), 0, user))
 	if n := killMachines(dir); n != 2 {
-		t.Fatalf("killed %d", n)
+		t.Fatalf("killMachines = %d, want 2", n)
 	}
 	wait.For(t, "those that have ended count no more, though nobody has asked for them", func() bool { return signalMachines(dir, 0) == 0 })
 	for _, c := range []*exec.Cmd{mine, hidden} {
@@ -285,16 +285,16 @@ func TestConfigure(t *testing.T) {
 		ClusterId: "cluster1", NodeId: 1, NodeEpoch: 4, LeasePeers: []string{r.peer}, LeaseMs: leaseMs, HeartbeatMs: heartbeatMs,
 	}
 	if _, err := a.api.Configure(background, connect.NewRequest(old)); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("an old epoch: %v", err)
+		t.Errorf("Configure with an ended epoch = %v, want FailedPrecondition", err)
 	}
 	old.NodeId, old.NodeEpoch = 2, 9
 	if _, err := a.api.Configure(background, connect.NewRequest(old)); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("another node: %v", err)
+		t.Errorf("Configure with another node ID = %v, want FailedPrecondition", err)
 	}
 	begin := time.Now()
 	c, err := loadConfig(a.o.StateDir)
 	if err != nil || c == nil || c.NodeEpoch != 5 {
-		t.Errorf("kept %v, %v after %v", c, err, time.Since(begin))
+		t.Errorf("loadConfig = %v, %v after %v, want node epoch 5", c, err, time.Since(begin))
 	}
 }
 
@@ -324,7 +324,7 @@ func TestKeyRemoved(t *testing.T) {
 	}
 	<-killed
 	if s := b.fetchStatus(); s.State != string(fenced) {
-		t.Errorf("status %v", s)
+		t.Errorf("status after the key was removed = %v, want fenced", s)
 	}
 }
 
@@ -357,12 +357,12 @@ func TestPathLost(t *testing.T) {
 		got, err := os.ReadFile(name)
 		must(t, err)
 		if !bytes.Equal(got, b) {
-			t.Fatalf("%s differs", name)
+			t.Fatalf("the contents of %s differ from what was written", name)
 		}
 	}
 	a.onLUN(func(disk.Op) error { return nil })
 	if broken.Load() == 0 {
-		t.Fatal("nothing failed")
+		t.Fatal("no write failure was injected, want at least one")
 	}
 	t.Logf("%d writes failed", broken.Load())
 }
@@ -428,7 +428,7 @@ func TestWritesOfANodedThatWasKilledAreSettled(t *testing.T) {
 		_, err = b.api.Release(background, connect.NewRequest(&keeperpb.ReleaseRequest{}))
 		must(t, err)
 		if n := r.lun.Resets() - before; n != 1 {
-			t.Fatalf("%d resets", n)
+			t.Fatalf("LUN resets after Release = %d, want 1 in total", n)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func TestInside(t *testing.T) {
 			put(t, path, byte('a'+c%26))
 			longest = max(longest, time.Since(each))
 			if time.Since(began) > time.Minute {
-				t.Fatalf("the volume is not redirected: %v", n.shared())
+				t.Fatalf("volume status after a minute without a path = %v, want redirected", n.shared())
 			}
 		}
 		t.Logf("redirected after %v, the longest write took %v", time.Since(began), longest)
@@ -131,7 +131,7 @@ func TestDiskInside(t *testing.T) {
 	r.put(fb, "y", "from b")
 	scsivm.Cut(0, false)
 	if err := <-wrote; err == nil {
-		t.Error("node a's write was acknowledged as durable")
+		t.Error("node a's write was acknowledged as durable after node b took the disk")
 	}
 	wait.For(t, "a has let go", func() bool { return !mounted(t, fa.Mount) && len(a.fetchStatus().Disks) == 0 })
 	must(t, fb.Stop(background))

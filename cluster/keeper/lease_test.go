@@ -97,6 +97,6 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	r.coordinate(n, 2)
 	got, err := os.ReadFile(filepath.Join(n.path, "x"))
 	if err != nil || string(got) != "x" {
-		t.Fatalf("read %q, %v", got, err)
+		t.Fatalf("ReadFile in the next epoch = %q, %v, want \"x\"", got, err)
 	}
 }

@@ -108,7 +108,7 @@ func (l *load) end(most int64) {
 	<-l.over
 	r := l.report()
 	if r.Fault != "" || r.Errors > most {
-		l.t.Errorf("%d requests failed; %s", r.Errors, r.Fault)
+		l.t.Errorf("the load had %d failed requests and the fault %q, want at most %d and no fault", r.Errors, r.Fault, most)
 	}
 	l.t.Logf("%+v", r)
 }

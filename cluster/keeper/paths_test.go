@@ -28,7 +28,7 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
 	r.coordinate(a, 1)
-	b.kills = func() { t.Error("the node's VMs were killed") }
+	b.kills = func() { t.Error("the node's VMs were killed although it lost only its paths") }
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
 	wait.For(t, "both paths are ready", func() bool {
@@ -45,7 +45,7 @@ func TestTwoPathsAndThenNone(t *testing.T) {
 			t.Fatalf("no write is held up on path %d", i)
 		}
 		if v := b.shared(); (v.RedirectedMs > 0) != (cable == two) {
-			t.Fatalf("without %d paths: %v", i+1, v)
+			t.Fatalf("volume status without %d paths = %v, want I/O redirected only without both", i+1, v)
 		}
 	}
 	put(t, x, 'd')

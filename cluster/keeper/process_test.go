@@ -166,7 +166,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 		}
 		p.start()
 		if is, _ := p.attached(); !is {
-			t.Fatal("noded did not go on with the volume")
+			t.Fatal("the restarted noded did not take the volume over")
 		}
 		p.coordinate(1)
 	}
@@ -187,7 +187,7 @@ func TestNodedIsKilledUnderLoad(t *testing.T) {
 	must(t, p.cmd.Process.Signal(syscall.SIGTERM))
 	must(t, p.cmd.Wait())
 	if es, err := os.ReadDir(path); err != nil || len(es) != 0 {
-		t.Fatalf("after the stop: %v %v", es, err)
+		t.Fatalf("ReadDir of the mount point after noded stopped = %v, %v, want an empty directory", es, err)
 	}
 }
 
@@ -197,7 +197,7 @@ func (p *process) checkVolume() {
 	res, err := p.api.Check(background, connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1"}))
 	must(p.r.t, err)
 	for _, f := range res.Msg.Findings {
-		p.r.t.Errorf("a check finds: %s", f.What)
+		p.r.t.Errorf("Check of the volume found %q, want no findings", f.What)
 	}
 }
 
@@ -226,7 +226,7 @@ func TestNodedIsAway(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	must(t, err)
 	if string(got) != "survives" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("file after noded returned = %q, want \"survives\"", got)
 	}
 	p.checkVolume()
 }
@@ -251,7 +251,7 @@ func TestNodedHangs(t *testing.T) {
 	must(t, <-read)
 	must(t, m.Process.Signal(syscall.Signal(0)))
 	if s := p.fetchStatus().State; s != string(active) {
-		t.Fatalf("noded is %s", s)
+		t.Fatalf("state of noded after a short hang = %s, want active", s)
 	}
 	must(t, p.cmd.Process.Signal(syscall.SIGSTOP))
 	killed(t, m)
@@ -261,7 +261,7 @@ func TestNodedHangs(t *testing.T) {
 	path = p.attach(2)
 	got, err := os.ReadFile(filepath.Join(path, "x"))
 	if err != nil || string(got) != "survives" {
-		t.Fatalf("read %q, %v", got, err)
+		t.Fatalf("ReadFile after a long hang of noded = %q, %v, want \"survives\"", got, err)
 	}
 	p.checkVolume()
 }
@@ -290,7 +290,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	p.kill()
 	p.start()
 	if is, _ := p.attached(); !is {
-		t.Fatal("noded did not go on with what the second holder had")
+		t.Fatal("noded did not take the volume over from the second holder")
 	}
 	p.coordinate(1)
 	p.killHolder()
@@ -303,7 +303,7 @@ func TestNodedAndHolderAreKilled(t *testing.T) {
 	killed(t, m)
 	path = p.attach(2)
 	if got, err := os.ReadFile(filepath.Join(path, "x")); err != nil || string(got) != "survives" {
-		t.Fatalf("read %q, %v", got, err)
+		t.Fatalf("ReadFile after noded and the holder were killed = %q, %v, want \"survives\"", got, err)
 	}
 }
 
@@ -347,7 +347,7 @@ func TestDirectoryOutlivesNoded(t *testing.T) {
 		mounts, err := os.ReadFile("/proc/self/mounts")
 		must(t, err)
 		if got := strings.Count(string(mounts), " "+path+" "); got != 1 {
-			t.Fatalf("%d mounts at the volume's place", got)
+			t.Fatalf("mounts at the volume's path after a restart of noded = %d, want 1", got)
 		}
 	}
 	must(t, f.Close())

@@ -68,7 +68,7 @@ func TestServicesEndWithTheLease(t *testing.T) {
 	r.services = c
 	n := r.start(1, 1)
 	if there, shut, _ := c.state(); !there || shut {
-		t.Fatalf("there is a lease, and services may not run: %v, %v", there, shut)
+		t.Fatalf("with a lease, the services' cgroup exists = %v and is shut = %v, want true and false", there, shut)
 	}
 	c.start()
 	ended := func(what string) {

@@ -44,7 +44,7 @@ func TestTarget(t *testing.T) {
 	begin := time.Now()
 	r.format(a)
 	if took := time.Since(begin); took > 5*time.Second {
-		t.Errorf("formatting took %v", took)
+		t.Errorf("Format took %v, want at most 5 s", took)
 	}
 	st, err := os.Stat(tg.File(1))
 	must(t, err)
@@ -57,7 +57,7 @@ func TestTarget(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(pa, "x"))
 	must(t, err)
 	if !bytes.Equal(got, want) {
-		t.Fatal("the other node reads something else")
+		t.Fatal("the data read on node a differs from the data written on node b")
 	}
 
 	must(t, tg.Restart(background))
@@ -86,12 +86,12 @@ func TestTarget(t *testing.T) {
 	got, err = os.ReadFile(filepath.Join(pb, "y"))
 	must(t, err)
 	if !bytes.Equal(got, want) {
-		t.Fatal("y has changed")
+		t.Fatal("the contents of the file y differ from what was written")
 	}
 	res, err := b.api.Check(background, connect.NewRequest(&keeperpb.CheckRequest{Volume: "Volume1"}))
 	must(t, err)
 	for _, f := range res.Msg.Findings {
-		t.Errorf("a check finds: %s", f.What)
+		t.Errorf("Check of the volume found %q, want no findings", f.What)
 	}
 }
 

@@ -39,7 +39,7 @@ func TestRemovedNodeLosesItsConnections(t *testing.T) {
 	must(t, err)
 	for range 2 { // the second connection is refused in the handshake, which the client sees on its first read
 		if _, err := conn.Read(make([]byte, 1)); err == nil || isTimeout(err) {
-			t.Fatalf("a node that was removed has a connection: %v", err)
+			t.Fatalf("Read on the connection of a removed node = %v, want the connection closed", err)
 		}
 		if conn, err = dial(); err != nil {
 			return

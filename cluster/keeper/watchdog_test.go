@@ -105,7 +105,7 @@ func TestWatchdogSparesAHarmlessNode(t *testing.T) {
 	wait.For(t, "the watchdog is still petted after its timeout", d.has(func(d *dog) bool { return d.pets > pets+2*petsPerTimeout }))
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
-		t.Errorf("the node was reset, or the watchdog was not stopped: %+v", d)
+		t.Errorf("watchdog after Stop = %+v, want it disarmed and the node not reset", d)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestWatchdogResetsANodeWithUnkillableWorkloads(t *testing.T) {
 			must(t, n.Stop(background))
 			wait.For(t, "the node is reset", d.has(reset))
 			if d.has(disarmed)() {
-				t.Error("the watchdog was stopped")
+				t.Error("the watchdog was disarmed although workloads could not be killed")
 			}
 		})
 	}
@@ -139,7 +139,7 @@ func TestWatchdogIsDisarmedAfterKilledProcessesExit(t *testing.T) {
 	n.kills = func() { time.AfterFunc(100*time.Millisecond, func() { has.machines.Store(0) }) }
 	must(t, n.Stop(background))
 	if d.has(reset)() || !d.has(disarmed)() {
-		t.Errorf("the node was reset, or the watchdog was not stopped: %+v", d)
+		t.Errorf("watchdog after Stop = %+v, want it disarmed and the node not reset", d)
 	}
 }
 
@@ -170,15 +170,15 @@ func TestWatchdogBitesBeforeOthersTakeOver(t *testing.T) {
 // TestInvalidWatchdogIsRefused checks that a path that is not a watchdog is refused, with a remedy.
 func TestInvalidWatchdogIsRefused(t *testing.T) {
 	if _, err := openWatchdog(filepath.Join(t.TempDir(), "none")); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("a device that is not there: %v", err)
+		t.Errorf("openWatchdog of a missing device = %v, want ErrNotExist", err)
 	}
 	if _, err := openWatchdog("/dev/null"); err == nil {
-		t.Error("/dev/null was taken for a watchdog")
+		t.Error("openWatchdog accepted /dev/null")
 	}
 	ctx, cancel := context.WithTimeout(background, time.Second)
 	defer cancel()
 	k, err := New(Options{StateDir: "/s", RunDir: "/r", StorageDir: "/v", Listen: ":7401", Watchdog: "watchdog", Clock: BootTime})
 	if err == nil {
-		t.Errorf("a relative path was taken: %v", k.Stop(ctx))
+		t.Errorf("New accepted a relative watchdog path, want an error (Stop = %v)", k.Stop(ctx))
 	}
 }

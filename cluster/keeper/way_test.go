@@ -73,7 +73,7 @@ func TestRedirectedByItsKey(t *testing.T) {
 	r.coordinate(a, 1)
 	x := filepath.Join(pb, "x")
 	put(t, x, 'a')
-	b.kills = func() { t.Error("the node's VMs were killed") }
+	b.kills = func() { t.Error("the node's VMs were killed although it lost only its path") }
 	for _, what := range []byte{'b', 'c'} {
 		b.cut(true)
 		put(t, x, what)
@@ -128,7 +128,7 @@ func TestLateWriteOfARedirectedNode(t *testing.T) {
 	for _, op := range held {
 		for range maxAttentions {
 			if err := nexus.WriteAt(background, bytes.Repeat([]byte{'!'}, 512), op.Off); err == nil {
-				t.Fatal("a write that was held back landed")
+				t.Fatal("a delayed write of the redirected node reached the LUN")
 			}
 		}
 	}
@@ -146,7 +146,7 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	r.coordinate(a, 1)
 	x := filepath.Join(pa, "x")
 	put(t, x, 'a')
-	a.kills = func() { t.Error("the node's VMs were killed") }
+	a.kills = func() { t.Error("the node's VMs were killed although it lost only its path") }
 	a.cut(true)
 	wait.For(t, "the path is lost", func() bool { return a.shared().Reason == string(csv.ReasonPathLost) })
 	_, err := a.api.Relinquish(background, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: "Volume1", Epoch: 1}))
@@ -159,7 +159,7 @@ func TestCoordinatorWithoutAPathLeavesItsKey(t *testing.T) {
 	_, err = b.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Supplant: session}))
 	must(t, err)
 	if r.keys().Has(0x101) {
-		t.Fatal("the key of the last coordinator is on the LUN")
+		t.Fatal("the previous coordinator's key is still on the LUN after Coordinate with Supplant")
 	}
 	r.attach(a, 0x101, b, 2)
 	r.attach(b, 0x102, b, 2)

@@ -84,10 +84,10 @@ func TestLUNIsRefusedWithRemedy(t *testing.T) {
 		res.Settings["format"], k.Refuse = c.format, c.refuse
 		err := m.prepareLUN(t.Context(), &pb.ResourceSet{Group: "shop", Resource: res}, false)
 		if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), c.says) {
-			t.Errorf("format=%s, %v: %v", c.format, c.refuse, err)
+			t.Errorf("prepareLUN with format=%s and the refusal %v = %v, want FailedPrecondition that contains %q", c.format, c.refuse, err, c.says)
 		}
 		if k.Asked.Empty != (c.format != "") || k.Asked.Force {
-			t.Errorf("noded was asked for %v", k.Asked)
+			t.Errorf("request to noded = %v, want Empty = %v and no Force", k.Asked, c.format != "")
 		}
 	}
 }

@@ -15,7 +15,7 @@ func TestDiskFitsItsVolume(t *testing.T) {
 		t.Error(err)
 	}
 	if err := Fits(own, 10<<40); err == nil || !strings.Contains(err.Error(), "8 TiB") {
-		t.Errorf("10 TiB: %v", err)
+		t.Errorf("Fits of a 10 TiB disk = %v, want an error that names the limit of 8 TiB", err)
 	}
 	if err := Fits(share, 10<<40); err != nil {
 		t.Error(err)

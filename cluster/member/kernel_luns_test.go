@@ -19,7 +19,7 @@ func TestLUNOfTheKernelWithDataMustBeNamed(t *testing.T) {
 		return &pb.Disk{Id: id, Url: url, NodeUrls: map[uint64]string{1: url, 2: url}}
 	}
 	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "swap space"); !strings.Contains(why, "clusterctl disk add /dev/x") {
-		t.Errorf("with data: %q", why)
+		t.Errorf("checkUnnamedLUN of a LUN with data = %q, want it to suggest `clusterctl disk add /dev/x`", why)
 	}
 	known := found("known", "/dev/x")
 	if why := m.checkUnnamedLUN(found("new", "/dev/x"), "") + m.checkUnnamedLUN(found("new", "iscsi://a/b/1"), "swap space") +

@@ -56,10 +56,10 @@ func TestHungVolumeDoesNotBlockNameLookup(t *testing.T) {
 		select {
 		case got := <-found:
 			if got != want {
-				t.Errorf("%s is %s", typed, got)
+				t.Errorf("MachineNamed(%q) = %q, want %q", typed, got, want)
 			}
 		case <-time.After(10 * agent.SettingsRead):
-			t.Fatalf("%s is waited for", typed)
+			t.Fatalf("MachineNamed(%q) blocks on the hung volume", typed)
 		}
 	}
 }

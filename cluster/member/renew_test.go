@@ -49,7 +49,7 @@ func TestAuthorityIsReplacedBeforeItExpires(t *testing.T) {
 	} {
 		due, needed, err := authorityEnds(c.trust, now.AddDate(c.years, 0, 0))
 		if err != nil || due != c.due || needed != c.needed {
-			t.Errorf("%s: due: %v, needed: %v, %v", name, due, needed, err)
+			t.Errorf("%s: authorityEnds = due %v, needed %v, %v; want %v, %v, nil", name, due, needed, err, c.due, c.needed)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestRemoteRequestsCannotExposeServerDirectories(t *testing.T) {
 			t.Errorf("%s with %s: %v, want %q", c.typ, c.set, err, c.refused)
 		}
 		if err != nil && (connect.CodeOf(err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "as root on a node")) {
-			t.Errorf("%s with %s: error %v has no remedy", c.typ, c.set, err)
+			t.Errorf("%s with %s: error = %v, want PermissionDenied that suggests running as root on a node", c.typ, c.set, err)
 		}
 	}
 }

@@ -170,17 +170,17 @@ func TestEveryRPCEnforcesItsAccessRule(t *testing.T) {
 					method.IsStreamingClient() || method.IsStreamingServer())
 				may := allowed.GetAnyone() || c.is(allowed)
 				if strings.Contains(answer, "permission_denied") == may || strings.Contains(answer, "404") {
-					t.Errorf("%s calls %s, allowed: %v, and is answered %s", c.name, method.Name(), may, answer)
+					t.Errorf("%s calls %s: want allowed = %v and no 404, got the response %s", c.name, method.Name(), may, answer)
 				}
 			}
 		}
 	}
 	if answer := ask(t, callers[2].client, "https://s1/quorate.api.v1.NodeService/Describe", "another token",
 		false); !strings.Contains(answer, "unauthenticated") {
-		t.Errorf("a token that nobody was given: %s", answer)
+		t.Errorf("response to an unknown token = %s, want unauthenticated", answer)
 	}
 	if answer := ask(t, callers[5].client, "http://s1/quorate.api.v1.NodeService/Later", "", false); !strings.Contains(answer, "404") {
-		t.Errorf("an rpc that does not exist: %s", answer)
+		t.Errorf("response to an unknown RPC = %s, want 404", answer)
 	}
 }
 
@@ -250,6 +250,6 @@ func TestInactiveNodeReportsReason(t *testing.T) {
 	n.detach(n.current(), errors.New("its disk is full"))
 	_, err := api.Version(t.Context(), connect.NewRequest(&apipb.VersionRequest{}))
 	if connect.CodeOf(err) != connect.CodeUnavailable || !strings.Contains(err.Error(), "its disk is full") {
-		t.Errorf("it says: %v", err)
+		t.Errorf("Version on an inactive node = %v, want Unavailable with the reason \"its disk is full\"", err)
 	}
 }

@@ -44,11 +44,11 @@ func TestInterruptedJoinLeavesNoNode(t *testing.T) {
 		About: &apipb.NodeDescription{Name: "s2", Version: cluster.Version, Format: cluster.Format},
 	}
 	if err := m.admin.AdmitOne(ctx, s2, time.Minute); err == nil {
-		t.Fatal("it joined")
+		t.Fatal("AdmitOne succeeded although the join was interrupted")
 	}
 	m.db.View(func(s *pb.State) {
 		if len(s.Nodes) != 1 {
-			t.Errorf("the cluster has %v", s.Nodes)
+			t.Errorf("nodes after the interrupted join = %v, want only the founder", s.Nodes)
 		}
 	})
 }
@@ -80,7 +80,7 @@ func TestNodeThatNeverComesUpIsRemoved(t *testing.T) {
 	}
 	m.db.View(func(s *pb.State) {
 		if len(s.Nodes) != 1 {
-			t.Errorf("the cluster has %v", s.Nodes)
+			t.Errorf("nodes after the new node never came up = %v, want only the founder", s.Nodes)
 		}
 	})
 }

@@ -53,19 +53,19 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 		}
 	}
 	if _, err := adopt(dir); connect.CodeOf(err) != connect.CodeFailedPrecondition || !errors.Is(err, witness.ErrUnshared) || left() > 0 {
-		t.Fatalf("a local directory: %v, %d names are left", err, left())
+		t.Fatalf("AdoptDirectory of a local directory = %v and left %d files, want FailedPrecondition with ErrUnshared and none", err, left())
 	}
 	shared.Store(true)
 	end, err := adopt(dir)
 	if err != nil || left() != 1 {
-		t.Fatalf("%v, %d names are left", err, left())
+		t.Fatalf("AdoptDirectory of a shared directory = %v and left %d files, want nil and only the marker", err, left())
 	}
 	if _, err := adopt(dir); err == nil || !strings.Contains(err.Error(), "already a volume of a cluster") {
-		t.Fatalf("once more: %v", err)
+		t.Fatalf("second AdoptDirectory = %v, want an error that the directory is already a volume", err)
 	}
 	end(false)
 	if left() > 0 {
-		t.Fatal("its mark is left, and it is no volume")
+		t.Fatal("the marker file is left after the adoption was abandoned")
 	}
 	answer := func(q *apipb.AnswerDirectoryRequest) (*apipb.AnswerDirectoryResponse, error) {
 		res, err := n.api.AnswerDirectory(t.Context(), connect.NewRequest(q))
@@ -75,10 +75,10 @@ func TestDirectoryIsTestedBeforeItIsAVolume(t *testing.T) {
 		return res.Msg, nil
 	}
 	if _, err := answer(&apipb.AnswerDirectoryRequest{Path: dir, Test: "../x"}); connect.CodeOf(err) != connect.CodeInvalidArgument {
-		t.Errorf("a test that lies elsewhere: %v", err)
+		t.Errorf("AnswerDirectory with a test outside the directory = %v, want InvalidArgument", err)
 	}
 	if res, err := answer(&apipb.AnswerDirectoryRequest{Path: dir, Test: "x", Nonce: "n"}); err != nil ||
 		!strings.Contains(res.Error, "a different directory") {
-		t.Errorf("a test of a different directory: %v, %v", res, err)
+		t.Errorf("AnswerDirectory for a test of a different directory = %v, %v, want a response that says \"a different directory\"", res, err)
 	}
 }

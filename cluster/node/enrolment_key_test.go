@@ -57,7 +57,7 @@ func TestSharedKeyCannotEnrolFormerNode(t *testing.T) {
 	refused := func(when string) {
 		t.Helper()
 		if _, err := enrol(t, n, key); err == nil {
-			t.Errorf("%s the key opens it", when)
+			t.Errorf("%s: enrolment with the shared key succeeded, want a refusal", when)
 		}
 	}
 	if _, err := enrol(t, n, key); err != nil {
@@ -97,7 +97,7 @@ func TestSharedKeyWorksWithoutRestart(t *testing.T) {
 	n := startUnjoinedNode(t, dir)
 	from, key := withKey(t)
 	if _, err := enrol(t, n, key); err == nil {
-		t.Error("a key opens a server that has none")
+		t.Error("enrolment with a shared key succeeded on a server that has no key")
 	}
 	if err := os.Rename(filepath.Join(from, "enroll.key"), filepath.Join(dir, "enroll.key")); err != nil {
 		t.Fatal(err)

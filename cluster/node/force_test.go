@@ -68,14 +68,14 @@ func TestRecordedIncarnationSurvivesCrash(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := n.incarnationOf(old); !errors.Is(err, cluster.ErrSuperseded) {
-		t.Fatalf("the old log is used: %v", err)
+		t.Fatalf("incarnationOf the old log = %v, want ErrSuperseded", err)
 	}
 	snap, err := forcedSnapshot(old, 1, 5)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if got, err := n.incarnationOf(consensus.State{Snapshot: snap}); err != nil || got != 1<<16+1 {
-		t.Fatalf("the forced log: %d, %v", got, err)
+		t.Fatalf("incarnationOf the forced log = %d, %v, want %d, nil", got, err, 1<<16+1)
 	}
 	opt := logOptions(&trust.Identity{ClusterID: "c1", NodeID: 1})
 	if err := os.WriteFile(n.opt.LogPath(), []byte("old"), 0o600); err != nil {
@@ -88,6 +88,6 @@ func TestRecordedIncarnationSurvivesCrash(t *testing.T) {
 		t.Fatalf("archived log = %q, %v, want \"old\"", kept, err)
 	}
 	if got, err := n.incarnationOf(consensus.State{Snapshot: &raftpb.Snapshot{}}); err != nil || got != 1 {
-		t.Fatalf("an empty log: %d, %v", got, err)
+		t.Fatalf("incarnationOf an empty log = %d, %v, want 1, nil", got, err)
 	}
 }

@@ -52,15 +52,15 @@ func TestClusterIsFoundedWhereNodedCanServe(t *testing.T) {
 			func(*apipb.Progress) error { return nil })
 	}
 	if err := create(); err == nil || !strings.Contains(err.Error(), "noded does not respond") {
-		t.Errorf("without noded: %v", err)
+		t.Errorf("CreateCluster without noded = %v, want an error that noded does not respond", err)
 	}
 	end := answerAsNoded(t, n, n.opt.KeeperPort+1)
 	if err := create(); err == nil || !strings.Contains(err.Error(), "`keeper-port:` in clusterd.yaml") {
-		t.Errorf("with noded at another port: %v", err)
+		t.Errorf("CreateCluster with noded at another port = %v, want an error that names keeper-port", err)
 	}
 	end()
 	if n.current() != nil {
-		t.Fatal("a cluster was founded")
+		t.Fatal("a cluster was founded although CreateCluster failed")
 	}
 	answerAsNoded(t, n, n.opt.KeeperPort)
 	if err := create(); err != nil {

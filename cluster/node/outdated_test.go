@@ -68,7 +68,7 @@ func TestOutdatedNodeAsksForUpgrade(t *testing.T) {
 	}
 	m.db.View(func(s *pb.State) {
 		if cluster.FormatOf(s) != cluster.Format {
-			t.Errorf("a new cluster's database is of format %d", cluster.FormatOf(s))
+			t.Errorf("database format of a new cluster = %d, want %d", cluster.FormatOf(s), cluster.Format)
 		}
 	})
 	later := &pb.Command{Id: 7}
@@ -78,7 +78,7 @@ func TestOutdatedNodeAsksForUpgrade(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := m.raft.Propose(t.Context(), 7, data); err == nil {
-		t.Fatal("it was understood")
+		t.Fatal("Propose of a command from a later version succeeded")
 	}
 	isTooOld(t, n)
 	n.Stop()
@@ -112,7 +112,7 @@ func TestClusterBeginsInTheFormatThatItIsGiven(t *testing.T) {
 	}
 	n.current().db.View(func(s *pb.State) {
 		if cluster.FormatOf(s) != cluster.OldestFormat {
-			t.Errorf("the database is of format %d, and not %d", cluster.FormatOf(s), cluster.OldestFormat)
+			t.Errorf("database format = %d, want %d", cluster.FormatOf(s), cluster.OldestFormat)
 		}
 	})
 }

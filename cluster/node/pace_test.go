@@ -25,12 +25,12 @@ func TestRestartedFounderWaitsNoLongerThanBefore(t *testing.T) {
 		return m.timings().Long
 	}
 	if got := begun(false); got != cluster.Longest() {
-		t.Errorf("a node that does not know waits by %s", got.Name)
+		t.Errorf("profile of a node without a recorded one = %s, want the longest", got.Name)
 	}
 	if got := begun(true); got != normal {
-		t.Errorf("the founder waits by %s", got.Name)
+		t.Errorf("profile of the founder = %s, want normal", got.Name)
 	}
 	if got := begun(false); got != normal {
-		t.Errorf("when it starts again it waits by %s", got.Name)
+		t.Errorf("profile of the restarted founder = %s, want normal", got.Name)
 	}
 }

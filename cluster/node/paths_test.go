@@ -36,17 +36,17 @@ func TestFailedPathsAreReportedOnlyForLiveNodes(t *testing.T) {
 		t.Fatalf("lost paths on a healthy node = %v, want none", got)
 	}
 	if got := look(2*p.Dead, 2*p.Dead); len(got) != 0 {
-		t.Fatalf("the node is dead, and %v is lost", got)
+		t.Fatalf("lost paths to a dead node = %v, want none", got)
 	}
 	got := look(0, 2*p.Dead)
 	if len(got) != 1 || got[0].Network != "192.168.101.0/24" || got[0].Node != 2 {
-		t.Fatalf("lost is %v", got)
+		t.Fatalf("lost paths with one silent network = %v, want only node 2 on 192.168.101.0/24", got)
 	}
 	s1.Unreached = got
 	if got := look(0, p.Dead); len(got) != 1 {
-		t.Fatal("it is whole again without having been heard")
+		t.Fatalf("lost paths before the path was heard again = %v, want still one", got)
 	}
 	if got := look(0, 0); len(got) != 0 {
-		t.Fatalf("it was heard, and %v is lost", got)
+		t.Fatalf("lost paths after the path was heard again = %v, want none", got)
 	}
 }

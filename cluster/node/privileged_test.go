@@ -78,7 +78,7 @@ func TestAdministratorsCannotRunProgramsOnNodes(t *testing.T) {
 	}
 	// The resource's type comes from the database, not from the request.
 	if err := resource(admin, &apipb.ResourceSetRequest{Name: "web", Type: "name", Settings: map[string]string{"key": "x"}}); err == nil {
-		t.Error("a service is set as if it were a name")
+		t.Error("an administrator changed a service by giving its type as name")
 	}
 	for name, err := range map[string]error{
 		"how a service is watched":  resource(admin, &apipb.ResourceSetRequest{Name: "web", Restarts: proto.Int32(3)}),

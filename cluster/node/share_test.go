@@ -60,7 +60,7 @@ func TestWitnessOnAShare(t *testing.T) {
 		}
 		if !wait.True(wait.Limit, func() bool { return learned() }) {
 			w := m.hosting.Status(cluster.FirstWitness)
-			t.Fatalf("the witness has not learned what the node knows: %+v, %+v, %+v", w, m.hosting.statuses(), m.raft.Status())
+			t.Fatalf("the witness did not catch up with the leader: witness = %+v, hosted = %+v, node = %+v", w, m.hosting.statuses(), m.raft.Status())
 		}
 		if w := m.admin.Status().Quorum.Witness; w.State != "online" || w.Host != "s1" || w.Disk != "" || filepath.Dir(w.Share) != share {
 			t.Fatalf("witness status = %v, want online on s1 in %s", w, share)
@@ -106,7 +106,7 @@ func TestCreateWithAShare(t *testing.T) {
 	}
 	strict.Store(false)
 	if n.current() != nil {
-		t.Fatal("a cluster was founded")
+		t.Fatal("a cluster was founded although its share was refused")
 	}
 	answerAsNoded(t, n, n.opt.KeeperPort)
 	if err := create(&apipb.CreateRequest{Name: "c", Share: share}); err != nil {

@@ -63,7 +63,7 @@ func TestStopAsksBeforePowerOff(t *testing.T) {
 	}
 	has(6 * time.Minute)
 	if res := stop(&apipb.VmStopRequest{AskMs: 300_000, TimeoutMs: 120_000, WaitMs: 1000}); res.TimeoutMs != 120_000 {
-		t.Errorf("it was given as long again: %v", res)
+		t.Errorf("stop with a timeout of 120000 ms = %v, want that timeout in the response", res)
 	}
 	has(7 * time.Minute)
 	if _, err := n.api.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: "web"})); err != nil {
@@ -74,7 +74,7 @@ func TestStopAsksBeforePowerOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	if res := stop(&apipb.VmStopRequest{TimeoutMs: 1000}); res.TimeoutMs != 0 || res.Group.Ended != "guest" {
-		t.Errorf("it has shut down: %v", res)
+		t.Errorf("stop after the guest shut down = %v, want no timeout and Ended \"guest\"", res)
 	}
 	has(0) // a timeout shorter than the VM's setting is ignored
 }

@@ -103,7 +103,7 @@ func TestWhoGetsACertificate(t *testing.T) {
 		}
 	}
 	if _, err := m.admin.Sign(&apipb.CertifyRequest{SigningRequest: []byte("no request")}, 3); err == nil {
-		t.Error("nonsense was signed")
+		t.Error("Sign accepted an invalid signing request")
 	}
 }
 
@@ -117,16 +117,16 @@ func TestWhoGetsTheKeys(t *testing.T) {
 	}
 	got, err := m.admin.SecretFor(2, &apipb.SecretRequest{Authority: 1})
 	if err != nil || string(got) != string(want) {
-		t.Errorf("a node that signs: %v", err)
+		t.Errorf("SecretFor a signing node = %d bytes, %v, want the CA key", len(got), err)
 	}
 	if _, err := m.admin.SecretFor(3, &apipb.SecretRequest{Authority: 1}); connect.CodeOf(err) != connect.CodePermissionDenied {
-		t.Errorf("a node that does not sign: %v", err)
+		t.Errorf("SecretFor a node that does not sign = %v, want PermissionDenied", err)
 	}
 	if _, err := m.admin.SecretFor(2, &apipb.SecretRequest{Authority: 7}); connect.CodeOf(err) != connect.CodeNotFound {
-		t.Errorf("the key of an authority that there is not: %v", err)
+		t.Errorf("SecretFor an unknown CA = %v, want NotFound", err)
 	}
 	if _, err := m.admin.SecretFor(3, &apipb.SecretRequest{Gossip: 1}); connect.CodeOf(err) != connect.CodeNotFound {
-		t.Errorf("a key that this node does not have: %v", err)
+		t.Errorf("SecretFor a gossip key that this node lacks = %v, want NotFound", err)
 	}
 }
 
@@ -151,12 +151,12 @@ func TestNodeIgnoresStaleTrustSettings(t *testing.T) {
 	m := n.current()
 	for m.raft.Status().Leader == 0 {
 		if got := len(m.id.Authorities()); got != 2 && m.raft.Status().Leader == 0 {
-			t.Fatalf("%d authorities count for it before it has heard of a leader", got)
+			t.Fatalf("the node trusts %d CAs before it knows a leader, want 2", got)
 		}
 		time.Sleep(time.Millisecond)
 	}
 	if !wait.True(wait.Limit, func() bool { return len(m.id.Authorities()) == 1 }) {
-		t.Fatal("it never follows")
+		t.Fatal("timed out waiting for the node to trust only one CA")
 	}
 }
 
@@ -177,7 +177,7 @@ func TestEveryNodeOfLegacyClusterGetsCAKey(t *testing.T) {
 			t.Fatal(err)
 		}
 		if len(req.NodeCert) == 0 || (len(req.CaKey) > 0) == named {
-			t.Errorf("a node that joins a cluster %s gets the key: %v", name, len(req.CaKey) > 0)
+			t.Errorf("a node that joins a cluster %s gets the CA key = %v, want %v and a certificate", name, len(req.CaKey) > 0, !named)
 		}
 	}
 }
@@ -241,7 +241,7 @@ func TestConnectionsOfRemovedNodesEnd(t *testing.T) {
 	})
 	<-conn.closing
 	if len(l.open) != 1 || l.open[other] != stays {
-		t.Errorf("%d connections are left", len(l.open))
+		t.Errorf("%d connections are open, want only that of the remaining node", len(l.open))
 	}
 }
 
@@ -249,7 +249,7 @@ func TestConnectionsOfRemovedNodesEnd(t *testing.T) {
 // open.
 func TestNodedHasOneClient(t *testing.T) {
 	if n := startUnjoinedNode(t, t.TempDir()); n.server.Keeper() != n.server.Keeper() {
-		t.Error("there are two")
+		t.Error("Keeper() returned two different clients, want a shared one")
 	}
 }
 

@@ -99,14 +99,14 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if same, err := client.FindConfig(dir, "c"); err != nil || same.Certificate != file.Certificate {
-		t.Errorf("it was renewed early: %v", err)
+		t.Errorf("the certificate changed or cannot be read (error %v) after an early Renew, want it unchanged", err)
 	}
 	if err := file.Renew(t.Context(), old, now); err != nil {
 		t.Fatal(err)
 	}
 	next, err := client.FindConfig(dir, "c")
 	if err != nil || !next.Expires().After(now.Add(360*24*time.Hour)) {
-		t.Fatalf("the new one expires on %v, %v", next.Expires(), err)
+		t.Fatalf("expiry of the renewed certificate = %v, %v, want more than 360 days ahead", next.Expires(), err)
 	}
 	renewed := using(t, next)
 	for text, c := range map[string]*client.Client{"by the old one": old, "by the new one": renewed} {
@@ -116,7 +116,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	}
 	if _, err := renewed.Cluster.NetworkSet(t.Context(), connect.NewRequest(&apipb.NetworkSetRequest{})); connect.CodeOf(
 		err) != connect.CodePermissionDenied || !strings.Contains(err.Error(), "only for users with the role admin") {
-		t.Errorf("an operator changes networks: %v", err)
+		t.Errorf("NetworkSet by an operator = %v, want PermissionDenied that names the role admin", err)
 	}
 	csr, _, err := trust.NewRequest()
 	if err != nil {
@@ -124,7 +124,7 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 	}
 	if _, err := renewed.Cluster.UserRenew(t.Context(),
 		connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("a new certificate is renewed: %v", err)
+		t.Errorf("UserRenew of a new certificate = %v, want FailedPrecondition", err)
 	}
 	stream, err := renewed.Cluster.Events(t.Context(), connect.NewRequest(&apipb.EventsRequest{Follow: true}))
 	if err != nil || !stream.Receive() {
@@ -143,11 +143,11 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 		}
 		if connect.CodeOf(err) != connect.CodePermissionDenied ||
 			!strings.Contains(err.Error(), "was revoked: get another with `clusterctl user add`") {
-			t.Errorf("revoked, %s: %v", text, err)
+			t.Errorf("adding the note %q with a revoked certificate = %v, want PermissionDenied that suggests `clusterctl user add`", text, err)
 		}
 	}
 	if err := file.Renew(t.Context(), using(t, file), now); connect.CodeOf(err) != connect.CodePermissionDenied {
-		t.Errorf("a revoked certificate is renewed: %v", err)
+		t.Errorf("Renew of a revoked certificate = %v, want PermissionDenied", err)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestExpiredCertificateIsRefused(t *testing.T) {
 		}
 		if _, err := c.Cluster.UserRenew(t.Context(),
 			connect.NewRequest(&apipb.UserRenewRequest{SigningRequest: csr})); connect.CodeOf(err) != connect.CodePermissionDenied {
-			t.Errorf("%s: it is renewed: %v", name, err)
+			t.Errorf("%s: UserRenew of an expired certificate = %v, want PermissionDenied", name, err)
 		}
 	}
 }
@@ -194,14 +194,14 @@ func TestEventsNameRequester(t *testing.T) {
 			case e.Kind == "note":
 				found++
 				if e.Text != e.By {
-					t.Errorf("%q is by %q", e.Text, e.By)
+					t.Errorf("requester of the note = %q, want %q", e.By, e.Text)
 				}
 			case e.By != "":
-				t.Errorf("nobody asked for %v", e)
+				t.Errorf("event %v names a requester, want none", e)
 			}
 		}
 	})
 	if found != 2 {
-		t.Errorf("there are %d notes", found)
+		t.Errorf("note events = %d, want 2", found)
 	}
 }

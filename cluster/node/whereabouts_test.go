@@ -28,12 +28,12 @@ func TestEveryAddressOfANameIsTried(t *testing.T) {
 	w.set(2, resolved, "10.0.0.12", "10.0.1.12", "fd00::12")
 	w.set(2, cameFrom, "10.0.1.12")
 	if got := w.addresses(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Equal(got, []string{"10.0.1.12:7400", "[fd00::12]:7400"}) {
-		t.Errorf("s2 is looked for at %v", got)
+		t.Errorf("addresses of s2 = %v, want 10.0.1.12:7400 and [fd00::12]:7400", got)
 	}
 	// Where there is no other network, the cluster uses that of the SAN.
 	s.Networks = map[string]*pb.Network{san.Subnet: san}
 	if got := w.addresses(s, &pb.Node{Id: 2, ApiPort: 7400}); !slices.Contains(got, "10.0.0.12:7400") {
-		t.Errorf("with one NIC s2 is looked for at %v", got)
+		t.Errorf("addresses of s2 with only the SAN network = %v, want them to include 10.0.0.12:7400", got)
 	}
 }
 
@@ -60,10 +60,10 @@ func TestNodesOfALargeClusterAreNotLookedFor(t *testing.T) {
 	m.whereabouts.set(2, resolved, "10.0.0.2")
 	known := m.peers(s, nil)
 	if !slices.Contains(known[2], "10.0.0.2:7400") {
-		t.Errorf("a node that is not heard is looked for at %v", known[2])
+		t.Errorf("addresses of a silent node = %v, want them to include the resolved 10.0.0.2:7400", known[2])
 	}
 	m.transport.SetPeers(known)
 	if got := m.peers(s, heard)[2]; !slices.Equal(got, []string{"192.168.100.2:7400"}) {
-		t.Errorf("a node that was heard lately is looked for at %v", got)
+		t.Errorf("addresses of a recently heard node = %v, want only 192.168.100.2:7400", got)
 	}
 }

@@ -59,10 +59,10 @@ func TestCAIsReplacedOnline(t *testing.T) {
 		}
 	}
 	if se, ce := handshake(server, removed.ClientTLS(1, "p")); se == nil && ce == nil {
-		t.Error("a certificate of the old authority is let in after it was replaced")
+		t.Error("a certificate from the old CA is accepted after the CA was replaced")
 	}
 	if SignedBy(nodes[0].Shown(), [][]byte{old.Certificate(), next.Certificate()}) != 1 {
-		t.Error("the node does not show the new authority's certificate")
+		t.Error("the node does not present a certificate from the new CA")
 	}
 }
 
@@ -93,15 +93,15 @@ func TestWhatWouldLockTheNodeOutIsNotStored(t *testing.T) {
 		"a short key for gossip":      id.SetGossip([]byte("short")),
 	} {
 		if err == nil {
-			t.Errorf("%s was taken", name)
+			t.Errorf("storing %s succeeded, want an error", name)
 		}
 	}
 	if after, err := os.Stat(filepath.Join(id.dir, caCertFile)); err != nil || !os.SameFile(before, after) {
-		t.Errorf("the authorities' file was written meanwhile: %v", err)
+		t.Errorf("the CA file was replaced or is missing (error %v) after the refused changes, want it untouched", err)
 	}
 	again, err := Load(id.dir)
 	if err != nil || again.NodeID != 1 {
-		t.Fatalf("what is stored is no identity any more: %v", err)
+		t.Fatalf("Load after the refused changes failed or returned another node (error %v), want node 1", err)
 	}
 	if se, ce := handshake(id.ServerTLS("p"), s2.ClientTLS(1, "p")); se != nil || ce != nil {
 		t.Fatalf("handshake failed: server %v, client %v", se, ce)
@@ -128,19 +128,19 @@ func TestNodeWithoutTheAuthoritysKey(t *testing.T) {
 	}
 	id, err := self.Join(Bundle{NodeCert: cert, CACert: EncodeCertificates(a.Certificate()), GossipKey: make([]byte, SecretSize)})
 	if err != nil || id.Signer() != nil {
-		t.Fatalf("%v, signs: %v", err, id.Signer() != nil)
+		t.Fatalf("Join without the CA key = %v with a signer = %v, want nil and false", err, id.Signer() != nil)
 	}
 	if _, err := os.Stat(filepath.Join(self.dir, caKeyFile)); err == nil {
-		t.Error("there is a key")
+		t.Error("a CA key file exists after a join without the key")
 	}
 	if se, ce := handshake(joined(t, a, "c1", "s1", 1).ServerTLS("p"), id.ClientTLS(1, "p")); se != nil || ce != nil {
 		t.Fatalf("handshake failed: server %v, client %v", se, ce)
 	}
 	if err := id.SetSigner(a); err != nil || id.Signer() == nil {
-		t.Fatalf("it does not take the key: %v", err)
+		t.Fatalf("SetSigner with the CA = %v, want nil and a signer afterwards", err)
 	}
 	if err := id.SetSigner(nil); err != nil || id.Signer() != nil {
-		t.Fatalf("it keeps the key: %v", err)
+		t.Fatalf("SetSigner(nil) = %v, want nil and no signer afterwards", err)
 	}
 }
 
@@ -170,6 +170,6 @@ func TestRemovedNodeIsRefused(t *testing.T) {
 		}
 	}
 	if api != nil {
-		t.Errorf("at the API: %v", api)
+		t.Errorf("API handshake of a removed node = %v, want success", api)
 	}
 }

@@ -23,11 +23,11 @@ func TestWhichNodesAreAdmitted(t *testing.T) {
 		}
 	}
 	if err := m.Admits(3, nil); !errors.Is(err, ErrRemoved) {
-		t.Errorf("it is not told that it was removed: %v", err)
+		t.Errorf("Admits of a removed node = %v, want ErrRemoved", err)
 	}
 	for node, want := range map[uint64]bool{1: true, 2: true, 3: false, 9: false} {
 		if err := m.Known(node); (err == nil) != want {
-			t.Errorf("node %d is known: %v", node, err)
+			t.Errorf("Known(%d) = %v, want known = %v", node, err, want)
 		}
 	}
 	if err := (Members{}).Known(3); err != nil {

@@ -93,7 +93,7 @@ func TestOnlyMembersOfOneClusterTalk(t *testing.T) {
 	foreign := joined(t, a, "c2", "s4", 4)
 
 	if se, ce := handshake(s1.ServerTLS("p"), s2.ClientTLS(1, "p")); se != nil || ce != nil {
-		t.Fatalf("members: %v, %v", se, ce)
+		t.Fatalf("handshake between members = server %v, client %v, want no errors", se, ce)
 	}
 	for name, c := range map[string]struct{ server, client *tls.Config }{
 		"another node answers":   {s1.ServerTLS("p"), s2.ClientTLS(7, "p")},
@@ -102,7 +102,7 @@ func TestOnlyMembersOfOneClusterTalk(t *testing.T) {
 		"no certificate":         {s1.ServerTLS("p"), PinnedTLS("", "p")},
 	} {
 		if se, ce := handshake(c.server, c.client); se == nil && ce == nil {
-			t.Errorf("%s: was let in", name)
+			t.Errorf("%s: the handshake succeeded, want a refusal", name)
 		}
 	}
 }
@@ -114,14 +114,14 @@ func TestPinnedCertificate(t *testing.T) {
 	}
 	again, err := OpenSelf(self.dir, "s1")
 	if err != nil || again.Fingerprint() != self.Fingerprint() {
-		t.Fatalf("a second start has another identity: %v", err)
+		t.Fatalf("second OpenSelf failed or has another fingerprint (error %v), want the same identity", err)
 	}
 	if se, ce := handshake(self.ServerTLS("p"), PinnedTLS(self.Fingerprint(), "p")); se != nil || ce != nil {
-		t.Fatalf("right fingerprint: %v, %v", se, ce)
+		t.Fatalf("handshake with the right fingerprint = server %v, client %v, want no errors", se, ce)
 	}
 	_, ce := handshake(self.ServerTLS("p"), PinnedTLS(strings.Repeat("0", 64), "p"))
 	if ce == nil || !strings.Contains(ce.Error(), "enrolment line names") {
-		t.Fatalf("wrong fingerprint: %v", ce)
+		t.Fatalf("handshake with a wrong fingerprint = %v, want an error that mentions the enrolment line", ce)
 	}
 }
 
@@ -131,7 +131,7 @@ func TestUnjoined(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Load(dir); !errors.Is(err, ErrUnjoined) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Load before joining = %v, want ErrUnjoined", err)
 	}
 }
 
@@ -146,7 +146,7 @@ func TestLine(t *testing.T) {
 		"", "s1", "quorate1,,,,", l.String()[:60], strings.Replace(l.String(), "quorate1", "quorate9", 1), l.String() + "AAAA",
 	} {
 		if _, err := ParseLine(bad); err == nil {
-			t.Errorf("took %q", bad)
+			t.Errorf("ParseLine(%q) succeeded, want an error", bad)
 		}
 	}
 }
@@ -155,7 +155,7 @@ func TestProofBindsSideAndConnection(t *testing.T) {
 	secret, _ := NewSecret()
 	p := Proof(secret, Creator, "f1", []byte("a"), []byte("b"))
 	if !ProofValid(p, Proof(secret, Creator, "f1", []byte("a"), []byte("b"))) {
-		t.Fatal("not repeatable")
+		t.Fatal("two proofs from the same inputs do not match")
 	}
 	for _, q := range [][]byte{
 		Proof(secret, NewNode, "f1", []byte("a"), []byte("b")),
@@ -164,7 +164,7 @@ func TestProofBindsSideAndConnection(t *testing.T) {
 		Proof(append([]byte{1}, secret...), Creator, "f1", []byte("a"), []byte("b")),
 	} {
 		if ProofValid(p, q) {
-			t.Error("another proof passes")
+			t.Error("ProofValid accepted a proof made from different inputs")
 		}
 	}
 }
@@ -172,7 +172,7 @@ func TestProofBindsSideAndConnection(t *testing.T) {
 func TestEnrollKeyFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "enroll.key")
 	if k, err := LoadEnrollKey(path); k != nil || err != nil {
-		t.Fatalf("absent: %v, %v", k, err)
+		t.Fatalf("LoadEnrollKey of a missing file = %v, %v, want nil, nil", k, err)
 	}
 	for text, mode := range map[string]os.FileMode{"c2hvcnQ=": 0o600, "not base64!": 0o600, strings.Repeat("A", 44): 0o644} {
 		os.Remove(path)
@@ -180,7 +180,7 @@ func TestEnrollKeyFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := LoadEnrollKey(path); err == nil {
-			t.Errorf("took %q with mode %o", text, mode)
+			t.Errorf("LoadEnrollKey of %q with mode %o succeeded, want an error", text, mode)
 		}
 	}
 	os.Remove(path)
@@ -188,7 +188,7 @@ func TestEnrollKeyFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if k, err := LoadEnrollKey(path); len(k) != SecretSize || err != nil {
-		t.Errorf("with a byte-order mark: %d bytes, %v", len(k), err)
+		t.Errorf("LoadEnrollKey with a byte-order mark = %d bytes, %v, want %d bytes", len(k), err, SecretSize)
 	}
 }
 
@@ -232,15 +232,15 @@ func TestAdministratorsMayUseTheAPIAlone(t *testing.T) {
 		"of another cluster's id": try(api, admin(a, "c2"), "h2"),
 	} {
 		if err == nil {
-			t.Errorf("an administrator gets in: %s", name)
+			t.Errorf("%s: the handshake with an administrator's certificate succeeded, want a refusal", name)
 		}
 	}
 	s, c := handshake(&tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{admin(a, "c1")}, NextProtos: []string{"h2"}},
 		node.ClientTLS(0, "h2"))
 	if s == nil && c == nil {
-		t.Error("an administrator is taken for a node")
+		t.Error("a client accepted an administrator's certificate as a node's")
 	}
 	if s, c := handshake(api, node.ClientTLS(1, "raft")); s != nil || c != nil {
-		t.Errorf("a node is refused: %v, %v", s, c)
+		t.Errorf("raft handshake of a node = server %v, client %v, want no errors", s, c)
 	}
 }
