@@ -86,7 +86,7 @@ func TestDecisionLogicIsPure(t *testing.T) {
 					continue
 				}
 				if !strings.HasSuffix(p.ImportPath, "csv/volume") || bad != "sync" && (bad != "syscall" || !onlyNames(t, p)) {
-					t.Errorf("%s imports %s: what decides is pure", p.ImportPath, imp)
+					t.Errorf("%s imports %s, but decision logic must be pure", p.ImportPath, imp)
 				}
 			}
 			if strings.Contains(imp, ".") || strings.HasPrefix(imp, module) {
@@ -95,7 +95,7 @@ func TestDecisionLogicIsPure(t *testing.T) {
 					allowed = allowed || imp == prefix || strings.HasSuffix(prefix, "/") && strings.HasPrefix(imp, prefix)
 				}
 				if !allowed {
-					t.Errorf("%s imports %s, which it may not", p.ImportPath, imp)
+					t.Errorf("%s imports %s, which is not among its allowed imports", p.ImportPath, imp)
 				}
 			}
 		}
@@ -119,7 +119,7 @@ func onlyNames(t *testing.T, p pkg) bool {
 				return true
 			}
 			if x, ok := sel.X.(*ast.Ident); ok && x.Name == "syscall" && !posixName.MatchString(sel.Sel.Name) {
-				t.Errorf("%s takes syscall.%s", fset.Position(n.Pos()), sel.Sel.Name)
+				t.Errorf("%s uses syscall.%s, want only POSIX names", fset.Position(n.Pos()), sel.Sel.Name)
 				only = false
 			}
 			return true
@@ -150,10 +150,10 @@ func TestNoClockInPurePackages(t *testing.T) {
 			ast.Inspect(f, func(n ast.Node) bool {
 				switch n := n.(type) {
 				case *ast.GoStmt:
-					t.Errorf("%s begins a goroutine", fset.Position(n.Pos()))
+					t.Errorf("%s starts a goroutine in a pure package", fset.Position(n.Pos()))
 				case *ast.SelectorExpr:
 					if x, ok := n.X.(*ast.Ident); ok && x.Name == "time" && forbidden[n.Sel.Name] {
-						t.Errorf("%s reads the clock or waits: time comes in as an argument", fset.Position(n.Pos()))
+						t.Errorf("%s reads the clock or sleeps in a pure package; pass the time as an argument", fset.Position(n.Pos()))
 					}
 				}
 				return true
@@ -179,10 +179,10 @@ func TestClusterdLayersAreInOrder(t *testing.T) {
 		for _, imp := range p.Imports {
 			below := slices.Index(layers, strings.TrimPrefix(imp, module))
 			if at >= 0 && below >= at {
-				t.Errorf("%s imports %s, which stands above it", rel, imp)
+				t.Errorf("%s imports %s, which is a higher layer", rel, imp)
 			}
 			if at < 0 && below >= 0 && !strings.HasPrefix(rel, "cmd/clusterd") && !strings.HasPrefix(rel, "test") {
-				t.Errorf("%s imports %s, which is clusterd's", rel, imp)
+				t.Errorf("%s imports %s, which is internal to clusterd", rel, imp)
 			}
 		}
 	}
@@ -231,7 +231,7 @@ func TestAdaptersKnowNoOtherAdapter(t *testing.T) {
 			if top == "protection" && imp == "protection/store/qcow2" {
 				continue // the format, which opens no file
 			}
-			t.Errorf("%s imports %s: adapters know their parent, disk and tools for all", rel, imp)
+			t.Errorf("%s imports %s; an adapter may import only its parent, disk and shared utilities", rel, imp)
 		}
 	}
 }
@@ -244,7 +244,7 @@ func TestProductKnowsNothingOfTheLab(t *testing.T) {
 		}
 		for _, imp := range p.Imports {
 			if strings.HasPrefix(imp, module+"test") || strings.HasPrefix(imp, module+"internal/testkit/") {
-				t.Errorf("%s imports %s", rel, imp)
+				t.Errorf("product package %s imports test package %s", rel, imp)
 			}
 		}
 	}

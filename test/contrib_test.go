@@ -92,7 +92,7 @@ func queries(t *testing.T) (out []string) {
 		}
 	}
 	if len(out) < 20 {
-		t.Fatalf("the dashboard has %d queries", len(out))
+		t.Fatalf("the dashboard has %d queries, want at least 20", len(out))
 	}
 	return out
 }
@@ -147,7 +147,7 @@ func TestDashboardShowsCurrentStatus(t *testing.T) {
 	for _, p := range panels(t) {
 		for _, target := range p.Targets {
 			if p.Type == "stat" && !target.Instant {
-				t.Errorf("%s shows the last value that there was, however old", p.Title)
+				t.Errorf("stat panel %q does not use an instant query, so it may show a stale value", p.Title)
 			}
 			if samples, is := want[p.Title]; is {
 				tests = append(tests, expect{target.Expr, "10m", samples}, expect{target.Expr, "50m", nil})
@@ -212,7 +212,7 @@ func TestMetricsThatAreNamedExist(t *testing.T) {
 		}
 	}
 	if len(measured) < 30 || len(used) < 40 {
-		t.Errorf("%d metrics are measured, and %d were found in use", len(measured), len(used))
+		t.Errorf("found %d metrics and %d uses, want at least 30 and 40", len(measured), len(used))
 	}
 }
 

@@ -31,7 +31,7 @@ func documents(t *testing.T) []string {
 	t.Helper()
 	pages, err := filepath.Glob("../docs/*.md")
 	if err != nil || len(pages) == 0 {
-		t.Fatalf("no documents: %v", err)
+		t.Fatalf("found no documents in ../docs (error: %v)", err)
 	}
 	return append(pages, "../README.md", "../CHANGELOG.md", "../CONTRIBUTING.md", "../SECURITY.md", "../migration/DESIGN.md")
 }
@@ -184,6 +184,6 @@ func TestDocumentsNameEventsThatExist(t *testing.T) {
 		}
 	}
 	if found < 100 {
-		t.Errorf("%d events were found in the documents", found)
+		t.Errorf("found %d events in the documents, want at least 100", found)
 	}
 }

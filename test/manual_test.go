@@ -125,7 +125,7 @@ func TestDocumentsNameProgramsAsTheyAre(t *testing.T) {
 		}
 	}
 	if found < 300 {
-		t.Errorf("%d names were found", found)
+		t.Errorf("found %d commands, flags and targets in the documents, want at least 300", found)
 	}
 }
 
@@ -147,6 +147,6 @@ func TestSettingsOfMachinesAreAsDocumented(t *testing.T) {
 		t.Fatal(err)
 	}
 	if len(s.Disks) != 2 || s.StopTime() != 20*time.Minute || s.MemoryMiB != 2048 {
-		t.Errorf("the example is read as %+v", s)
+		t.Errorf("Load of the example = %+v, want 2 disks, a stop time of 20m and 2048 MiB", s)
 	}
 }

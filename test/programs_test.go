@@ -42,7 +42,7 @@ func TestProgramsComeFromPackages(t *testing.T) {
 	started := programs(t)
 	for _, must := range []string{"mkfs.xfs", "qemu-img", "busybox", "mkfs.ext4"} {
 		if len(started[must]) == 0 {
-			t.Errorf("the code starts %s, and this test does not see it", must)
+			t.Errorf("the scan of the code missed %s, which the code is known to run", must)
 		}
 	}
 	paths := map[string]string{}
@@ -50,12 +50,12 @@ func TestProgramsComeFromPackages(t *testing.T) {
 		if path, err := exec.LookPath(name); err == nil {
 			paths[name] = path
 		} else if !assumed[name] {
-			t.Errorf("%s starts %s, which no package in .ci/packages has brought: %v", at[0], name, err)
+			t.Errorf("%s runs %s, which no package in .ci/packages installs: %v", at[0], name, err)
 		}
 	}
 	for name, of := range packagesOf(paths) {
 		if !assumed[name] && !slices.ContainsFunc(of, func(p string) bool { return installs[p] }) {
-			t.Errorf("%s starts %s, which is of the package %s: name it in .ci/packages", started[name][0], name, strings.Join(of, ", "))
+			t.Errorf("%s runs %s from package %s; add the package to .ci/packages", started[name][0], name, strings.Join(of, ", "))
 		}
 	}
 }

@@ -66,6 +66,6 @@ func TestVariablesOfTheRoleAreExplained(t *testing.T) {
 	page, err := os.ReadFile("../docs/install.md")
 	if _, inventory, found := strings.Cut(example, "\nquorate:"); err != nil || !found ||
 		!strings.Contains(string(page), "```yaml\nquorate:"+inventory+"```") {
-		t.Errorf("the inventory in docs/install.md is not contrib/ansible/inventory.yml: %v", err)
+		t.Errorf("the inventory in docs/install.md differs from contrib/ansible/inventory.yml (read error: %v)", err)
 	}
 }

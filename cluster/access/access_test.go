@@ -23,14 +23,14 @@ func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 				count++
 				allowed, known := callersOf("/" + string(service.FullName()) + "/" + string(method.Name()))
 				if !known {
-					t.Errorf("%s is not found", method.FullName())
+					t.Errorf("callersOf does not know the RPC %s", method.FullName())
 				}
 				user := (Caller{Role: Administrator}).allowedBy(allowed)
 				if !user && !allowed.GetCreator() && !allowed.GetNode() && !allowed.GetRoot() {
-					t.Errorf("%s has no entry: say in %s who may call it, as in `option (allow) = { root: true }`", method.FullName(), f.Path())
+					t.Errorf("%s has no access rule: declare its allowed callers in %s, as in `option (allow) = { root: true }`", method.FullName(), f.Path())
 				}
 				if allowed.GetReader() && (allowed.GetOperator() || allowed.GetAdministrator()) || allowed.GetOperator() && allowed.GetAdministrator() {
-					t.Errorf("%s names several roles of users: say in %s only the first that may call it", method.FullName(), f.Path())
+					t.Errorf("%s allows several user roles: in %s, name only the lowest role that may call it", method.FullName(), f.Path())
 				}
 				if service.Name() == "ClusterService" && !user && !strings.Contains(allowed.GetRefusal(), "run `clusterctl ") {
 					t.Errorf("%s is not for administrators: say in its `refusal` what to run instead", method.FullName())
@@ -40,6 +40,6 @@ func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 		return true
 	})
 	if count < 100 {
-		t.Errorf("there are only %d rpcs", count)
+		t.Errorf("found %d RPCs, want at least 100", count)
 	}
 }

@@ -51,7 +51,7 @@ func TestBackupIsRead(t *testing.T) {
 			t.Fatal(err)
 		}
 		if bytes.Contains(text, []byte("geheim")) || bytes.Contains(text, []byte("something happened")) {
-			t.Errorf("with the passphrase %q it has a password or events in clear text", passphrase)
+			t.Errorf("backup with passphrase %q contains a password or events in clear text", passphrase)
 		}
 		got, err := Read(text, passphrase)
 		if err != nil {
@@ -61,7 +61,7 @@ func TestBackupIsRead(t *testing.T) {
 			t.Errorf("Read = %v, want %v", got, b)
 		}
 		if has := got.State.Nodes[1].Power.Options["password"]; (has == "geheim") != got.Secrets {
-			t.Errorf("its password is %q", has)
+			t.Errorf("fence password in the backup = %q, want the password only if the backup has secrets", has)
 		}
 		if passphrase == "" { // as an editor on Windows saves it
 			if _, err := Read([]byte("\ufeff"+strings.ReplaceAll(string(text), "\n", "\r\n")), ""); err != nil {
@@ -75,7 +75,7 @@ func TestBackupIsRead(t *testing.T) {
 			}
 		}
 		if _, err := Read(text[:len(text)-10], passphrase); err == nil || !strings.Contains(err.Error(), "damaged") {
-			t.Errorf("cut off: %v", err)
+			t.Errorf("Read of a truncated backup = %v, want an error containing \"damaged\"", err)
 		}
 	}
 }
@@ -129,7 +129,7 @@ func TestRestoreNamesNodesByTheirNewNumbers(t *testing.T) {
 	}
 	now.Cluster.Trust = &pb.Trust{Administrators: []*pb.Administrator{{User: "Анна"}}}
 	if got := strings.Join(Of(saved, time.Time{}, false).Missing(now), "\n"); strings.Contains(got, "Анна") {
-		t.Errorf("a user who has access: %s", got)
+		t.Errorf("Missing = %q, want no mention of a user who already has access", got)
 	}
 	now.Cluster.Trust = nil
 	b := Of(saved, time.Time{}, false)
@@ -176,17 +176,17 @@ func TestDailyBackups(t *testing.T) {
 	}
 	write()
 	if again, err := os.Stat(path); err != nil || !os.SameFile(first, again) {
-		t.Errorf("it was written again, and nothing has changed: %v", err)
+		t.Errorf("the daily backup was rewritten although nothing changed (Stat error: %v)", err)
 	}
 	s.NextEvent, s.Nodes[2].Epoch, s.Groups["sql"].Owner = 99, 7, 2
 	write()
 	if again, err := os.Stat(path); err != nil || !os.SameFile(first, again) {
-		t.Errorf("it was written again, and no setting has changed: %v", err)
+		t.Errorf("the daily backup was rewritten although no setting changed (Stat error: %v)", err)
 	}
 	s.Nodes[2].Site = "B"
 	write()
 	if text, err := os.ReadFile(path); err != nil || !bytes.Contains(text, []byte(`"B"`)) {
-		t.Errorf("a change is not in it: %v", err)
+		t.Errorf("the daily backup lacks the changed site \"B\" (read error: %v)", err)
 	}
 	for range Kept + 5 {
 		day = day.AddDate(0, 0, 1)
@@ -194,7 +194,7 @@ func TestDailyBackups(t *testing.T) {
 	}
 	all, err := os.ReadDir(dir)
 	if err != nil || len(all) != Kept+1 {
-		t.Errorf("%d files: %v", len(all), err)
+		t.Errorf("backup directory has %d files, error %v, want %d files", len(all), err, Kept+1)
 	}
 }
 

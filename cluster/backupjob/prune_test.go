@@ -28,15 +28,15 @@ func TestOnlyPointsOfTheSchedulesExpire(t *testing.T) {
 	add("by a clock that is behind", 1, 4, "cl", "hourly")
 	keepers := []*pb.BackupSchedule{{Name: "nightly", Keep: &pb.BackupKeep{Days: 2}}, {Name: "hourly", Keep: &pb.BackupKeep{Hours: 2}}}
 	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"old", "morning"}) {
-		t.Errorf("%q expire", got)
+		t.Errorf("expired = %q, want old and morning", got)
 	}
 	keepers[0].Zone = "Asia/Tokyo" // in this zone, the five restore points before the last span two days
 	if got := expired(points, "cl", keepers); !slices.Equal(got, []string{"the night before", "morning"}) {
-		t.Errorf("in Tokyo, %q expire", got)
+		t.Errorf("expired in the Tokyo time zone = %q, want \"the night before\" and \"morning\"", got)
 	}
 	keepers[0].Keep = nil
 	if got := expired(points, "cl", keepers); got != nil {
-		t.Errorf("a schedule keeps all, and %q expire", got)
+		t.Errorf("expired with a schedule that keeps everything = %q, want none", got)
 	}
 }
 

@@ -84,7 +84,7 @@ func TestWorkIsCutOff(t *testing.T) {
 					r.kill()
 				}
 				if err := r.tend(t.Context()); err != nil && !strings.Contains(err.Error(), "no longer running") {
-					t.Fatalf("%s, cut off before commit %d: %v", what, cut, err)
+					t.Fatalf("resuming %s after an interruption before commit %d: %v", what, cut, err)
 				}
 				if r.m == nil {
 					r.start()
@@ -125,7 +125,7 @@ func TestMergeYieldsToMigration(t *testing.T) {
 	must(t, r.tend(t.Context()))
 	g := r.group()
 	if len(g.Checkpoints.List) != 1 || g.Checkpoints.Work != 0 || g.Checkpoints.Fault != "" {
-		t.Fatalf("the checkpoints are %v", g.Checkpoints)
+		t.Fatalf("checkpoints = %v, want one checkpoint, no work in progress and no fault", g.Checkpoints)
 	}
 	r.before, r.worker.Folders = nil, folders
 	r.commit(cluster.EndSave(name, g.Saving.Id, "it is not needed"))
@@ -211,12 +211,12 @@ func TestCheckpointHasVariablesAndTPM(t *testing.T) {
 	must(t, err)
 	id := r.create(false)
 	if n := len(r.group().Checkpoints.Disks); n != 3 {
-		t.Errorf("the checkpoint is of %d disks", n)
+		t.Errorf("the checkpoint covers %d disks, want 3", n)
 	}
 	must(t, os.WriteFile(tpm(), []byte("changed"), 0o600))
 	r.revert(id)
 	if is, err := os.ReadFile(tpm()); err != nil || !bytes.Equal(is, was) {
-		t.Errorf("the TPM has another state: %v", err)
+		t.Errorf("TPM state after the revert differs from the checkpoint (read error: %v)", err)
 	}
 	r.revert(withMemory)
 	r.start()
@@ -225,7 +225,7 @@ func TestCheckpointHasVariablesAndTPM(t *testing.T) {
 	r.settle()
 	r.check()
 	if left, _ := filepath.Glob(filepath.Join(r.folder, vm.CheckpointFolder, "*")); len(left) != 1 {
-		t.Errorf("beside the index there are %v", left)
+		t.Errorf("files after deleting all checkpoints = %v, want only the index", left)
 	}
 }
 
@@ -252,14 +252,14 @@ func TestCloneHasSingleFiles(t *testing.T) {
 		t.Helper()
 		data, err := os.ReadFile(filepath.Join(folder, "disk0.raw"))
 		if overlays, _ := vm.OverlaysIn(folder); err != nil || !bytes.Equal(data, want["disk0.raw"]) || overlays != nil {
-			t.Errorf("%s has other contents, or the overlays %v: %v", folder, overlays, err)
+			t.Errorf("clone in %s has overlays %v, read error %v; want the source's contents and no overlays", folder, overlays, err)
 		}
 	}
 	earlier, err := clone("earlier", true, cluster.LayersOf(cp, id))
 	must(t, err)
 	has(earlier, r.at[id])
 	if _, err := clone("early", false, cluster.PresentLayers(cp)); !errors.Is(err, vm.ErrLocked) {
-		t.Errorf("the present state of a running machine: %v", err)
+		t.Errorf("clone of the current state of a running VM = %v, want ErrLocked", err)
 	}
 	r.kill()
 	present, err := clone("present", false, cluster.PresentLayers(cp))

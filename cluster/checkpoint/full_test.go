@@ -29,7 +29,7 @@ func TestDeletingACheckpointOnAFullVolumeGivesSpace(t *testing.T) {
 			r.askDelete(id)
 			r.settle()
 			if fullfs.Free(t, volume) == 0 {
-				t.Error("the volume is still full")
+				t.Error("the volume is still full after the checkpoint was deleted")
 			}
 			must(t, os.Remove(filler))
 			r.check()

@@ -50,7 +50,7 @@ func TestOnlyTheMergeOfTheTopPausesTheMachine(t *testing.T) {
 	r.askDelete(ids[:4]...)
 	r.settle()
 	if n := len(stops.C()); n != 0 {
-		t.Errorf("the machine was paused %d times", n)
+		t.Errorf("merging lower layers paused the VM %d times, want 0", n)
 	}
 	r.askDelete(ids[4])
 	r.settle()

@@ -211,7 +211,7 @@ func (r *rig) write(n int, value byte) {
 			must(r.t,
 				q.Execute(r.t.Context(), "human-monitor-command", map[string]any{"command-line": fmt.Sprintf("qemu-io -d %s %q", device, do)}, &said))
 			if said != "" {
-				r.t.Fatalf("%s on %s: %s", do, path, said)
+				r.t.Fatalf("qemu-io %s on %s printed %q, want no output", do, path, said)
 			}
 		}
 		copy(r.want[path][n*block:], bytes.Repeat([]byte{value}, block))
@@ -288,7 +288,7 @@ func (r *rig) check() {
 			all.Go(func() {
 				out, err := exec.Command("qemu-img", "convert", "-U", "-f", format, "-O", "raw", filepath.Join(r.folder, path), copied).CombinedOutput()
 				if has, _ := os.ReadFile(copied); err != nil || !bytes.Equal(has, want[d.Path]) {
-					r.t.Errorf("%s has other contents in %s: %v %s", what, path, err, out)
+					r.t.Errorf("%s: contents of %s differ from what was written (qemu-img: %v %s)", what, path, err, out)
 				}
 				_ = os.Remove(copied)
 			})
@@ -301,14 +301,14 @@ func (r *rig) check() {
 	all.Wait()
 	overlays, _ := filepath.Glob(filepath.Join(r.folder, vm.CheckpointFolder, "*.qcow2"))
 	if len(overlays) != len(cp.GetList())*len(s.Disks) {
-		r.t.Errorf("%d checkpoints have the files %v", len(cp.GetList()), overlays)
+		r.t.Errorf("overlays of %d checkpoints = %v, want one per checkpoint and disk", len(cp.GetList()), overlays)
 	}
 	if r.m != nil {
 		if st, err := r.m.Status(r.t.Context()); err != nil || !st.Running {
-			r.t.Errorf("the machine is %v: %v", st.Status, err)
+			r.t.Errorf("VM status = %v, %v, want running", st.Status, err)
 		}
 	}
 	if r.t.Failed() {
-		r.t.Fatalf("the checkpoints are %v", cp)
+		r.t.Fatalf("checkpoints at the time of the failure: %v", cp)
 	}
 }

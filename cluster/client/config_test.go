@@ -131,7 +131,7 @@ func TestConfigIsFoundByNameAndAddress(t *testing.T) {
 		}
 	}
 	if _, err := client.FindConfig(filepath.Join(dir, "none"), "a"); !errors.Is(err, client.ErrNoConfig) {
-		t.Errorf("without a folder: %v", err)
+		t.Errorf("FindConfig in a missing directory = %v, want ErrNoConfig", err)
 	}
 	if err := os.Chmod(filepath.Join(dir, "a.yaml"), 0o644); err != nil {
 		t.Fatal(err)

@@ -71,14 +71,14 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 		return h.protos["/call"] == "HTTP/1.1" && h.protos["/"] == "HTTP/2.0"
 	}
 	if !wait.True(wait.Limit, func() bool { return pinged() }) {
-		t.Fatalf("asked by %v", h.protos)
+		t.Fatalf("protocols by path = %v, want HTTP/1.1 for the call and HTTP/2.0 for the ping", h.protos)
 	}
 	close(h.let)
 	if err := <-slowly; err != nil {
 		t.Errorf("a slow call: %v", err)
 	}
 	if err := ask(t.Context(), s, "/stream", streamPrefix+"proto"); err != nil || h.protos["/stream"] != "HTTP/2.0" {
-		t.Errorf("a stream: %v, by %s", err, h.protos["/stream"])
+		t.Errorf("stream = %v over %s, want success over HTTP/2.0", err, h.protos["/stream"])
 	}
 
 	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts connections and never responds
@@ -92,11 +92,11 @@ func TestAHungPeerIsNoticedAndASlowOneWaitedFor(t *testing.T) {
 	hung.after, hung.timeout = time.Millisecond, time.Millisecond
 	if err := ask(t.Context(), hung, "/call", "application/proto"); err == nil ||
 		!strings.Contains(err.Error(), "did not respond within 2ms") {
-		t.Errorf("a peer that hangs: %v", err)
+		t.Errorf("call to a hung peer = %v, want an error containing \"did not respond within 2ms\"", err)
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := ask(gone, hung, "/call", "application/proto"); err == nil || strings.Contains(err.Error(), "did not respond") {
-		t.Errorf("a call that was given up: %v", err)
+		t.Errorf("canceled call = %v, want an error that does not blame the peer", err)
 	}
 }

@@ -63,11 +63,11 @@ func TestNodeIsCollectedWithoutSecrets(t *testing.T) {
 		}
 		delete(files, name)
 		if strings.Contains(string(f.Data), "geheim") {
-			t.Errorf("%s has a secret: %s", name, f.Data)
+			t.Errorf("collected file %s contains a secret: %s", name, f.Data)
 		}
 	}
 	if len(files) > 0 {
-		t.Errorf("there is more: %v", files)
+		t.Errorf("unexpected files were collected: %v", files)
 	}
 }
 

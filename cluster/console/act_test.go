@@ -22,7 +22,7 @@ func formOf(t *testing.T, page, text string) url.Values {
 			return values
 		}
 	}
-	t.Fatalf("no form has %q:\n%s", text, page)
+	t.Fatalf("no form on the page contains %q:\n%s", text, page)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 	}
 	all.Wait()
 	if text := send(t, b, other.URL+"/do", click); !strings.Contains(text, "so nothing more was done") {
-		t.Errorf("the other node says:\n%s", text)
+		t.Errorf("repeating a click on another node: want \"so nothing more was done\", got:\n%s", text)
 	}
 
 	confirmed := formOf(t, send(t, b, s.URL+"/wizard", url.Values{
@@ -56,12 +56,12 @@ func TestNoClickIsDoneTwice(t *testing.T) {
 	send(t, b, s.URL+"/wizard", confirmed)
 	<-c.jobs.of(user{name: "anna"}, confirmed.Get("form")).done
 	if text := send(t, b, other.URL+"/wizard", confirmed); !strings.Contains(text, "There is a VM or group web1 already") {
-		t.Errorf("the other node says:\n%s", text)
+		t.Errorf("repeating a wizard on another node: want a refusal because web1 exists, got:\n%s", text)
 	}
 	if want := []string{
 		`anna moves vWS08-SQL01 to ""`, "anna creates web1 with 1024 MiB, 1 processors, 1073741824 bytes and ",
 	}; !slices.Equal(f.done(), want) {
-		t.Errorf("the cluster was asked: %q", f.done())
+		t.Errorf("requests to the cluster = %q, want %q", f.done(), want)
 	}
 }
 
@@ -79,7 +79,7 @@ func TestButtonLeadsBackToTheConsole(t *testing.T) {
 		}
 		res.Body.Close()
 		if got := res.Header.Get("Location"); got != want {
-			t.Errorf("%q leads to %q", back, got)
+			t.Errorf("redirect for back=%q is %q, want %q", back, got, want)
 		}
 	}
 }

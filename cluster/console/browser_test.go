@@ -102,7 +102,7 @@ func TestKeyboardAndUpdates(t *testing.T) {
 				return
 			}
 		}
-		t.Fatalf("Tab does not lead to %s", text)
+		t.Fatalf("30 presses of Tab did not focus %q", text)
 	}
 	tabTo("vm-0612")
 	b.Keys(kb.Enter)
@@ -113,13 +113,13 @@ func TestKeyboardAndUpdates(t *testing.T) {
 	b.Keys(kb.Enter) // the other buttons are gone, and this one has kept the focus
 	b.Sees("This cuts the power of vm-0612.")
 	if len(f.done()) > 0 {
-		t.Fatalf("it was done without a question: %q", f.done())
+		t.Fatalf("requests before the confirmation = %q, want none", f.done())
 	}
 	b.Keys(kb.Tab, kb.ModifierShift)
 	b.Keys(kb.Enter)
 	b.Sees("vm-0612 was switched off.")
 	if want := []string{"anna stops vm-0612, hard true"}; !slices.Equal(f.done(), want) {
-		t.Errorf("the cluster was asked: %q", f.done())
+		t.Errorf("requests to the cluster = %q, want %q", f.done(), want)
 	}
 	c.End(allOf("anna"), time.Now().Add(sessionTime))
 	b.Sees("clusterctl console login")

@@ -119,12 +119,12 @@ func TestPages(t *testing.T) {
 			}
 		}
 		if strings.Contains(text, "<img") || handler.MatchString(quoted.ReplaceAllString(text, `""`)) {
-			t.Errorf("%s has a text of a user as HTML, or something that the security policy blocks", path)
+			t.Errorf("%s contains unescaped user text, or an inline handler that the security policy blocks", path)
 		}
 	}
 	if status, text := read(t, b, s.URL+"/machine?name=nobody"); status != http.StatusNotFound ||
 		!strings.Contains(text, "There is no machine nobody") {
-		t.Errorf("a machine that does not exist: %d\n%s", status, text)
+		t.Errorf("page of a missing VM has status %d, want 404 and an explanation:\n%s", status, text)
 	}
 }
 
@@ -137,16 +137,16 @@ func TestRolePermissions(t *testing.T) {
 	}
 	oleg, rita := browser(t, c, s, "oleg"), browser(t, c, s, "rita")
 	if text := start(oleg, "web"); !strings.Contains(text, `role="status">web was told to start.`) {
-		t.Errorf("an operator is told:\n%s", text)
+		t.Errorf("start by an operator: want a confirmation, got:\n%s", text)
 	}
 	if text := start(oleg, harmful); !strings.Contains(text, "no node can have &lt;img") {
-		t.Errorf("a refusal is told as:\n%s", text)
+		t.Errorf("refused start: want the reason with escaped HTML, got:\n%s", text)
 	}
 	if text := start(rita, "web"); !strings.Contains(text, "VmStart is not allowed for reader rita") {
-		t.Errorf("a reader is told:\n%s", text)
+		t.Errorf("start by a reader: want a refusal, got:\n%s", text)
 	}
 	if want := []string{"oleg starts web", "oleg starts " + harmful}; !slices.Equal(f.asked, want) {
-		t.Errorf("the cluster was asked: %q", f.asked)
+		t.Errorf("requests to the cluster = %q, want %q", f.asked, want)
 	}
 	for _, path := range []string{
 		"/", "/machines", "/machine?name=vWS08-SQL01", "/groups", "/group?name=Files", "/nodes", "/node?name=WS08R2-S1", "/storage", "/networks",
@@ -162,7 +162,7 @@ func TestRolePermissions(t *testing.T) {
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
 	if res, err := oleg.Do(r); err != nil || res.StatusCode != http.StatusForbidden {
-		t.Errorf("another site's request: %v, %v", res, err)
+		t.Errorf("cross-site request = %v, %v, want status 403", res, err)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestOpenPagesShareTheWork(t *testing.T) {
 	}
 	all.Wait()
 	if made, most := f.statuses.Load()-before, int64(time.Since(begun)/liveInterval)+2; made > most {
-		t.Errorf("the page was made %d times, at most %d are needed", made, most)
+		t.Errorf("the page was rendered %d times, want at most %d", made, most)
 	}
 	// An administrator gets another page than a reader: one with buttons.
 	res, err := anna.Get(s.URL + "/live?page=%2F")
@@ -232,7 +232,7 @@ func TestPageDoesNotGoBackAfterAButton(t *testing.T) {
 	update()
 	send(t, b, s.URL+"/do", formOf(t, page, "Live migrate to WS08R2-S2"))
 	if text := update(); !strings.Contains(text, "Live migrate to WS08R2-S1") {
-		t.Error("the page is as it was before the move")
+		t.Error("the live update shows the page from before the migration")
 	}
 }
 

@@ -36,7 +36,7 @@ func FuzzProse(f *testing.F) {
 		got := strings.NewReplacer("<code>", "", "</code>", "", "`", "").Replace(unmarked(string(prose(text))))
 		if want := strings.NewReplacer("`", "", "\x00", "\uFFFD").Replace(text); strings.ContainsAny(got, `<>"'`) ||
 			html.UnescapeString(got) != want {
-			t.Errorf("%q is written as %q", text, prose(text))
+			t.Errorf("prose(%q) = %q, want the same text with HTML escaped", text, prose(text))
 		}
 	})
 }

@@ -151,14 +151,14 @@ func TestProtectionIsShownByRole(t *testing.T) {
 			"sends to site-b", "The lag is 42 s.")
 		for i, button := range buttons {
 			if strings.Contains(page, button) != (i < allowed) {
-				t.Errorf("%s: the button %q should be there: %v", name, button, i < allowed)
+				t.Errorf("%s: button %q is shown = %v, want %v", name, button, i >= allowed, i < allowed)
 			}
 		}
 	}
 	page := pageWith(t, browser(t, c, s, "rita"), s.URL, "has no backup")
 	hasAll(t, page, "A backup to nas is running.", `vWS08-FS01</bdi></a> <span class="quiet">has its latest`)
 	if strings.Contains(page, `vWS08-DC01</bdi></a> <span class="quiet">has`) {
-		t.Error("the summary names a machine that has a recent point")
+		t.Error("the summary lists a VM that has a recent restore point")
 	}
 }
 
@@ -198,7 +198,7 @@ func TestButtonsOfCheckpointsAndJobs(t *testing.T) {
 	back.Set("to", "1")
 	hasAll(t, send(t, b, s.URL+"/do", back), "deleted meanwhile")
 	if want := []string{"anna cancels the job 7", "anna reverts " + protected + " to " + harmful}; !slices.Equal(f.done(), want) {
-		t.Errorf("the cluster was asked: %q", f.done())
+		t.Errorf("requests to the cluster = %q, want %q", f.done(), want)
 	}
 }
 
@@ -229,7 +229,7 @@ func TestRestoreInPlace(t *testing.T) {
 	hasAll(t, ask("vWS08-DC01"), "task 17")
 	f.busy.Store(false)
 	if len(f.done()) > 0 {
-		t.Fatalf("the cluster was asked: %q", f.done())
+		t.Fatalf("requests after refused restores = %q, want none", f.done())
 	}
 	for _, step := range []struct{ question, ends string }{
 		{question, "was restored, and was told to start."}, {ask("vWS08-EX01"), "is switched off, and was not restored: the volume is full"},
@@ -243,6 +243,6 @@ func TestRestoreInPlace(t *testing.T) {
 		"anna stops vWS08-EX01, hard true",
 	}
 	if !slices.Equal(f.done(), want) {
-		t.Errorf("the cluster was asked: %q", f.done())
+		t.Errorf("requests to the cluster = %q, want %q", f.done(), want)
 	}
 }

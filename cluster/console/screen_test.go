@@ -105,7 +105,7 @@ func hears(t *testing.T, ws *websocket.Conn) (text string, why websocket.CloseEr
 		_, data, err := ws.Read(t.Context())
 		if err != nil {
 			if !errors.As(err, &why) {
-				t.Errorf("the WebSocket ends without a reason: %v", err)
+				t.Errorf("WebSocket Read = %v, want a close error with a reason", err)
 			}
 			return text, why
 		}
@@ -150,20 +150,20 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 			}
 			text, why := hears(t, ws)
 			if !strings.HasPrefix(text, test.text) || why.Code != test.code || !strings.Contains(why.Reason, test.why) {
-				t.Errorf("%s, %s: heard %.60q, then %v", name, page, text, why)
+				t.Errorf("%s, %s: received %.60q, then %v; want prefix %.60q, then code %v with %q", name, page, text, why, test.text, test.code, test.why)
 			}
 		}
 	}
 	if _, res, err := dial(t, oleg, s.URL+"/screen/data?name=vWS08-SQL01", "https://example.com"); err == nil || res == nil ||
 		res.StatusCode != http.StatusForbidden {
-		t.Errorf("a page of another site is joined to the machine: %v, %v", res, err)
+		t.Errorf("WebSocket from another origin = %v, %v, want status 403", res, err)
 	}
 	// A slot is released shortly after the browser sees the close.
 	for taken := range maxScreens {
 		select {
 		case c.screens <- struct{}{}:
 		case <-time.After(time.Minute):
-			t.Fatalf("%d places are still taken", maxScreens-taken)
+			t.Fatalf("%d screen slots were not released within a minute", maxScreens-taken)
 		}
 	}
 }
@@ -175,7 +175,7 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 		address := s.URL + path + "?name=vWS08-SQL01"
 		if _, text := read(t, browser(t, c, s, "rita"), address); !strings.Contains(text, "that needs the role operator") ||
 			strings.Contains(text, `type="module"`) {
-			t.Errorf("%s: a reader sees\n%s", path, text)
+			t.Errorf("%s for a reader: want a note about the operator role and no script, got:\n%s", path, text)
 		}
 		was := remotes[path]
 		remotes[path] = remote{needs: "static/lib/none", command: was.command, open: was.open}
@@ -188,7 +188,7 @@ func TestPageSaysWhyThereIsNoScreen(t *testing.T) {
 			t.Errorf("%s: %s is not in\n%s", path, want, strange)
 		}
 		if !strings.Contains(text, "<code>"+command+"</code>") || strings.Contains(text, `type="module"`) {
-			t.Errorf("%s: without the libraries an operator sees\n%s", path, text)
+			t.Errorf("%s without the libraries: want the command %q and no script, got:\n%s", path, command, text)
 		}
 	}
 }
@@ -209,7 +209,7 @@ func TestOpenScreenEndsWithTheSession(t *testing.T) {
 		t.Fatal(err)
 	}
 	if text, why := hears(t, ws); text != "hello anna" || why.Code != closedSignedOut {
-		t.Errorf("heard %q, then %v", text, why)
+		t.Errorf("received %q, then %v; want \"hello anna\", then closedSignedOut", text, why)
 	}
 }
 
@@ -223,7 +223,7 @@ func TestScreenLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, why := hears(t, ws); why.Code != websocket.StatusTryAgainLater {
-		t.Errorf("one too many: %v", why)
+		t.Errorf("screen above the limit was closed with %v, want StatusTryAgainLater", why)
 	}
 }
 
@@ -260,7 +260,7 @@ func TestCallsWithinTheProcessEndWithTheirCaller(t *testing.T) {
 		select {
 		case <-ended:
 		case <-time.After(time.Minute):
-			t.Errorf("a handler that %s goes on without its caller", what)
+			t.Errorf("a handler that %s still runs a minute after its caller canceled", what)
 		}
 		res.Body.Close()
 		in.Close()

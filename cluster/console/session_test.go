@@ -22,10 +22,10 @@ func TestSessions(t *testing.T) {
 	stranger := *s.Client()
 	stranger.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	if status, _ := read(t, &stranger, s.URL+"/"); status != http.StatusSeeOther {
-		t.Errorf("without a session: %d", status)
+		t.Errorf("status without a session = %d, want 303", status)
 	}
 	if status, _ := read(t, browser(t, c, s, "eve"), s.URL+"/live?page=/"); status != http.StatusUnauthorized {
-		t.Errorf("a revoked user: %d", status)
+		t.Errorf("status for a revoked user = %d, want 401", status)
 	}
 	now := time.Now()
 	text := sign(secret, session{"anna", nil, now.Add(time.Hour).Unix()})
@@ -65,10 +65,10 @@ func TestCodesAreUsedOnce(t *testing.T) {
 		all.issue(anna, now.Add(time.Second))
 	}
 	if len(all.all) != maxCodes {
-		t.Errorf("there are %d codes", len(all.all))
+		t.Errorf("%d codes are stored, want %d", len(all.all), maxCodes)
 	}
 	if _, err := all.redeem(first, now); err == nil {
-		t.Error("the oldest code can be used, though there are too many")
+		t.Error("the oldest code is still valid although the limit was exceeded")
 	}
 }
 
@@ -78,14 +78,14 @@ func TestCodeOfAnotherNode(t *testing.T) {
 	c, s := serve(t, &fake{other: other})
 	b := browser(t, other, s, "anna")
 	if status, _ := read(t, b, s.URL+"/nodes"); status != http.StatusOK {
-		t.Fatalf("the code of another node: %d", status)
+		t.Fatalf("status after signing in with another node's code = %d, want 200", status)
 	}
 	// The same session holds on the other node, until it is ended on this one.
 	k := b.Jar.Cookies(&url.URL{Scheme: "https", Host: strings.TrimPrefix(s.URL, "https://")})[0]
 	r := httptest.NewRequest(http.MethodGet, "/", nil)
 	r.AddCookie(k)
 	if u, err := other.authenticate(r); err != nil || u.name != "anna" {
-		t.Errorf("on the other node: %v, %v", u, err)
+		t.Errorf("authenticate on the other node = %v, %v, want anna", u, err)
 	}
 	res, err := b.PostForm(s.URL+"/signout", nil)
 	if err != nil {
@@ -94,7 +94,7 @@ func TestCodeOfAnotherNode(t *testing.T) {
 	res.Body.Close()
 	for where, c := range map[string]*Console{"this": c, "the other": other} {
 		if u, err := c.authenticate(r); err == nil {
-			t.Errorf("a copy of an ended session counts on %s node: %v", where, u)
+			t.Errorf("a copy of a signed-out session is still valid on %s node: %v", where, u)
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestManyWrongCodes(t *testing.T) {
 		text, _ := io.ReadAll(res.Body)
 		res.Body.Close()
 		if tries := strings.Contains(string(text), "Too many wrong codes"); tries != (i == maxTries) {
-			t.Fatalf("try %d: %s", i, text)
+			t.Fatalf("attempt %d: want \"Too many wrong codes\" only at attempt %d, got: %s", i, maxTries, text)
 		}
 	}
 	if err := c.codes.mayTry("127.0.0.1", time.Now().Add(2*tryTime)); err != nil {
@@ -120,13 +120,13 @@ func TestManyWrongCodes(t *testing.T) {
 		t.Errorf("from elsewhere: %v", err)
 	}
 	if _, text := read(t, browser(t, c, s, "anna"), s.URL+"/"); !strings.Contains(text, "<bdi>anna</bdi>") {
-		t.Error("a right code does not count after wrong ones of others")
+		t.Error("a correct code was rejected after other clients sent wrong codes")
 	}
 	for i := range 2 * maxSources {
 		c.codes.failed(fmt.Sprint(i), time.Now())
 	}
 	if len(c.codes.wrong) > maxSources {
-		t.Errorf("%d addresses are known", len(c.codes.wrong))
+		t.Errorf("%d source addresses are tracked, want at most %d", len(c.codes.wrong), maxSources)
 	}
 }
 
@@ -136,11 +136,11 @@ func TestCertificateOfTheBrowser(t *testing.T) {
 	f := &fake{withCertificate: access.Caller{Role: access.Operator, User: "oleg"}}
 	_, s := serve(t, f)
 	if status, text := read(t, s.Client(), s.URL+"/nodes"); status != http.StatusOK || !strings.Contains(text, "<bdi>oleg</bdi>") {
-		t.Errorf("status %d\n%s", status, text)
+		t.Errorf("request with an operator's certificate has status %d, want 200 and the user oleg:\n%s", status, text)
 	}
 	f.withCertificate = access.Caller{Role: access.Node, Node: 1}
 	if _, text := read(t, s.Client(), s.URL+"/nodes"); !strings.Contains(text, "clusterctl console login") {
-		t.Errorf("a node sees:\n%s", text)
+		t.Errorf("request with a node's certificate: want the sign-in page, got:\n%s", text)
 	}
 }
 
@@ -161,11 +161,11 @@ func TestCertificateIsTheSameOnEveryNode(t *testing.T) {
 		}
 		again, err := certificate(secret, host)
 		if err != nil || !bytes.Equal(again.Certificate[0], cert.Certificate[0]) {
-			t.Errorf("%s: the second certificate is another one, %v", host, err)
+			t.Errorf("%s: a second call returned a different certificate (error: %v)", host, err)
 		}
 		other, err := certificate([]byte("another"), host)
 		if err != nil || bytes.Equal(other.Certificate[0], cert.Certificate[0]) {
-			t.Errorf("%s: another cluster has the same certificate, %v", host, err)
+			t.Errorf("%s: another cluster's secret gave the same certificate (error: %v)", host, err)
 		}
 		if old, is := seen[string(cert.Certificate[0])]; is {
 			t.Errorf("%s and %s have the same certificate", old, host)
@@ -193,17 +193,17 @@ func TestAllSessionsOfAUserAreEnded(t *testing.T) {
 		_, here := c.authenticate(r)
 		_, there := start().authenticate(r)
 		if (here == nil) != (there == nil) {
-			t.Errorf("this node says %v, and the other one after a restart %v", here, there)
+			t.Errorf("authenticate = %v on this node and %v on a restarted node, want the same outcome", here, there)
 		}
 		return here == nil
 	}
 	if text := send(t, rita, s.URL+"/sessions", url.Values{"user": {"oleg"}}); !strings.Contains(text, "Your role does not allow this") ||
 		!counts(oleg) {
-		t.Errorf("a reader ends the sessions of another user:\n%s", text)
+		t.Errorf("a reader was not prevented from ending another user's sessions:\n%s", text)
 	}
 	send(t, anna, s.URL+"/sessions", url.Values{"user": {"oleg"}})
 	if counts(oleg) || !counts(anna) || !counts(rita) {
-		t.Error("an administrator has not ended the sessions of oleg, or not these alone")
+		t.Error("after an administrator ended oleg's sessions, want oleg signed out, and anna and rita signed in")
 	}
 	first, second := browser(t, c, s, "oleg"), browser(t, c, s, "oleg")
 	if !counts(first) || !counts(second) {

@@ -51,12 +51,12 @@ func TestEveryTextIsTranslated(t *testing.T) {
 	verbs := regexp.MustCompile(`%[a-z]`)
 	for text := range singular {
 		if !used[text] {
-			t.Errorf("%q has a singular, and is not used", text)
+			t.Errorf("%q has a singular form but is not used", text)
 		}
 	}
 	for text := range used {
 		if ru := russian[text]; ru != "" && !slices.Equal(verbs.FindAllString(ru, -1), verbs.FindAllString(text, -1)) {
-			t.Errorf("%q has other values than %q", ru, text)
+			t.Errorf("translation %q has different format verbs than %q", ru, text)
 		}
 		if russian[text] == "" {
 			t.Errorf("%q has no translation", text)
@@ -64,10 +64,10 @@ func TestEveryTextIsTranslated(t *testing.T) {
 	}
 	for text := range russian {
 		if !used[text] {
-			t.Errorf("%q is translated, and not used", text)
+			t.Errorf("%q is translated but not used", text)
 		}
 	}
 	if len(used) < 80 {
-		t.Errorf("only %d texts were found", len(used))
+		t.Errorf("found %d texts, want at least 80", len(used))
 	}
 }

@@ -85,7 +85,7 @@ func TestWizards(t *testing.T) {
 			c, s := serve(t, f)
 			b := browser(t, c, s, "anna")
 			if status, text := read(t, b, s.URL+"/wizard?do="+test.name); status != http.StatusOK || !strings.Contains(text, `value="check"`) {
-				t.Fatalf("status %d\n%s", status, text)
+				t.Fatalf("first page of the wizard has status %d, want 200 and a check button:\n%s", status, text)
 			}
 			give := url.Values{"do": {test.name}, "step": {"check"}}
 			for name, values := range test.give {
@@ -93,7 +93,7 @@ func TestWizards(t *testing.T) {
 			}
 			text := send(t, b, s.URL+"/wizard", give)
 			if !strings.Contains(text, test.confirm) || len(f.asked) > 0 {
-				t.Fatalf("%q is not in what would be done, or it was done: %q\n%s", test.confirm, f.asked, text)
+				t.Fatalf("confirmation page: want %q and no requests, got requests %q and:\n%s", test.confirm, f.asked, text)
 			}
 			again := url.Values{"step": {"do"}}
 			for _, m := range hidden.FindAllStringSubmatch(text, -1) {
@@ -103,7 +103,7 @@ func TestWizards(t *testing.T) {
 			<-c.jobs.of(user{name: "anna"}, again.Get("form")).done
 			text = send(t, b, s.URL+"/wizard", again) // the browser sends the same once more
 			if !strings.Contains(strings.ToLower(text), strings.ToLower(test.ends)) || !slices.Equal(f.asked, test.asked) {
-				t.Errorf("%q is not in the end, or the cluster was asked %q\n%s", test.ends, f.asked, text)
+				t.Errorf("last page: want %q and requests %q, got requests %q and:\n%s", test.ends, test.asked, f.asked, text)
 			}
 		})
 	}
@@ -147,7 +147,7 @@ func TestWizardsRefuse(t *testing.T) {
 		}
 	}
 	if len(f.asked) > 0 {
-		t.Errorf("the cluster was asked: %q", f.asked)
+		t.Errorf("requests after refused wizards = %q, want none", f.asked)
 	}
 }
 
@@ -164,7 +164,7 @@ func TestRecords(t *testing.T) {
 	}
 	s := r.all["vm/vWS08-SQL01"]
 	if len(s.hour) != hourSamples || len(s.day) != daySamples {
-		t.Errorf("there are %d samples of an hour and %d of a day", len(s.hour), len(s.day))
+		t.Errorf("got %d samples for the hour and %d for the day, want %d and %d", len(s.hour), len(s.day), hourSamples, daySamples)
 	}
 	charts := r.charts(&page{}, "vm/vWS08-SQL01", 2, 4<<10)
 	if len(charts) != 2 || charts[0].CPUNow != "35\u00a0%" || charts[0].MemoryNow != "50\u00a0%" ||
@@ -174,7 +174,7 @@ func TestRecords(t *testing.T) {
 	delete(info.Msg.Nodes[0].Load.Machines, "vWS08-SQL01")
 	r.add(now.Add(5*24*time.Hour), info.Msg)
 	if r.all["vm/vWS08-SQL01"] != nil || r.all["node/WS08R2-S1"] == nil {
-		t.Error("a machine that is gone for a day is still known")
+		t.Error("want the records of a VM that has been gone for a day dropped, and those of its node kept")
 	}
 }
 
@@ -184,7 +184,7 @@ func TestServerInNoCluster(t *testing.T) {
 	f := &fake{alone: true}
 	_, s := serve(t, f)
 	if _, text := read(t, s.Client(), s.URL+"/"); !strings.Contains(text, "This server is in no cluster.") {
-		t.Errorf("its page:\n%s", text)
+		t.Errorf("start page: want \"This server is in no cluster.\", got:\n%s", text)
 	}
 	text := send(t, s.Client(), s.URL+"/create", url.Values{
 		"name": {"ws08r2-cl01"}, "address": {"192.168.100.200"}, "nodes": {"s2\r\n  quorate1 abc; reboot \r\n"}, "portal": {"192.168.0.1:3260"},
@@ -196,9 +196,9 @@ func TestServerInNoCluster(t *testing.T) {
 	}
 	if text := send(t, s.Client(), s.URL+"/create", url.Values{"name": {"my cluster"}, "step": {"check"}}); !strings.Contains(text,
 		"The name of a cluster") {
-		t.Errorf("a wrong name:\n%s", text)
+		t.Errorf("create with an invalid name: want the naming rule, got:\n%s", text)
 	}
 	if text := send(t, s.Client(), s.URL+"/signin", url.Values{"code": {"x"}}); !strings.Contains(text, "in no cluster") || len(f.asked) > 0 {
-		t.Errorf("signing in: %q\n%s", f.asked, text)
+		t.Errorf("sign-in without a cluster: want a refusal and no requests, got requests %q and:\n%s", f.asked, text)
 	}
 }

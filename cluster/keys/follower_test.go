@@ -16,14 +16,14 @@ func TestUnrelatedChangesDoNotTriggerSync(t *testing.T) {
 	})
 	var by syncInputs
 	if !updateInputs(db, &by, false) || updateInputs(db, &by, false) {
-		t.Fatal("it is another each time, or never")
+		t.Fatal("want updateInputs to report a change on the first call and none on the second")
 	}
 	change := func(f func(*pb.State)) bool {
 		db.View(f)
 		return updateInputs(db, &by, false)
 	}
 	if change(func(s *pb.State) { s.Groups = map[string]*pb.Group{"g": {Name: "g"}} }) {
-		t.Error("a group counts")
+		t.Error("updateInputs reported a change for a new group")
 	}
 	for what, f := range map[string]func(*pb.State){
 		"another generation of gossip's key": func(s *pb.State) { s.Cluster.Trust.Gossip++ },
@@ -33,7 +33,7 @@ func TestUnrelatedChangesDoNotTriggerSync(t *testing.T) {
 		},
 	} {
 		if !change(f) {
-			t.Errorf("%s does not count", what)
+			t.Errorf("updateInputs reported no change for %s", what)
 		}
 	}
 }

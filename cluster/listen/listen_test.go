@@ -54,7 +54,7 @@ func TestSilentConnectionsKeepNobodyOut(t *testing.T) {
 		}
 		c.Close()
 		if got := <-streams; got != peer.ALPNRaft {
-			t.Errorf("from %s: the stream is %q", host, got)
+			t.Errorf("protocol of the stream from %s = %q, want %q", host, got, peer.ALPNRaft)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestSilentStrangerIsClosed(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("the connection is still open: %v", err)
+		t.Errorf("Read on a silent connection = %v, want it closed by the server", err)
 	}
 }
 
@@ -120,7 +120,7 @@ func TestOnePortTellsProtocolsApart(t *testing.T) {
 	}
 	c.Close()
 	if got := <-streams; got != peer.ALPNRaft {
-		t.Errorf("the stream is %q", got)
+		t.Errorf("protocol of the stream = %q, want %q", got, peer.ALPNRaft)
 	}
 	hc := &http.Client{
 		Transport: &http.Transport{DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return dial(peer.ALPNEnroll) }},
@@ -131,10 +131,10 @@ func TestOnePortTellsProtocolsApart(t *testing.T) {
 	}
 	defer res.Body.Close()
 	if body, _ := io.ReadAll(res.Body); string(body) != "enrol here" {
-		t.Errorf("got %q", body)
+		t.Errorf("HTTP body = %q, want \"enrol here\"", body)
 	}
 	if _, err := dial("gopher"); err == nil {
-		t.Error("a protocol that nobody speaks is taken")
+		t.Error("dial with an unknown protocol succeeded")
 	}
 	hc.CloseIdleConnections()
 }

@@ -49,22 +49,22 @@ func TestOnlyHoldersOfTheKeyAreHeard(t *testing.T) {
 		t.Fatal("Join with another key succeeded, want an error")
 	}
 	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] == Alive }) {
-		t.Fatalf("s1 sees %v", a.States())
+		t.Fatalf("states on s1 = %v, want s2 alive", a.States())
 	}
 	if _, seen := a.States()["s3"]; seen {
-		t.Fatal("the stranger is seen")
+		t.Fatal("s1 sees s3, which has another key")
 	}
 	if err := b.Stop(); err != nil {
 		t.Fatal(err)
 	}
 	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] != Alive }) {
-		t.Fatalf("s1 sees %v", a.States())
+		t.Fatalf("states on s1 after s2 stopped = %v, want s2 not alive", a.States())
 	}
 }
 
 func TestNeverInTheClear(t *testing.T) {
 	if _, err := Start(Options{Name: "s1", Advertise: "127.0.0.1", Port: 7402}); err == nil {
-		t.Fatal("started without a key")
+		t.Fatal("Start without a key succeeded")
 	}
 }
 
@@ -95,7 +95,7 @@ func TestGossipSpansNetworks(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !wait.True(wait.Limit, func() bool { return all[0].States()["s2"] == Alive && all[1].States()["s1"] == Alive }) {
-		t.Fatalf("s1 sees %v, s2 sees %v", all[0].States(), all[1].States())
+		t.Fatalf("s1 sees %v, s2 sees %v, want each to see the other alive", all[0].States(), all[1].States())
 	}
 	// A packet that only the second address takes is answered.
 	if _, err := all[1].list.Ping("s1", &net.UDPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 9}); err != nil {
@@ -126,7 +126,7 @@ func TestKeyChangesUnderway(t *testing.T) {
 	a.mu.Unlock()
 	late, _ := start(t, "s3", 1)
 	if err := late.Join(map[string]string{"s1": addr}); err == nil {
-		t.Error("a node with the old key was let in")
+		t.Error("Join with the old key succeeded")
 	}
 }
 
@@ -151,9 +151,9 @@ func TestNonMemberIsIgnored(t *testing.T) {
 		_ = g.Join(map[string]string{"s1": fmt.Sprintf("127.0.0.1:%d", p)}) // what s1 sees counts
 	}
 	if !wait.True(wait.Limit, func() bool { return a.States()["s2"] == Alive }) {
-		t.Fatalf("it sees %v", a.States())
+		t.Fatalf("states on s1 = %v, want s2 alive", a.States())
 	}
 	if _, seen := a.States()["removed"]; seen {
-		t.Error("a node that was removed is seen")
+		t.Error("s1 sees a node that was removed")
 	}
 }

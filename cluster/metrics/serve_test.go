@@ -145,13 +145,13 @@ func TestWhoMayReadMetrics(t *testing.T) {
 	}
 	// A certificate from another CA is either not presented or refused.
 	if got, _ := get("/metrics", "", pair(theirs, "stranger")); got == http.StatusOK {
-		t.Error("the certificate of another authority lets somebody in")
+		t.Error("a certificate from another CA was accepted")
 	}
 	if err := os.Remove(ours.file("token")); err != nil {
 		t.Fatal(err)
 	}
 	if got, _ := get("/metrics", "Bearer "); got != http.StatusUnauthorized {
-		t.Errorf("without the token's file the empty token gives %d", got)
+		t.Errorf("status for an empty token without a token file = %d, want 401", got)
 	}
 }
 
@@ -185,10 +185,10 @@ func TestFailoverLastsUntilAllIsOnline(t *testing.T) {
 		SilentMs: 1500, Found: &pb.Stamp{AtMs: 10_000}, Groups: []*pb.FailoverGroup{{Epoch: 2, Online: &pb.Stamp{AtMs: 12_000}}, {Epoch: 2}, {}},
 	}
 	if got := failoverDuration(r); got != 0 {
-		t.Errorf("one is not online, and it lasted %v", got)
+		t.Errorf("failoverDuration with a group not yet online = %v, want 0", got)
 	}
 	r.Groups[1].Online = &pb.Stamp{AtMs: 11_000}
 	if got := failoverDuration(r); got != 3500*time.Millisecond {
-		t.Errorf("it lasted %v", got)
+		t.Errorf("failoverDuration = %v, want 3.5s", got)
 	}
 }

@@ -59,10 +59,10 @@ func TestFindIgnoresCase(t *testing.T) {
 		}
 	}
 	if _, err := Find(state(), namespb.Kind_GROUP, "Web"); err == nil || !strings.Contains(err.Error(), "WEB, web") {
-		t.Errorf("of two machines that differ in case neither was typed: %v", err)
+		t.Errorf("Find of an ambiguous name = %v, want an error that lists WEB and web", err)
 	}
 	if _, err := Find(state(), namespb.Kind_GROUP, "a\u202eb"); err == nil {
-		t.Error("a name that turns the direction of text was taken")
+		t.Error("Find accepted a name with a bidirectional override character")
 	}
 }
 
@@ -93,7 +93,7 @@ func TestRequestGetsTheNamesOfTheCluster(t *testing.T) {
 	}
 	twice := &apipb.VirtualNetworkSetRequest{Name: "External", Nodes: map[string]string{"S1": "br0", "s1": "br1"}}
 	if _, err := Resolve(state(), twice); err == nil {
-		t.Errorf("a node with two bridges became %v", twice)
+		t.Errorf("Resolve accepted two bridges for one node: %v", twice)
 	}
 }
 
@@ -127,7 +127,7 @@ func TestEveryNameFieldIsAnnotated(t *testing.T) {
 			}
 			is := f.Kind() == protoreflect.StringKind || f.IsMap()
 			if is && fieldsOfNames[string(f.Name())] && otherwise[f.FullName()] == "" && KindOf(f) == namespb.Kind_KIND_UNSPECIFIED {
-				t.Errorf("%s does not say what it names, by the option names_a", f.FullName())
+				t.Errorf("name field %s lacks the option names_a", f.FullName())
 			}
 		}
 	}
@@ -135,6 +135,6 @@ func TestEveryNameFieldIsAnnotated(t *testing.T) {
 		look(service.Methods().Get(i).Input())
 	}
 	if len(seen) < 50 {
-		t.Fatalf("%d messages were looked at", len(seen))
+		t.Fatalf("checked %d messages, want at least 50", len(seen))
 	}
 }

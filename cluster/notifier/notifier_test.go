@@ -93,7 +93,7 @@ func next[T any](t *testing.T, c <-chan T) T {
 	case got := <-c:
 		return got
 	case <-time.After(time.Minute):
-		t.Fatal("nothing comes")
+		t.Fatal("nothing was received within a minute")
 		panic("unreachable")
 	}
 }
@@ -139,17 +139,17 @@ func TestTargetThatHangsHoldsUpOnlyItself(t *testing.T) {
 			if e.Kind == "notify-failed" {
 				failed++
 				if !strings.Contains(e.Text, "503") || strings.Contains(e.Text, "s3cret") {
-					t.Errorf("the event says %q", e.Text)
+					t.Errorf("notify-failed event = %q, want status 503 and no secret", e.Text)
 				}
 			}
 		}
 		info := Info(s, s.Notify["works"])
 		if strings.Contains(info.String(), "s3cret") || strings.Contains(info.String(), "t0ken") || !info.Secret {
-			t.Errorf("shown: %v", info)
+			t.Errorf("Info = %v, want Secret set and no secret shown", info)
 		}
 	})
 	if failed != 1 {
-		t.Errorf("%d events say that it failed", failed)
+		t.Errorf("got %d notify-failed events, want 1", failed)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestMail(t *testing.T) {
 			}
 			subject, err := new(mime.WordDecoder).DecodeHeader(m.Header.Get("Subject"))
 			if err != nil || !strings.HasPrefix(subject, "[prod] warning: сервер s1") || !strings.Contains(subject, "пропал") {
-				t.Errorf("subject %q, %v", subject, err)
+				t.Errorf("decoded subject = %q, %v, want the cluster, the level and the event's text", subject, err)
 			}
 			if m.Header.Get("Bcc") != "" || m.Header.Get("To") != "<ops@example.com>, <b@example.com>" ||
 				m.Header.Get("From") != "<quorate@example.com>" || !strings.HasSuffix(m.Header.Get("Message-Id"), "@quorate.invalid>") {
@@ -186,7 +186,7 @@ func TestMail(t *testing.T) {
 	a.tell(t, "x")
 	a.db.View(func(st *pb.State) { err = Deliver(t.Context(), target, messageOf(st, target)) })
 	if err == nil || !strings.Contains(err.Error(), "certificate") || len(s.Got) > 0 {
-		t.Errorf("a password goes to a server that nobody knows: %v", err)
+		t.Errorf("Deliver to an untrusted server = %v, want a certificate error and no mail", err)
 	}
 }
 

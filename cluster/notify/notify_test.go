@@ -68,23 +68,23 @@ func TestRepeatedEventsAreCounted(t *testing.T) {
 	s := state(to, events...)
 	step := Next(s, to, 5000)
 	if step.Message == nil || step.Message.Repeats != 0 || !strings.Contains(step.Message.Subject, "number 0") {
-		t.Fatalf("the first: %+v", step)
+		t.Fatalf("first step = %+v, want a message for event 0 without repeats", step)
 	}
 	to.Progress = step.Progress
 	if step = Next(s, to, 5000); step.Message != nil || step.Progress == nil {
-		t.Fatalf("the others are not only counted: %+v", step)
+		t.Fatalf("step for the repeats = %+v, want progress and no message", step)
 	}
 	to.Progress = step.Progress
 	if step = Next(s, to, 5000); step.Message != nil || step.Progress != nil || step.At != Window.Milliseconds() {
-		t.Fatalf("nothing is to be done before the window ends: %+v", step)
+		t.Fatalf("step within the window = %+v, want only a wait until the window ends", step)
 	}
 	step = Next(s, to, step.At)
 	if step.Message == nil || step.Message.Repeats != 4 || !strings.Contains(step.Message.Subject, "4 more times: web failed, number 4") {
-		t.Fatalf("the number: %+v", step.Message)
+		t.Fatalf("message at the end of the window = %+v, want 4 repeats", step.Message)
 	}
 	to.Progress = step.Progress
 	if step = Next(s, to, 3*Window.Milliseconds()); step.Message != nil {
-		t.Errorf("told again: %+v", step.Message)
+		t.Errorf("message after the summary = %+v, want none", step.Message)
 	}
 }
 

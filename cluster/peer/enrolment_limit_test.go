@@ -72,11 +72,11 @@ func TestWrongProofsKeepLineValid(t *testing.T) {
 	const stranger, creator = "192.168.100.66:1000", "192.168.100.12:1000"
 	for i := range wrongProofsAtOnce {
 		if err := prove(t, h, stranger, line, wrong); connect.CodeOf(err) != connect.CodePermissionDenied {
-			t.Fatalf("wrong proof %d: %v", i+1, err)
+			t.Fatalf("wrong proof %d = %v, want PermissionDenied", i+1, err)
 		}
 	}
 	if err := prove(t, h, stranger, line, wrong); connect.CodeOf(err) != connect.CodeResourceExhausted {
-		t.Errorf("one more wrong proof: %v", err)
+		t.Errorf("wrong proof above the limit = %v, want ResourceExhausted", err)
 	}
 	if err := prove(t, h, creator, line, line.Secret); err != nil {
 		t.Errorf("the line is not good any more: %v", err)

@@ -25,7 +25,7 @@ func open(t *testing.T, e *Enrolment, fingerprint string, secret []byte) error {
 		return err
 	}
 	if err := e.authorised("another token"); err == nil {
-		t.Error("another token passes")
+		t.Error("a wrong token was accepted")
 	}
 	return e.authorised(res.Msg.Token)
 }
@@ -56,17 +56,17 @@ func TestEnrolmentRequiresSecret(t *testing.T) {
 	}
 	wrong, _ := trust.NewSecret()
 	if err := open(t, e, line.Fingerprint, wrong); err == nil {
-		t.Fatal("a wrong secret passes")
+		t.Fatal("a wrong secret was accepted")
 	}
 	if err := open(t, e, line.Fingerprint, line.Secret); err != nil {
 		t.Errorf("the line is void after a wrong secret: %v", err)
 	}
 	if err := open(t, e, strings.Repeat("0", 64), key); err == nil {
-		t.Error("a proof for another connection passes: someone sits between the two")
+		t.Error("a proof for another connection was accepted, which allows a man in the middle")
 	}
 	e.Close("it is in a cluster already")
 	if err := open(t, e, line.Fingerprint, key); err == nil || !strings.Contains(err.Error(), "already") {
-		t.Errorf("a joined node: %v", err)
+		t.Errorf("Open on a joined node = %v, want an error containing \"already\"", err)
 	}
 }
 
@@ -92,6 +92,6 @@ func TestChallengeIsUsedOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := e.Open(t.Context(), connect.NewRequest(req)); err == nil {
-		t.Fatal("a recorded answer passes again")
+		t.Fatal("a replayed proof was accepted")
 	}
 }

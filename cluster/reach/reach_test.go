@@ -25,6 +25,6 @@ func TestPacketsPassInOnePiece(t *testing.T) {
 	}
 	r := &apipb.Reached{Address: "127.0.0.1:7400"}
 	if Passes(t.Context(), r, 65600); r.Passed != 0 || !strings.Contains(r.SizeError, "65600 bytes") {
-		t.Errorf("more than the interface takes: %v", r)
+		t.Errorf("result for a packet above the MTU = %v, want nothing passed and a size error", r)
 	}
 }

@@ -35,7 +35,7 @@ func TestReportsAndEvents(t *testing.T) {
 			event += c.GetNote().Text
 		}
 		if changed := !slices.Equal(now, n.Facts.SanPaths); len(now) != 2 || changed != step.changed || event != step.event {
-			t.Errorf("step %d: %v, changed: %v, event %q", i, now, changed, event)
+			t.Errorf("step %d: paths %v, changed %v, event %q; want 2 paths, changed %v, event %q", i, now, changed, event, step.changed, step.event)
 		}
 		n.Facts.SanPaths = now
 	}

@@ -52,7 +52,7 @@ func TestSlowTransferContinuesAfterAnInterruption(t *testing.T) {
 		dir, now, old := partialDir(t.TempDir(), "web"), bytes.Repeat([]byte{2}, 2*block), bytes.Repeat([]byte{1}, 2*block)
 		interrupt(t, dir, lineDisk{data: now, read: time.Millisecond})
 		if _, err := os.Stat(dir); err == nil {
-			t.Error("a fast transfer has kept its data")
+			t.Error("an interrupted fast transfer kept its partial data")
 		}
 		interrupt(t, dir, lineDisk{data: now, read: time.Minute})
 		next, got := newPartial(dir), make([]byte, 2*block)
@@ -62,7 +62,7 @@ func TestSlowTransferContinuesAfterAnInterruption(t *testing.T) {
 		}
 		next.close(true)
 		if _, err := os.Stat(dir); err == nil {
-			t.Error("the kept data remains after the point was stored")
+			t.Error("partial data remains after the restore point was stored")
 		}
 	})
 }

@@ -162,7 +162,7 @@ func TestPointThatIsNotConfirmedIsDiscarded(t *testing.T) {
 		return memoryDisk{data: []byte("x"), extents: []protection.Extent{{Length: 1}}}, nil
 	})
 	if received := <-result; !errors.Is(err, interrupted) || received == nil {
-		t.Errorf("sent: %v; received: %v", err, received)
+		t.Errorf("Send = %v, receiver's error = %v, want the interruption and an error", err, received)
 	}
 }
 
@@ -174,7 +174,7 @@ func TestOnlyTheEnrolledKeysConnect(t *testing.T) {
 	}
 	peer.Addresses = []string{closed.Addr().String(), peer.Addresses[0]}
 	if a, err := Ask(t.Context(), peer, &sitepb.Request{}); err != nil || a.Name != "b" {
-		t.Fatalf("with its first node down: %v", err)
+		t.Fatalf("Ask with the peer's first node down = %v, want a response from b", err)
 	}
 	for what, p := range map[string]*pb.Peer{
 		"another client": {OwnKey: NewKey(), Key: peer.Key, Addresses: peer.Addresses},
@@ -182,7 +182,7 @@ func TestOnlyTheEnrolledKeysConnect(t *testing.T) {
 		"no key":         {Key: peer.Key, Addresses: peer.Addresses},
 	} {
 		if _, err := Ask(t.Context(), p, &sitepb.Request{}); err == nil {
-			t.Errorf("%s gets an answer", what)
+			t.Errorf("Ask with %s succeeded, want an error", what)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func TestLinesAsPeopleCopyThem(t *testing.T) {
 	}
 	for _, bad := range []string{"", "b:0", "b:70000", "a,b", "https://b", "b\x1b[2J"} {
 		if _, err := Addresses([]string{bad}); err == nil {
-			t.Errorf("%q is taken for an address", bad)
+			t.Errorf("Addresses accepted %q, want an error", bad)
 		}
 	}
 }
@@ -215,7 +215,7 @@ func FuzzLine(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if l, err := ParseLine(text); err == nil {
 			if again, err := ParseLine(l.String()); err != nil || !reflect.DeepEqual(again, l) {
-				t.Errorf("%q is read as %v, and that as %v: %v", text, l, again, err)
+				t.Errorf("ParseLine(%q) = %v, but its round trip = %v, %v", text, l, again, err)
 			}
 		}
 	})

@@ -37,7 +37,7 @@ func TestTimeSource(t *testing.T) {
 	}
 	for _, out := range []string{"", "506 Cannot talk to daemon", "a,b,c", "\"", "C0A80001"} {
 		if got := tracking(out); got != nil {
-			t.Errorf("%q became %v", out, got)
+			t.Errorf("tracking(%q) = %v, want nil", out, got)
 		}
 	}
 }
@@ -59,13 +59,13 @@ func TestProgramsAreFound(t *testing.T) {
 	}
 	for _, name := range []string{"qemu-img", "mkfs.xfs", "swtpm"} {
 		if installed(name) {
-			t.Errorf("%s was found in an empty folder", name)
+			t.Errorf("%s was found in an empty directory", name)
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o755); err != nil {
 			t.Fatal(err)
 		}
 		if !installed(name) {
-			t.Errorf("%s was not found", name)
+			t.Errorf("%s was not found after it was installed", name)
 		}
 	}
 }

@@ -36,7 +36,7 @@ func TestProbeTPMStartsSwtpm(t *testing.T) {
 			t.Errorf("%s: the fault is %q, want %q", name, p.Fault, c.fault)
 		}
 		if left, _ := os.ReadDir(volume); len(left) > 0 {
-			t.Errorf("%s: %v is left on the volume", name, left)
+			t.Errorf("%s: files on the volume after the probe = %v, want none", name, left)
 		}
 	}
 }

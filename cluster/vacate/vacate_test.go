@@ -48,24 +48,24 @@ func TestForceTakesTheLUNOfAClusterThatIsGone(t *testing.T) {
 		_, err := Empty(t.Context(), here, "new", own, false, LoseContent)
 		if connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), name) ||
 			!strings.Contains(err.Error(), "node 1 of cluster old") || !strings.Contains(err.Error(), "--force") {
-			t.Fatalf("%s: refused with %v", name, err)
+			t.Fatalf("%s: Empty without force = %v, want FailedPrecondition that names the content, the node and --force", name, err)
 		}
 		if r, err := here.Reservations(t.Context()); err != nil || len(r.Keys) != 1 {
-			t.Fatalf("%s: after the refusal there are %+v, %v", name, r, err)
+			t.Fatalf("%s: Reservations after the refusal = %+v, %v, want one key", name, r, err)
 		}
 		removed, err := Empty(t.Context(), here, "new", own, true, LoseContent)
 		if err != nil || !strings.Contains(removed, name) {
-			t.Fatalf("%s: removed %q, %v", name, removed, err)
+			t.Fatalf("%s: Empty with force = %q, %v, want the content reported as removed", name, removed, err)
 		}
 		if lun.Resets() == 0 {
-			t.Errorf("%s: writes that were in flight may still land", name)
+			t.Errorf("%s: the LUN was not reset, so writes in flight may still land", name)
 		}
 		r, err := here.Reservations(t.Context())
 		if err != nil || len(r.Keys) != 0 || r.Type != 0 {
-			t.Errorf("%s: the LUN is left with %+v, %v", name, r, err)
+			t.Errorf("%s: Reservations after Empty = %+v, %v, want none", name, r, err)
 		}
 		if what, err := volume.Foreign(t.Context(), here); err != nil || what != "" {
-			t.Errorf("%s: the LUN still holds %q, %v", name, what, err)
+			t.Errorf("%s: Foreign after Empty = %q, %v, want no content", name, what, err)
 		}
 		if err := witness.Format(t.Context(), here, "new", 0, false); err != nil {
 			t.Errorf("%s: it cannot become the witness: %v", name, err)
@@ -79,17 +79,17 @@ func TestOwnFormerWitnessIsUsedAgain(t *testing.T) {
 	own := witness.Key("c", 2, 0)
 	lun := usedBy(t, "c", true).Nexus("here")
 	if removed, err := Empty(t.Context(), lun, "c", own, false, LoseContent); err != nil || removed != "" {
-		t.Fatalf("removed %q, %v", removed, err)
+		t.Fatalf("Empty of the cluster's own former witness = %q, %v, want success and nothing reported", removed, err)
 	}
 	head := make([]byte, 4096)
 	if err := retryOnAttention(func() error { return lun.ReadAt(t.Context(), head, 0) }); err != nil || len(bytes.Trim(head, "\x00")) > 0 {
-		t.Errorf("the label is still there: %v", err)
+		t.Errorf("the witness label was not erased (read error: %v)", err)
 	}
 	if err := lun.Reserve(t.Context(), disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 77}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Empty(t.Context(), lun, "c", own, false, LoseContent); err == nil || !strings.Contains(err.Error(), "0x000000000000004d") {
-		t.Errorf("an empty LUN that somebody has reserved: %v", err)
+		t.Errorf("Empty of a LUN with an unknown key = %v, want an error that names the key", err)
 	}
 }
 
@@ -106,10 +106,10 @@ func TestLeftByAValidation(t *testing.T) {
 	}
 	here := lun.Nexus("here")
 	if removed, err := Empty(t.Context(), here, "c", witness.Key("c", 2, 0), false, LoseContent); err != nil || removed != "" {
-		t.Fatalf("removed %q, %v", removed, err)
+		t.Fatalf("Empty of a LUN left by a validation = %q, %v, want success and nothing reported", removed, err)
 	}
 	if r, err := here.Reservations(t.Context()); err != nil || len(r.Keys) != 0 || r.Type != 0 {
-		t.Errorf("the LUN is left with %+v, %v", r, err)
+		t.Errorf("Reservations after Empty = %+v, %v, want none", r, err)
 	}
 	if err := witness.Format(t.Context(), here, "c", 0, false); err != nil {
 		t.Errorf("it cannot become the witness: %v", err)
@@ -121,14 +121,14 @@ func TestDiskOfAGroupKeepsItsContent(t *testing.T) {
 	lun := usedBy(t, "old", false).Nexus("here")
 	if _, err := Empty(t.Context(), lun, "new", 1, false, LeaveContent); err == nil ||
 		!strings.Contains(err.Error(), "it is reserved by node 1 of cluster old") {
-		t.Errorf("without --force: %v", err)
+		t.Errorf("Empty without force = %v, want an error that names the reservation holder", err)
 	}
 	removed, err := Empty(t.Context(), lun, "new", 1, true, LeaveContent)
 	if err != nil || removed == "" {
-		t.Errorf("removed %q, %v", removed, err)
+		t.Errorf("Empty with force = %q, %v, want a report of what was removed", removed, err)
 	}
 	if what, err := volume.Foreign(t.Context(), lun); err != nil || what == "" {
-		t.Errorf("what lay there is gone: %v", err)
+		t.Errorf("Empty with LeaveContent erased the content (error: %v)", err)
 	}
 }
 
@@ -140,7 +140,7 @@ func TestUnreadReservationsAreNotNone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := Empty(t.Context(), lun, "new", 1, true, LoseContent); err == nil {
-		t.Error("a LUN that does not answer was taken")
+		t.Error("Empty of an unresponsive LUN succeeded")
 	}
 }
 
@@ -150,10 +150,10 @@ func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 	lun := usedBy(t, "old", false)
 	here := lun.Nexus("here")
 	if removed, err := Empty(t.Context(), here, "new", 1, true, UseContent); err != nil || removed != "" {
-		t.Errorf("a volume as a group's disk: removed %q, %v", removed, err)
+		t.Errorf("Empty of a volume with UseContent = %q, %v, want nothing removed", removed, err)
 	}
 	if r, err := here.Reservations(t.Context()); err != nil || len(r.Keys) != 1 {
-		t.Errorf("the other cluster's nodes have %+v, %v", r, err)
+		t.Errorf("Reservations = %+v, %v, want the other cluster's key kept", r, err)
 	}
 	// A file system created over a former volume is usable, although some volume labels remain.
 	ext := make([]byte, 4096)
@@ -162,7 +162,7 @@ func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	if removed, err := Empty(t.Context(), here, "new", 1, true, UseContent); err != nil || removed == "" {
-		t.Errorf("an ext4 of the other cluster: removed %q, %v", removed, err)
+		t.Errorf("Empty of another cluster's ext4 with UseContent = %q, %v, want a report of what was removed", removed, err)
 	}
 	plain := disk.NewMemory(256<<20, 512)
 	if _, err := volume.Format(t.Context(), plain,
@@ -172,9 +172,9 @@ func TestLUNThatCannotBeUsedIsLeftAlone(t *testing.T) {
 	plain.SetCapabilities(func(c *disk.Capabilities) { c.Reservations = false })
 	if _, err := Empty(t.Context(), plain, "new", 1, true, LoseContent); err == nil ||
 		!strings.Contains(err.Error(), "does not support persistent reservations") {
-		t.Errorf("a target without reservations: %v", err)
+		t.Errorf("Empty on a target without reservations = %v, want an error that says so", err)
 	}
 	if what, err := volume.Foreign(t.Context(), plain); err != nil || what == "" {
-		t.Errorf("what lay there is gone: %v", err)
+		t.Errorf("the refused Empty erased the content (error: %v)", err)
 	}
 }

@@ -60,7 +60,7 @@ func TestInGuest(t *testing.T) {
 	}
 	for _, name := range []string{"Same LUNs", "Reservations", "Arbitration", "Failover", "Write cache"} {
 		if !slices.ContainsFunc(rep.Checks, func(c *apipb.Check) bool { return c.Name == name && c.Result == Passed }) {
-			t.Errorf("%s has not passed", name)
+			t.Errorf("check %q did not pass", name)
 		}
 	}
 	for _, c := range rep.Checks {

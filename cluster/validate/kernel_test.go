@@ -37,10 +37,10 @@ func TestLUNsOfKernelsAreSpared(t *testing.T) {
 		c.change(a, b)
 		rep := validated(t, Options{}, a, b)
 		if !slices.ContainsFunc(rep.Checks, func(k *apipb.Check) bool { return k.Name == c.check && k.Result == c.result }) {
-			t.Errorf("%s is not %s: %v", c.check, c.result, rep.Checks)
+			t.Errorf("want check %q %s, got checks %v", c.check, c.result, rep.Checks)
 		}
 		if steps := append(a.steps, b.steps...); (len(steps) > 0) != (c.result == Passed) {
-			t.Errorf("%s: steps %v", c.check, steps)
+			t.Errorf("%s: steps = %v, want steps only if the check passes", c.check, steps)
 		}
 	}
 }
@@ -74,7 +74,7 @@ func TestNamedDeviceNeedsNoPortal(t *testing.T) {
 	}
 	if _, err := LUNs(t.Context(), []Member{{"s1", withDevice{a}}, {"s2", b}}, portals, byKernel); err == nil ||
 		!strings.Contains(err.Error(), "node s2") {
-		t.Errorf("s2 lacks the device: %v", err)
+		t.Errorf("LUNs when s2 lacks the device = %v, want an error that names s2", err)
 	}
 }
 

@@ -33,7 +33,7 @@ func TestLatencyIsJudgedByTheProfileInUse(t *testing.T) {
 			}
 		}
 		if len(checks) < 2 {
-			t.Errorf("%+v: no LUN was checked", c)
+			t.Errorf("%+v: got %d latency checks, want at least 2", c, len(checks))
 		}
 		for _, check := range checks {
 			if check.Result != c.result || !strings.Contains(check.Advice, c.advice) ||

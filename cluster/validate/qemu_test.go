@@ -21,7 +21,7 @@ func TestValidationReportsWhatQEMULacks(t *testing.T) {
 		if !slices.ContainsFunc(validated(t, Options{}, a, b).Checks, func(got *apipb.Check) bool {
 			return got.Name == "QEMU features" && got.Result == c.result && strings.Contains(got.Text, c.text)
 		}) {
-			t.Errorf("no check is %s with %q", c.result, c.text)
+			t.Errorf("no \"QEMU features\" check has result %s and text %q", c.result, c.text)
 		}
 	}
 }

@@ -125,7 +125,7 @@ func TestNoResetsInRunningCluster(t *testing.T) {
 		t.Errorf("Failover check = %v, want passed", c)
 	}
 	if slices.Contains(append(a.steps, b.steps...), "fence") || a.luns[volumeLUN].Resets() > 0 {
-		t.Error("a LUN was reset")
+		t.Error("validation fenced or reset a LUN of a running cluster")
 	}
 }
 
@@ -178,7 +178,7 @@ func check(t *testing.T, rep *apipb.Report, name string) *apipb.Check {
 	t.Helper()
 	i := slices.IndexFunc(rep.Checks, func(c *apipb.Check) bool { return c.Name == name })
 	if i < 0 {
-		t.Fatalf("no check %s in %v", name, rep.Checks)
+		t.Fatalf("the report has no check %q: %v", name, rep.Checks)
 	}
 	return rep.Checks[i]
 }
@@ -198,7 +198,7 @@ func TestNodeDiesInTheTest(t *testing.T) {
 			}
 			for url, m := range a.luns {
 				if have, err := m.Nexus("look").Reservations(t.Context()); err != nil || len(have.Keys) > 0 || have.Type != 0 {
-					t.Errorf("%s: %s is left with %+v, %v", step, url, have, err)
+					t.Errorf("hang in %s: Reservations of %s = %+v, %v, want none", step, url, have, err)
 				}
 			}
 		})
@@ -238,7 +238,7 @@ func TestClusterTakesTheLUNMeanwhile(t *testing.T) {
 		}
 		have, err := a.luns[witnessLUN].Nexus("observer").Reservations(t.Context())
 		if err != nil || !slices.Equal(have.Keys, []disk.Key{99}) || have.Holder != 99 {
-			t.Errorf("%s: the cluster is left with %+v, %v", step, have, err)
+			t.Errorf("LUN taken in %s: Reservations = %+v, %v, want only the cluster's key 99 as holder", step, have, err)
 		}
 	}
 }
@@ -279,7 +279,7 @@ func TestLeftovers(t *testing.T) {
 		})
 		c := check(t, validated(t, Options{}, a, b), "Leftovers")
 		if have, err := other.Reservations(t.Context()); c.Result != Skipped || err != nil || len(have.Keys) != 1 {
-			t.Errorf("%v; left with %+v, %v", c, have, err)
+			t.Errorf("check = %v, Reservations = %+v, %v, want skipped and the key kept", c, have, err)
 		}
 		end()
 		work.Wait()

@@ -59,7 +59,7 @@ func TestTarget(t *testing.T) {
 			t.Logf("%-9s %-8s %-24s %-32s %s", c.Result, c.Category, c.Name, c.Subject, c.Text)
 		}
 		if _, found := results["Leftovers"]; found != left {
-			t.Errorf("left behind: %v, found: %v", left, found)
+			t.Errorf("Leftovers check is in the report = %v, want %v", found, left)
 		}
 		for name, want := range map[string]string{
 			"SAN answers": Passed, "Same LUNs": Passed, "Abilities": weak, "Reservations": Passed, "Strictness": weak, "Arbitration": Passed,

@@ -24,12 +24,12 @@ func TestNothingWrong(t *testing.T) {
 		}
 	}
 	if rep.Errors+rep.Warnings != 0 || len(rep.Checks) < 20 {
-		t.Errorf("%d checks, %d warnings, %d errors", len(rep.Checks), rep.Warnings, rep.Errors)
+		t.Errorf("got %d checks, %d warnings and %d errors, want at least 20 checks and no findings", len(rep.Checks), rep.Warnings, rep.Errors)
 	}
 	for url, m := range a.luns {
 		have, err := m.Nexus("witness").Reservations(t.Context())
 		if err != nil || len(have.Keys) != 0 || have.Type != 0 {
-			t.Errorf("%s is left with %+v, %v", url, have, err)
+			t.Errorf("Reservations of %s after validation = %+v, %v, want none", url, have, err)
 		}
 	}
 }
@@ -258,19 +258,19 @@ func TestFindings(t *testing.T) {
 				hit := c.Name == tc.check && c.Result == tc.result && strings.Contains(c.Text, tc.text)
 				found = found || hit
 				if c.Result != Passed && c.Name != tc.check && !slices.Contains(tc.also, c.Name) {
-					t.Errorf("not expected: %v", c)
+					t.Errorf("unexpected finding: %v", c)
 				}
 				if (c.Result == Failed || c.Result == Warning) && c.Advice == "" {
-					t.Errorf("no advice: %v", c)
+					t.Errorf("finding has no advice: %v", c)
 				}
 			}
 			if !found {
-				t.Errorf("no check %q %s %q in %v", tc.check, tc.result, tc.text, rep.Checks)
+				t.Errorf("want check %q with result %s and text %q, got %v", tc.check, tc.result, tc.text, rep.Checks)
 			}
 			for url, m := range a.luns {
 				have, _ := m.Nexus("look").Reservations(t.Context())
 				if slices.ContainsFunc(have.Keys, func(k disk.Key) bool { return k != 77 }) {
-					t.Errorf("%s is left with %v", url, have)
+					t.Errorf("Reservations of %s after validation = %v, want no key other than 77", url, have)
 				}
 			}
 		})
@@ -286,7 +286,7 @@ func TestReservationsOfOneLUN(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Reservations(t.Context(), members, "t", "naa.9"); err == nil || !strings.Contains(err.Error(), "no node sees it") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Reservations of an unknown LUN = %v, want an error containing \"no node sees it\"", err)
 	}
 	b.answer = func(r *apipb.ProbeLunRequest, res *apipb.ProbeLunResponse) {
 		if r.Step == "write" {
@@ -295,12 +295,12 @@ func TestReservationsOfOneLUN(t *testing.T) {
 	}
 	if err := Reservations(t.Context(), members, "t", "naa.1"); err == nil ||
 		!strings.Contains(err.Error(), "a node that is not registered can write") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Reservations on a target that allows unregistered writes = %v, want an error that says so", err)
 	}
 	b.answer = nil
 	a.holds["iscsi://san/q/1"] = "an XFS file system"
 	if err := Reservations(t.Context(), members, "t", "naa.1"); err == nil || !strings.Contains(err.Error(), "XFS") {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Reservations of a LUN with a file system = %v, want an error that names XFS", err)
 	}
 }
 
@@ -313,7 +313,7 @@ func TestInUse(t *testing.T) {
 	validated(t, Options{}, a, b)
 	for _, s := range append(a.steps, b.steps...) {
 		if s != "latency" && s != "capabilities" && s != "close" {
-			t.Errorf("step %s", s)
+			t.Errorf("validation ran step %s on a LUN in use", s)
 		}
 	}
 }
@@ -326,7 +326,7 @@ func TestNoLoadTestInRunningCluster(t *testing.T) {
 		a.steps, b.steps, a.desc.Joined, b.desc.Joined = nil, nil, joined, joined
 		validated(t, Options{}, a, b)
 		if loaded := slices.Contains(append(a.steps, b.steps...), "load"); loaded == joined {
-			t.Errorf("in a cluster: %v, load: %v", joined, loaded)
+			t.Errorf("with joined = %v, the load test ran = %v, want %v", joined, loaded, !joined)
 		}
 	}
 }
@@ -350,7 +350,7 @@ func TestHealthyClusterHasNoErrors(t *testing.T) {
 	}
 	rep := validated(t, Options{}, a, b)
 	if rep.Errors > 0 {
-		t.Errorf("%d errors in %v", rep.Errors, rep.Checks)
+		t.Errorf("got %d errors, want 0: %v", rep.Errors, rep.Checks)
 	}
 	told := 0
 	for _, c := range rep.Checks {
@@ -359,11 +359,11 @@ func TestHealthyClusterHasNoErrors(t *testing.T) {
 		}
 	}
 	if told != 2 {
-		t.Errorf("the report does not say what was left out: %v", rep.Checks)
+		t.Errorf("got %d skipped Reservations checks with a reason, want 2: %v", told, rep.Checks)
 	}
 	for _, s := range append(a.steps, b.steps...) {
 		if s != "latency" && s != "capabilities" && s != "read-keys" && s != "close" {
-			t.Errorf("step %s on a disk in use", s)
+			t.Errorf("validation ran step %s on a LUN in use", s)
 		}
 	}
 }
@@ -380,7 +380,7 @@ func TestLUNsWithUnreachablePortal(t *testing.T) {
 	b.luns = nil
 	if _, err := LUNs(t.Context(), members, away); err == nil || !strings.Contains(err.Error(), "node s2") ||
 		!strings.Contains(err.Error(), away[0]) {
-		t.Errorf("got %v", err)
+		t.Errorf("LUNs when s2 sees no LUN = %v, want an error that names s2 and the portal", err)
 	}
 }
 
@@ -398,7 +398,7 @@ func TestOptions(t *testing.T) {
 	err := Options{Timeout: -1}.Validate()
 	for _, field := range []string{"Session", "Timeout", "Now"} {
 		if err == nil || !strings.Contains(err.Error(), field) {
-			t.Errorf("%s is not named in %v", field, err)
+			t.Errorf("Validate = %v, want an error that names %s", err, field)
 		}
 	}
 }
@@ -447,7 +447,7 @@ func TestVirtualNetworkOnEveryNode(t *testing.T) {
 			return
 		}
 	}
-	t.Error("it was not looked for")
+	t.Error("the report has no check of the VM network")
 }
 
 // TestOneServerNamedTwice checks that a server is not compared with itself, and that two clones are
@@ -459,7 +459,7 @@ func TestOneServerNamedTwice(t *testing.T) {
 	opt := Options{Session: "t", Now: a.now}
 	_, err := Run(t.Context(), members, opt, func(*apipb.ValidateUpdate) {})
 	if err == nil || !strings.Contains(err.Error(), "s1 and S1.LAB.LOCAL are the same server") {
-		t.Errorf("got %v", err)
+		t.Errorf("Run with one server under two names = %v, want an error that says so", err)
 	}
 	b.desc.Instance = "i2"
 	if _, err := Run(t.Context(), members, opt, func(*apipb.ValidateUpdate) {}); err != nil {

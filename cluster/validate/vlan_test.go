@@ -64,7 +64,7 @@ func vlanCheck(t *testing.T, v *apipb.VirtualNetworkInfo, ports map[string]strin
 	}
 	r.checkVLANs(t.Context(), found)
 	if len(r.report.Checks) != 1 {
-		t.Fatalf("checks: %v", r.report.Checks)
+		t.Fatalf("checks = %v, want exactly one", r.report.Checks)
 	}
 	return r.report.Checks[0]
 }
@@ -141,6 +141,6 @@ func TestValidationChecksVLANs(t *testing.T) {
 	a.desc.VirtualNetworks = []*apipb.VirtualNetworkInfo{{Name: "DMZ", Bridge: "br0", Vlan: 42}}
 	checks := validated(t, Options{}, a, b).Checks
 	if !slices.ContainsFunc(checks, func(c *apipb.Check) bool { return c.Name == "VLANs" && c.Subject == "DMZ" }) {
-		t.Error("there is no check of VLANs")
+		t.Error("the report has no VLANs check for DMZ")
 	}
 }

@@ -88,7 +88,7 @@ func TestBalanceSetSendsOnlyGivenFlags(t *testing.T) {
 			got = strings.Join(f.asked, "\n")
 		}
 		if !strings.Contains(got, want) || (r.status == 0) != strings.Contains(want, ":") || strings.Count(got, ":") > 2 {
-			t.Errorf("%s: exit status %d, %s", line, r.status, got)
+			t.Errorf("balance set %s: exit status %d, got %q, want %q", line, r.status, got, want)
 		}
 	}
 }
@@ -99,9 +99,9 @@ func TestLoadIsRecorded(t *testing.T) {
 	r := f.run(t, "balance", "show", "--record", file, "--for", "1s")
 	text, err := os.ReadFile(file)
 	if err != nil || string(text) != "a line\n" || r.status != 0 || !strings.Contains(r.out, "samples: 1") {
-		t.Errorf("recorded is %q (%v), exit status %d: %s%s", text, err, r.status, r.out, r.err)
+		t.Errorf("balance show --record wrote %q (%v) with exit status %d, want one sample and status 0: %s%s", text, err, r.status, r.out, r.err)
 	}
 	if r := f.run(t, "balance", "show", "--record", file, "--for", "1s"); r.status == 0 {
-		t.Error("a recording is written over")
+		t.Error("balance show --record overwrote an existing file")
 	}
 }

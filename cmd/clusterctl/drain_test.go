@@ -108,7 +108,7 @@ func TestDrainIsRefusedWithItsPlan(t *testing.T) {
 	golden(t, "node_drain_refused", show(t, f, "node drain s2")+"\n"+show(t, f, "node drain s2 --check")+"\n"+
 		show(t, f, "node drain s2 --check --force stop"))
 	if f.drained != nil {
-		t.Error("it was begun")
+		t.Error("a refused or checked drain was started")
 	}
 }
 
@@ -124,7 +124,7 @@ func TestWrongUsageOfMaintenance(t *testing.T) {
 		"disarm --for -3s":               "is not a time",
 	} {
 		if r := f.run(t, strings.Fields(line)...); r.status != client.ExitUsage || !strings.Contains(r.err, want) {
-			t.Errorf("%s: status %d, %q", line, r.status, r.err)
+			t.Errorf("%s: status %d, stderr %q, want a usage error with %q", line, r.status, r.err, want)
 		}
 	}
 }

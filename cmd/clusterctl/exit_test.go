@@ -106,14 +106,14 @@ func TestUsageErrorsExitWithStatus2(t *testing.T) {
 		}
 	}
 	if len(f.asked) != 0 {
-		t.Errorf("clusterd was asked: %v", f.asked)
+		t.Errorf("requests after usage errors = %v, want none", f.asked)
 	}
 }
 
 func TestVLANThatAnOlderNodeIgnoredIsAnError(t *testing.T) {
 	r := newFake(t).run(t, "vnet", "set", "External", "--vlan", "42")
 	if r.status != 4 || !strings.Contains(r.err, "were not set") {
-		t.Errorf("status %d: %s", r.status, r.err)
+		t.Errorf("vnet set --vlan on an older node: status %d, stderr %q, want 4 and \"were not set\"", r.status, r.err)
 	}
 }
 
@@ -141,10 +141,10 @@ func TestWithoutClusterd(t *testing.T) {
 		t.Errorf("status without clusterd = %+v, want status 1 and a hint to start clusterd", r)
 	}
 	if r := f.run(t, "version"); r.status != 0 || !strings.Contains(r.out, "clusterctl") || !strings.Contains(r.err, "does not run") {
-		t.Errorf("version: %+v", r)
+		t.Errorf("version without clusterd = %+v, want status 0, clusterctl's version and a warning", r)
 	}
 	if r := f.run(t, "__complete", "vm", "start", ""); strings.Contains(r.out, "web1") || r.status != 0 {
-		t.Errorf("completion: %+v", r)
+		t.Errorf("completion without clusterd = %+v, want status 0 and no names", r)
 	}
 }
 
@@ -159,7 +159,7 @@ func TestSilentClusterdTimesOut(t *testing.T) {
 	began := time.Now()
 	f.run(t, "__complete", "vm", "start", "")
 	if took := time.Since(began); took > 3*time.Second {
-		t.Errorf("a completion took %v", took)
+		t.Errorf("completion with a hung clusterd took %v, want at most 3s", took)
 	}
 }
 
@@ -321,15 +321,15 @@ func TestDiscardAsksForTheName(t *testing.T) {
 		f := newFake(t)
 		r := f.runWith(t.Context(), strings.NewReader(typed), "vm", "discard-state", "web2")
 		if got := len(f.asked) > 0; got != asked || asked != (r.status == 0) {
-			t.Errorf("typed %q: asked %v, %+v", typed, f.asked, r)
+			t.Errorf("discard-state with input %q: requests %v, result %+v, want confirmed = %v", typed, f.asked, r, asked)
 		}
 		if !strings.Contains(r.out, "Type the VM's name") {
-			t.Errorf("typed %q: %q", typed, r.out)
+			t.Errorf("discard-state with input %q printed %q, want a prompt for the name", typed, r.out)
 		}
 	}
 	f := newFake(t)
 	if r := f.run(t, "vm", "discard-state", "web2", "-o", "json"); r.status == 0 || len(f.asked) > 0 {
-		t.Errorf("where nobody can type: %+v", r)
+		t.Errorf("discard-state -o json = %+v, want a failure and no request", r)
 	}
 }
 
@@ -339,7 +339,7 @@ func TestDeleteAsksForTheName(t *testing.T) {
 		f := newFake(t)
 		r := f.runWith(t.Context(), strings.NewReader(typed), "vm", "delete", "web2")
 		if len(f.asked) != asked || (asked == 2) != (r.status == 0) || !strings.Contains(f.asked[0], "check:true") {
-			t.Errorf("typed %q: asked %v, %+v", typed, f.asked, r)
+			t.Errorf("vm delete with input %q: requests %v, result %+v, want %d requests, the first a check", typed, f.asked, r, asked)
 		}
 		if !strings.HasPrefix(r.out,
 			`The directory /ClusterStorage/Volume1/web2 will be deleted with all disks in it, and with the VM's saved memory.
@@ -352,7 +352,7 @@ Type the VM's name to continue: `) {
 	}
 	f := newFake(t)
 	if r := f.run(t, "vm", "delete", "web2", "-o", "json"); r.status == 0 || len(f.asked) > 0 {
-		t.Errorf("where nobody can type: %+v", r)
+		t.Errorf("vm delete -o json = %+v, want a failure and no request", r)
 	}
 }
 

@@ -58,9 +58,9 @@ func TestFailoverShowTakesAnID(t *testing.T) {
 	f := newFake(t)
 	if r := f.run(t, "failover", "show", "s2"); r.status != client.ExitUsage || !strings.Contains(r.err, "is not the ID of a failover") ||
 		len(f.asked) > 0 {
-		t.Errorf("exit status %d, %s", r.status, r.err)
+		t.Errorf("failover show s2: status %d, stderr %q, want a usage error and no request", r.status, r.err)
 	}
 	if r := f.run(t, "failover", "show", "9"); r.status != client.ExitNotFound {
-		t.Errorf("exit status %d, %s", r.status, r.err)
+		t.Errorf("failover show 9: status %d, stderr %q, want ExitNotFound", r.status, r.err)
 	}
 }

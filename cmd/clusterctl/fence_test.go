@@ -47,7 +47,7 @@ func TestFenceAgentTimeIsSet(t *testing.T) {
 		}
 		asked := strings.ReplaceAll(strings.Join(f.asked, "\n"), " ", "")
 		if !strings.Contains(asked, want) || want == "" && strings.Contains(asked, "timeout") {
-			t.Errorf("%s: asked for %s", flags, asked)
+			t.Errorf("fence set %s sent %s, want timeout %q", flags, asked, want)
 		}
 	}
 }
@@ -63,11 +63,11 @@ func TestFenceOptionFromFile(t *testing.T) {
 		t.Fatalf("fence set with an option from a file = %+v, want status 0", r)
 	}
 	if asked := strings.Join(f.asked, "\n"); !strings.Contains(asked, `"a=secret"`) {
-		t.Errorf("asked for %s", asked)
+		t.Errorf("fence set sent %s, want the file's contents as the option", asked)
 	}
 	for _, c := range []struct{ option, want string }{{"password", "write it as name=value"}, {"password=@" + file + "-not", "no such file"}} {
 		if r := f.run(t, "fence", "set", "s2", "fence_ipmilan", "--option", c.option); r.status == 0 || !strings.Contains(r.err, c.want) {
-			t.Errorf("--option %s: %d, %s", c.option, r.status, r.err)
+			t.Errorf("fence set --option %s: status %d, stderr %q, want a failure with %q", c.option, r.status, r.err, c.want)
 		}
 	}
 }

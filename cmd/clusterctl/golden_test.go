@@ -233,7 +233,7 @@ func isJSON(t *testing.T, text string) {
 		}
 	}
 	if strings.Contains(text, ": null") && !strings.Contains(text, `"group": null`) {
-		t.Errorf("null in the answer:\n%s", text)
+		t.Errorf("the JSON output contains null:\n%s", text)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
 			}
 			// The fake clusterd has different groups and may return an error for that.
 			if f := newFake(t); f.run(t, args...).status != 0 && len(f.asked) == 0 {
-				t.Errorf("%s is not understood: %s", command, f.run(t, args...).err)
+				t.Errorf("clusterctl rejects the example %s: %s", command, f.run(t, args...).err)
 			}
 			if at := slices.Index(args, "--type"); at > 0 {
 				added++
@@ -51,7 +51,7 @@ func TestExamplesOfGroupsAreUnderstood(t *testing.T) {
 		}
 	}
 	if found < 20 || added < 10 {
-		t.Errorf("%d examples were found, %d of which add a resource", found, added)
+		t.Errorf("found %d examples, of which %d add a resource, want at least 20 and 10", found, added)
 	}
 }
 
@@ -103,7 +103,7 @@ func agentParameters(t *testing.T, agent string) (names []string) {
 		err = xml.Unmarshal(out, &m)
 	}
 	if err != nil || len(m.Parameters) == 0 {
-		t.Errorf("%s is no agent of resource-agents: %v", agent, err)
+		t.Errorf("reading the parameters of %s from resource-agents = %v, want at least one parameter", agent, err)
 	}
 	for _, p := range m.Parameters {
 		names = append(names, p.Name)

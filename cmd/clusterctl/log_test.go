@@ -83,10 +83,10 @@ func TestLogCollectSkipsUnreachableNodes(t *testing.T) {
 	}
 	if missing := files["missing.txt"]; !strings.Contains(missing, "s1/noded.log: the journal has nothing") ||
 		!strings.Contains(missing, "leads out of the archive") {
-		t.Errorf("missing.txt: %s", missing)
+		t.Errorf("missing.txt = %q, want the empty journal and the rejected path", missing)
 	}
 	if left, err := os.ReadDir(filepath.Dir(path)); err != nil || len(left) != 1 {
-		t.Errorf("more than the archive is left: %v, %v", left, err)
+		t.Errorf("files after log collect = %v, %v, want only the archive", left, err)
 	}
 }
 
@@ -103,6 +103,6 @@ func TestLogCollectRejectsInvalidArguments(t *testing.T) {
 		}
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
-		t.Errorf("something is left: %v, %v", left, err)
+		t.Errorf("files after the rejected commands = %v, %v, want none", left, err)
 	}
 }

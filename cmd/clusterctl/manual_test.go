@@ -23,7 +23,7 @@ var (
 func TestManualNamesCommandsThatExist(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/*.md")
 	if err != nil || len(pages) < 10 {
-		t.Fatalf("%d pages, %v", len(pages), err)
+		t.Fatalf("found %d manual pages, error %v, want at least 10", len(pages), err)
 	}
 	root := newApp(strings.NewReader(""), &bytes.Buffer{}, &bytes.Buffer{}).root()
 	found := 0
@@ -51,7 +51,7 @@ func TestManualNamesCommandsThatExist(t *testing.T) {
 		}
 	}
 	if found < 200 {
-		t.Errorf("%d commands were found", found)
+		t.Errorf("found %d commands in the manual, want at least 200", found)
 	}
 }
 

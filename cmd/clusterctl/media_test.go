@@ -110,10 +110,10 @@ func TestMediaHintDoesNotReopenPipe(t *testing.T) {
 			select {
 			case text := <-said:
 				if !strings.Contains(text, want) {
-					t.Errorf("%s from %s: %s", kind, file, text)
+					t.Errorf("mediaUse of %s from %s = %q, want %q", kind, file, text, want)
 				}
 			case <-time.After(10 * time.Second):
-				t.Fatalf("%s from %s: it waits for the pipe", kind, file)
+				t.Fatalf("mediaUse of %s from %s blocks on the pipe", kind, file)
 			}
 		}
 	}
@@ -164,14 +164,14 @@ func TestLocalPathsAreRefusedForRemoteCluster(t *testing.T) {
 		{"./here.iso", dir + "/here.iso", "clusterctl media add ./here.iso"},
 	} {
 		if got, err := (&app{}).fileOrMedium(c.named); got != c.here || err != nil {
-			t.Errorf("%q on a node: %q, %v", c.named, got, err)
+			t.Errorf("fileOrMedium(%q) on a node = %q, %v, want %q", c.named, got, err, c.here)
 		}
 		got, err := (&app{clusterName: "c"}).fileOrMedium(c.named)
 		if err != nil {
 			got = err.Error()
 		}
 		if !strings.Contains(got, c.away) {
-			t.Errorf("%q from elsewhere: %q", c.named, got)
+			t.Errorf("fileOrMedium(%q) for a remote cluster = %q, want %q", c.named, got, c.away)
 		}
 	}
 }

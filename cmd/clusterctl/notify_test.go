@@ -55,12 +55,12 @@ func TestNotifySecretIsReadFromFile(t *testing.T) {
 		f := newFake(t)
 		if r := f.run(t, append([]string{"notify", "add", "x"}, line...)...); r.status != 0 ||
 			!strings.Contains(strings.Join(f.asked, "\n"), `"p w"`) {
-			t.Errorf("%v: %s; asked for %s", line, r.err, f.asked)
+			t.Errorf("notify add %v: stderr %q, requests %s, want success and the secret from the file", line, r.err, f.asked)
 		}
 	}
 	f := newFake(t)
 	if r := f.run(t, "notify", "add", "x", "--webhook", "https://x", "--password-file", file); r.status != 2 ||
 		!strings.Contains(r.err, "--token-file") {
-		t.Errorf("status %d: %s", r.status, r.err)
+		t.Errorf("notify add --webhook --password-file: status %d, stderr %q, want 2 and a hint at --token-file", r.status, r.err)
 	}
 }

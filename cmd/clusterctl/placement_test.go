@@ -70,7 +70,7 @@ func TestPlacementSetSendsOnlyGivenFlags(t *testing.T) {
 			got = strings.Join(f.asked, "\n")
 		}
 		if !strings.Contains(got, want) || (r.status == 0) != strings.Contains(want, ":") {
-			t.Errorf("%s: exit status %d, %s", line, r.status, got)
+			t.Errorf("%s: exit status %d, got %q, want %q", line, r.status, got, want)
 		}
 	}
 }

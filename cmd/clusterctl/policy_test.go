@@ -82,7 +82,7 @@ func TestGroupSetSendsOnlyGivenFlags(t *testing.T) {
 		// The text form of a message has one blank or two between its fields.
 		plain := func(s string) string { return strings.Join(strings.Fields(s), " ") }
 		if !strings.Contains(plain(got), plain(want)) || (r.status == 0) != strings.HasPrefix(want, "name:") {
-			t.Errorf("%s: exit status %d, %s", line, r.status, got)
+			t.Errorf("%s: exit status %d, got %q, want %q", line, r.status, got, want)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func TestProblemsHaveRemedies(t *testing.T) {
 	all, seen := answer.Problems(s), map[string]bool{}
 	for i, p := range all {
 		if i > 0 && p.Severity == answer.Critical && all[i-1].Severity == answer.Weak {
-			t.Errorf("%s comes after a warning", p.Text)
+			t.Errorf("critical problem %q is listed after a warning", p.Text)
 		}
 		if p.Text == "" || p.Means == "" || p.Remedy == "" || seen[p.Text] {
 			t.Errorf("got problem %v, want a unique text, an explanation and a remedy", p)
@@ -51,14 +51,14 @@ func TestProblemsHaveRemedies(t *testing.T) {
 		if _, command, is := strings.Cut(p.Remedy, "clusterctl "); is {
 			cmd := commandOf(root, strings.Fields(command))
 			if cmd == nil {
-				t.Errorf("there is no command %q", command)
+				t.Errorf("a remedy names the unknown command %q", command)
 				continue
 			}
 			checkFlags(t, "problems", command, cmd)
 		}
 	}
 	if len(all) != 21 {
-		t.Errorf("%d problems: %v", len(all), all)
+		t.Errorf("got %d problems, want 21: %v", len(all), all)
 	}
 	well := &apipb.StatusResponse{
 		Quorum: &apipb.QuorumInfo{State: "ok"}, Nodes: []*apipb.NodeInfo{{Name: "s1", State: "up"}},
@@ -69,6 +69,6 @@ func TestProblemsHaveRemedies(t *testing.T) {
 	}
 	if all := answer.Problems(&apipb.StatusResponse{Stale: true, Quorum: &apipb.QuorumInfo{Have: 1, Needed: 2, Total: 3}}); len(all) != 1 ||
 		!strings.Contains(all[0].Text, "1 of 3 votes, and 2 are needed") {
-		t.Errorf("without quorum: %v", all)
+		t.Errorf("problems without quorum = %v, want one that counts the votes", all)
 	}
 }

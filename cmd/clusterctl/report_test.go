@@ -32,10 +32,10 @@ func TestReportIsOnePage(t *testing.T) {
 		}
 	}
 	if !strings.Contains(page, "LABV0002 &lt;1 TiB&gt;") {
-		t.Error("what others wrote is not escaped")
+		t.Error("the report does not escape the LUN's name")
 	}
 	if m := regexp.MustCompile(`(src|href)=|url\(|@import|<script`).FindString(page); m != "" {
-		t.Errorf("the report needs something else: %s", m)
+		t.Errorf("the report contains %q, want no scripts or external resources", m)
 	}
 	golden(t, "report", page)
 }
@@ -73,13 +73,13 @@ func TestReportIsCompared(t *testing.T) {
 		t.Errorf("reading the report = %s, %v, want the changed result and escaped HTML", page, err)
 	}
 	if before, err = writeReport(path, second, time.UTC); err != nil || before == nil || len(before.Changes) != 0 {
-		t.Errorf("the same report again: %+v, %v", before, err)
+		t.Errorf("writeReport of the same report = %+v, %v, want a comparison without changes", before, err)
 	}
 	if err := os.WriteFile(path, []byte(`<meta name="quorate-validation" content="{">`), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if before, err = writeReport(path, second, time.UTC); err != nil || before != nil {
-		t.Errorf("a file that is no report: %+v, %v", before, err)
+		t.Errorf("writeReport over a file that is not a report = %+v, %v, want nil, nil", before, err)
 	}
 }
 

@@ -115,7 +115,7 @@ func TestResourcesAreSetAsTheFlagsSay(t *testing.T) {
 		"resource set shop web --restarts 1 a=1 b=2 a=3":   "or is given twice",
 	} {
 		if r := f.run(t, strings.Fields(line)...); r.status == 0 || !strings.Contains(r.err, says) {
-			t.Errorf("%s: status %d, %s", line, r.status, r.err)
+			t.Errorf("%s: status %d, stderr %q, want a failure with %q", line, r.status, r.err, says)
 		}
 	}
 }

@@ -34,7 +34,7 @@ func TestEveryFlagReadsSizesAndTimesAsPeopleTypeThem(t *testing.T) {
 		}
 	})
 	if seen["duration"] < 15 || seen["size"] < 7 {
-		t.Errorf("there are flags of these types: %v", seen)
+		t.Errorf("flags by type = %v, want at least 15 durations and 7 sizes", seen)
 	}
 }
 

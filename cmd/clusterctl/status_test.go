@@ -19,6 +19,6 @@ func TestLongReasonIsCutInTables(t *testing.T) {
 		}
 	}
 	if got := shortenReason(why); len([]rune(got)) > maxReason || !strings.HasSuffix(got, "…") {
-		t.Errorf("cut to %q", got)
+		t.Errorf("shortenReason = %q, want at most %d characters that end in an ellipsis", got, maxReason)
 	}
 }

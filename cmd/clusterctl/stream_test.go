@@ -48,7 +48,7 @@ func (s *safeBuffer) has(t *testing.T, expression string) string {
 		}
 		select {
 		case <-deadline:
-			t.Fatalf("no %q in %q", expression, s.String())
+			t.Fatalf("timed out waiting for %q in the output %q", expression, s.String())
 		case <-time.After(5 * time.Millisecond):
 		}
 	}
@@ -75,7 +75,7 @@ func ends(t *testing.T, status chan int, want int, errs *safeBuffer) {
 			t.Errorf("exit status %d, want %d; %s", got, want, errs)
 		}
 	case <-time.After(10 * time.Second):
-		t.Fatal("it does not end")
+		t.Fatal("the command did not exit within 10s")
 	}
 }
 
@@ -88,7 +88,7 @@ func TestConsoleOfAPipe(t *testing.T) {
 	fmt.Fprint(keys, "uptime\n")
 	out.has(t, "uptime")
 	if strings.Contains(errs.String(), "Ctrl-]") {
-		t.Error("a pipe is told of keys")
+		t.Error("vm console printed the Ctrl-] hint although its input is a pipe")
 	}
 	fmt.Fprint(keys, "bye")
 	ends(t, status, 0, errs)
@@ -100,7 +100,7 @@ func TestConsoleOutlivesItsInput(t *testing.T) {
 	out.has(t, "console of vWS08-SQL01\ndate\n")
 	select {
 	case s := <-status:
-		t.Fatalf("it ended with %d: %s", s, errs)
+		t.Fatalf("vm console exited with status %d at the end of its input, want it to continue: %s", s, errs)
 	default:
 	}
 	cancel()
@@ -161,17 +161,17 @@ func TestConsoleOfATerminal(t *testing.T) {
 	errs.has(t, "Ctrl-] to close it")
 	out.has(t, "console of")
 	if flags(t, slave)&(unix.ICANON|unix.ECHO|unix.ISIG) != 0 {
-		t.Error("the terminal keeps keys to itself")
+		t.Error("the terminal is not in raw mode")
 	}
 	fmt.Fprint(master, "a\x03b") // Ctrl-C goes to the VM
 	out.has(t, "a\x03b")
 	fmt.Fprint(master, "last\x1dlost")
 	ends(t, status, 0, errs)
 	if got := flags(t, slave); got != before {
-		t.Errorf("the terminal was left with flags %x, had %x", got, before)
+		t.Errorf("terminal flags after the exit = %x, want %x", got, before)
 	}
 	if strings.Contains(out.String(), "lost") {
-		t.Errorf("sent after the end: %q", out)
+		t.Errorf("input after Ctrl-] was sent to the VM: %q", out)
 	}
 }
 

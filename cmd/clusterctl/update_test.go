@@ -60,7 +60,7 @@ func TestUpdateThatStopsIsAFailure(t *testing.T) {
 		"update run apt-get upgrade --no": "unknown flag",
 	} {
 		if r := f.run(t, strings.Fields(line)...); r.status != 2 || !strings.Contains(r.err, want) {
-			t.Errorf("%s: exit status %d, %s", line, r.status, r.err)
+			t.Errorf("%s: status %d, stderr %q, want 2 and %q", line, r.status, r.err, want)
 		}
 	}
 }

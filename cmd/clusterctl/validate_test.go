@@ -20,16 +20,16 @@ func TestProbeMovesBetweenEachPair(t *testing.T) {
 		at := nodes[0]
 		for _, m := range moves {
 			if m[0] != at || m[0] == m[1] || seen[m] {
-				t.Errorf("%d nodes: %v in %v", n, m, moves)
+				t.Errorf("%d nodes: migration %v in %v is a repeat, a no-op, or does not start where the previous one ended", n, m, moves)
 			}
 			at, seen[m] = m[1], true
 		}
 		if len(seen) != n*(n-1) {
-			t.Errorf("%d nodes: %d moves: %v", n, len(seen), moves)
+			t.Errorf("%d nodes: got %d distinct migrations, want %d: %v", n, len(seen), n*(n-1), moves)
 		}
 	}
 	if many := pairsOf(strings.Split("abcdefgh", "")); len(many) != 8 || many[7] != [2]string{"h", "a"} {
-		t.Errorf("8 nodes: %v", many)
+		t.Errorf("pairsOf 8 nodes = %v, want a ring of 8 migrations", many)
 	}
 }
 
@@ -97,7 +97,7 @@ func TestValidationIsWatched(t *testing.T) {
 	}
 	if got := events(); len(got) != 2 ||
 		!slices.ContainsFunc(got, func(a string) bool { return strings.Contains(a, `level:"warning"`) && strings.Contains(a, "Clocks") }) {
-		t.Errorf("events: %v", got)
+		t.Errorf("events = %v, want two, including a warning about Clocks", got)
 	}
 	f.set(func() {
 		f.check = slices.Clone(checks)
@@ -107,7 +107,7 @@ func TestValidationIsWatched(t *testing.T) {
 	})
 	watch()
 	if got := events(); len(got) != 1 || !strings.Contains(got[0], `level:"error"`) || !strings.Contains(got[0], "s1 cannot reach s2") {
-		t.Errorf("events of the change: %v", got)
+		t.Errorf("events after the change = %v, want one error that s1 cannot reach s2", got)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestVisible(t *testing.T) {
 func TestUntrustedTextOnATerminal(t *testing.T) {
 	f := newFake(t)
 	if r := f.run(t, "vm", "show", hostile, "--log"); r.out != hostileLog {
-		t.Errorf("a pipe gets %q", r.out)
+		t.Errorf("vm show --log to a pipe = %q, want the log unchanged", r.out)
 	}
 	for _, args := range [][]string{{"vm", "show", hostile, "--log"}, {"vm", "show", hostile}, {"vm", "show", "nope\x1b[2J"}} {
 		master, slave := pty(t)
@@ -41,7 +41,7 @@ func TestUntrustedTextOnATerminal(t *testing.T) {
 			got.WriteString(lines.Text() + "\n")
 		}
 		if strings.Contains(got.String(), "\x1b") || !strings.Contains(got.String(), `\x1b[2J`) {
-			t.Errorf("%q: the terminal gets %q", args, got.String())
+			t.Errorf("%q on a terminal printed %q, want control characters escaped", args, got.String())
 		}
 	}
 }

@@ -67,19 +67,19 @@ func TestDirectoryIsMountedOverSSH(t *testing.T) {
 	defer r.close()
 	path := filepath.Join(r.dir, "web 1.vmx")
 	if text, err := os.ReadFile(path); err != nil || string(text) != "a machine" {
-		t.Errorf("it has %q, %v", text, err)
+		t.Errorf("ReadFile on the mount = %q, %v, want \"a machine\"", text, err)
 	}
 	if err := os.WriteFile(path, nil, 0o600); err == nil {
-		t.Error("it can be written to")
+		t.Error("WriteFile on the read-only mount succeeded")
 	}
 	if got, want := r.restoreURL("no "+path), "no ssh://root@elsewhere"+folder+"/web 1.vmx"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 	r.close()
 	if _, err := os.Lstat(r.dir); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("it is left: %v", err)
+		t.Errorf("Lstat of the mount point after close = %v, want ErrNotExist", err)
 	}
 	if _, err := mountRemote(t.Context(), "ssh://root@elsewhere/srv/none"); err == nil || !strings.Contains(err.Error(), "by hand") {
-		t.Errorf("no such folder: %v", err)
+		t.Errorf("mountRemote of a missing directory = %v, want an error containing \"by hand\"", err)
 	}
 }

@@ -98,7 +98,7 @@ func TestGuestGetsFullExtraTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	if last := f.asked[len(f.asked)-1]; !strings.Contains(last, "timeout_ms:410000") || !strings.Contains(last, "ask_ms:300000") {
-		t.Errorf("asked %s", last)
+		t.Errorf("last request = %s, want timeout_ms:410000 and ask_ms:300000", last)
 	}
 }
 

@@ -23,12 +23,12 @@ func TestEveryWordIsReadHoweverItIsTyped(t *testing.T) {
 		for _, word := range list.words {
 			typed := strings.ToUpper(strings.ReplaceAll(word, "-", "_"))
 			if err := f.Value.Set(typed); err != nil || f.Value.String() != word {
-				t.Errorf("%s --%s %s is %q, %v", cmd.CommandPath(), f.Name, typed, f.Value, err)
+				t.Errorf("%s --%s %s = %q, %v, want %q", cmd.CommandPath(), f.Name, typed, f.Value, err, word)
 			}
 			slip := word + "x"
 			if err := f.Value.Set(slip); list.open && f.Value.String() != slip ||
 				!list.open && (err == nil || !strings.Contains(err.Error(), "did you mean ")) {
-				t.Errorf("%s --%s %s is %q, %v", cmd.CommandPath(), f.Name, slip, f.Value, err)
+				t.Errorf("%s --%s %s = %q, %v, want the value for an open list, or else a suggestion", cmd.CommandPath(), f.Name, slip, f.Value, err)
 			}
 		}
 	})
@@ -48,7 +48,7 @@ func TestFixedWordsAreInTheLists(t *testing.T) {
 			return
 		}
 		if words, _ := complete(cmd, nil, ""); len(words) > 0 && wordLists[f.Name].words == nil && !numbers[f.Name] {
-			t.Errorf("%s --%s is completed with %q, and is in no list", cmd.CommandPath(), f.Name, words)
+			t.Errorf("%s --%s completes to %q but is not in wordLists", cmd.CommandPath(), f.Name, words)
 		}
 	})
 }

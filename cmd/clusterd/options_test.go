@@ -75,7 +75,7 @@ log-level: error
 	}
 	if opt.StorageDir != dir+"/storage" || opt.Networks["Clients"] != "br7" || opt.QEMU != "/usr/bin/env" ||
 		opt.Log.Core().Enabled(zapcore.WarnLevel) {
-		t.Errorf("storage, networks or log-level do not count: %+v", opt)
+		t.Errorf("options = %+v, want the file's storage, networks, QEMU and log level", opt)
 	}
 	n := started(t, opt.Options)
 	defer n.Stop()
@@ -93,7 +93,7 @@ log-level: error
 		t.Fatal(err)
 	}
 	if got := show.Msg.GetProfile().GetName(); got != "wan" {
-		t.Errorf("profile: the cluster's timings are %q", got)
+		t.Errorf("the cluster's profile = %q, want wan", got)
 	}
 	if err := os.Mkdir(dir+"/iso", 0o700); err != nil {
 		t.Fatal(err)
@@ -106,7 +106,7 @@ log-level: error
 		t.Fatal(err)
 	}
 	if one, err := add.CloseAndReceive(); err != nil || one.Msg.Medium.Path != dir+"/iso/a.iso" {
-		t.Errorf("media: %v, %v", one, err)
+		t.Errorf("MediaAdd = %v, %v, want the image in the configured directory", one, err)
 	}
 }
 
@@ -180,7 +180,7 @@ func checkMetrics(t *testing.T, file string, port int) {
 			return status != 0
 		})
 		if status != want {
-			t.Errorf("metrics: with the token %s the status is %d", token, status)
+			t.Errorf("metrics status with token %s = %d, want %d", token, status, want)
 		}
 	}
 }
@@ -220,7 +220,7 @@ func TestFileAsPeopleWriteIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if opt.EnsureDefaults(); opt.Accel != "kvm" {
-		t.Errorf("--accel KVM is %q", opt.Accel)
+		t.Errorf("Accel with --accel KVM = %q, want kvm", opt.Accel)
 	}
 }
 
@@ -254,7 +254,7 @@ func TestBadOptions(t *testing.T) {
 		}
 	}
 	if _, err := options([]string{"--config", none}); err == nil || !strings.Contains(err.Error(), none) {
-		t.Errorf("a file that is not there: %v", err)
+		t.Errorf("options with a missing file = %v, want an error that names the file", err)
 	}
 }
 

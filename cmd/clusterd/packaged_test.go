@@ -21,7 +21,7 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 	}
 	is, err := read(name, true)
 	if err != nil || !reflect.DeepEqual(is, file{}) {
-		t.Errorf("the file changes settings: %+v, %v", is, err)
+		t.Errorf("read of the packaged file = %+v, %v, want no settings", is, err)
 	}
 	all := filepath.Join(t.TempDir(), "clusterd.yaml")
 	if err := os.WriteFile(all, regexp.MustCompile(`(?m)^#( *[A-Za-z-]+:)`).ReplaceAll(text, []byte("$1")), 0o600); err != nil {

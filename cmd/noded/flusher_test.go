@@ -17,7 +17,7 @@ func TestEveryThreadIsAnIOFlusher(t *testing.T) {
 	if is, err := unix.PrctlRetInt(unix.PR_GET_IO_FLUSHER, 0, 0, 0, 0); err != nil {
 		skip.NotApplicable(t, "needs Linux 5.6 and CAP_SYS_RESOURCE: %v", err)
 	} else if is != 1 {
-		t.Fatal("this thread is none")
+		t.Fatalf("PR_GET_IO_FLUSHER of this thread = %d, want 1", is)
 	}
 	stats, err := filepath.Glob("/proc/self/task/*/stat")
 	if err != nil || len(stats) < 2 {
@@ -32,7 +32,7 @@ func TestEveryThreadIsAnIOFlusher(t *testing.T) {
 		_, after, _ := strings.Cut(string(b), ") ")
 		var flags uint
 		if _, err := fmt.Sscan(strings.Fields(after)[6], &flags); err != nil || flags&noIO == 0 {
-			t.Errorf("%s: flags %#x, %v", f, flags, err)
+			t.Errorf("%s: flags = %#x, %v, want PF_MEMALLOC_NOIO set", f, flags, err)
 		}
 	}
 }

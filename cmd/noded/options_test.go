@@ -37,14 +37,14 @@ func TestOptions(t *testing.T) {
 		}
 	}
 	if o.Watchdog != "/dev/watchdog1" {
-		t.Errorf("the watchdog is %q", o.Watchdog)
+		t.Errorf("Watchdog = %q, want /dev/watchdog1", o.Watchdog)
 	}
 	if !o.realtime || log.Core().Enabled(zapcore.InfoLevel) || !log.Core().Enabled(zapcore.WarnLevel) {
-		t.Error("realtime or log-level of the file does not count")
+		t.Error("the file's realtime or log-level setting has no effect")
 	}
 	o, _, err = options([]string{"--config", config(t, "run: /r\nstorage: /v\n")})
 	if err != nil || o.RunDir != "/r" || o.StorageDir != "/v" {
-		t.Errorf("run and storage of the file do not count: %q, %q, %v", o.RunDir, o.StorageDir, err)
+		t.Errorf("RunDir = %q, StorageDir = %q, error %v, want /r and /v from the file", o.RunDir, o.StorageDir, err)
 	}
 	if _, _, err := options([]string{"--config", config(t, "")}); err != nil {
 		t.Errorf("an empty file: %v", err)
@@ -83,7 +83,7 @@ func TestBadOptions(t *testing.T) {
 		}
 	}
 	if _, _, err := options([]string{"--help"}); !errors.Is(err, flag.ErrHelp) {
-		t.Errorf("--help: %v", err)
+		t.Errorf("options(--help) = %v, want ErrHelp", err)
 	}
 }
 

@@ -18,7 +18,7 @@ func TestPackagedFileExplainsEverySetting(t *testing.T) {
 		t.Fatal(err)
 	}
 	if is, err := read(name, true); err != nil || is != (file{}) {
-		t.Errorf("the file changes settings: %+v, %v", is, err)
+		t.Errorf("read of the packaged file = %+v, %v, want no settings", is, err)
 	}
 	all := config(t, regexp.MustCompile(`(?m)^#( *[A-Za-z-]+:)`).ReplaceAllString(string(text), "$1"))
 	if _, _, err := options([]string{"--config", all}); err != nil {

@@ -120,7 +120,7 @@ func start(t *testing.T, more ...string) *process {
 func (p *process) waitForLog(what string, times int) {
 	p.t.Helper()
 	if !wait.True(wait.Limit, func() bool { return strings.Count(p.text(), what) >= times }) {
-		p.t.Fatalf("noded did not say %q %d times:\n%s", what, times, p.text())
+		p.t.Fatalf("noded did not log %q %d times:\n%s", what, times, p.text())
 	}
 }
 
@@ -153,7 +153,7 @@ func TestReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	if there, err := os.Stat(p.path); err != nil || !os.SameFile(now, there) {
-		t.Errorf("it does not run the new program: %v", err)
+		t.Errorf("noded does not run the new executable (Stat error: %v)", err)
 	}
 	p.signal(syscall.SIGTERM)
 	p.ended(0)
@@ -191,7 +191,7 @@ func TestProtected(t *testing.T) {
 	}
 	tasks, err := filepath.Glob(proc + "/task/*/stat")
 	if err != nil || len(tasks) == 0 {
-		t.Fatal("no threads", err)
+		t.Fatalf("found no threads of noded (error: %v)", err)
 	}
 	for _, task := range tasks {
 		b, err := os.ReadFile(task)
@@ -232,11 +232,11 @@ func TestFileHasItsEffect(t *testing.T) {
 	p := start(t, "--config", config(t, "realtime: true\nwatchdog: "+none+"\nlog-level: debug\n"))
 	p.waitForLog("noded is running", 1)
 	if w := p.status().Watchdog; w.GetDevice() != none {
-		t.Errorf("the watchdog is %v", w)
+		t.Errorf("watchdog = %v, want device %s", w, none)
 	}
 	tasks, err := filepath.Glob("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/task/*/stat")
 	if err != nil || len(tasks) == 0 {
-		t.Fatal("no threads", err)
+		t.Fatalf("found no threads of noded (error: %v)", err)
 	}
 	for _, task := range tasks {
 		b, err := os.ReadFile(task)

@@ -12,23 +12,23 @@ func TestAttempts(t *testing.T) {
 	const stranger, other = "10.0.0.1:1000", "10.0.0.2:1000"
 	for i := range 3 {
 		if w := a.Wait(stranger, now); w != 0 {
-			t.Fatalf("attempt %d waits %v", i+1, w)
+			t.Fatalf("Wait before attempt %d = %v, want 0", i+1, w)
 		}
 		a.Count(stranger, now)
 	}
 	if w := a.Wait("10.0.0.1:2000", now); w != 10*time.Second {
-		t.Errorf("after three attempts the next one waits %v", w)
+		t.Errorf("Wait after three attempts = %v, want 10s", w)
 	}
 	if w := a.Wait(other, now); w != 0 {
-		t.Errorf("another address waits %v", w)
+		t.Errorf("Wait for another address = %v, want 0", w)
 	}
 	now = now.Add(10 * time.Second)
 	if w := a.Wait(stranger, now); w != 0 {
-		t.Errorf("after the interval it waits %v", w)
+		t.Errorf("Wait after the interval = %v, want 0", w)
 	}
 	a.Count(stranger, now)
 	if w := a.Wait(stranger, now); w != 10*time.Second {
-		t.Errorf("after one more attempt it waits %v", w)
+		t.Errorf("Wait after one more attempt = %v, want 10s", w)
 	}
 }
 

@@ -80,6 +80,6 @@ func TestConnectionsThatEndedDoNotCount(t *testing.T) {
 	late := &fakeConn{from: "10.0.0.1"}
 	c.Add(late)
 	if first.closed || !second.closed || !late.closed {
-		t.Errorf("after Close: %v %v %v", first.closed, second.closed, late.closed)
+		t.Errorf("closed after Close: removed %v, open %v, late %v; want false, true, true", first.closed, second.closed, late.closed)
 	}
 }

@@ -41,12 +41,12 @@ func TestRequests(t *testing.T) {
 		c := connect.NewClient[wrapperspb.BytesValue, wrapperspb.Int64Value](s.Client(), s.URL+"/test", option)
 		res, err := c.CallUnary(t.Context(), connect.NewRequest(wrapperspb.Bytes(make([]byte, most-10))))
 		if err != nil || res.Msg.Value != most-10 {
-			t.Errorf("a request below the limit: %v, %v", res, err)
+			t.Errorf("request below the limit = %v, %v, want its full size", res, err)
 		}
 		asked = 0
 		_, err = c.CallUnary(t.Context(), connect.NewRequest(wrapperspb.Bytes(make([]byte, most))))
 		if connect.CodeOf(err) != connect.CodeResourceExhausted || !strings.Contains(err.Error(), "102400") || asked != 0 {
-			t.Errorf("a request above the limit: %v; the handler was called %d times", err, asked)
+			t.Errorf("request above the limit = %v with %d handler calls, want ResourceExhausted that names the limit, and no call", err, asked)
 		}
 	}
 }
@@ -61,15 +61,15 @@ func TestDecompressionStopsAtLimit(t *testing.T) {
 	}
 	n, err := io.Copy(io.Discard, io.LimitReader(g, most+1))
 	if n != most+1 || err != nil {
-		t.Fatalf("%d bytes, %v", n, err)
+		t.Fatalf("reading one byte past the limit = %d, %v, want %d, nil", n, err, most+1)
 	}
 	if n, err := io.Copy(io.Discard, g); n != 0 || err == nil {
-		t.Errorf("%d bytes more, %v", n, err)
+		t.Errorf("reading further = %d, %v, want 0 and an error", n, err)
 	}
 	if err := g.Reset(bytes.NewReader(gzipZeros(t, most))); err != nil {
 		t.Fatal(err)
 	}
 	if n, err := io.Copy(io.Discard, g); n != most || err != nil {
-		t.Errorf("the next request: %d bytes, %v", n, err)
+		t.Errorf("reading after Reset = %d, %v, want %d, nil", n, err, most)
 	}
 }

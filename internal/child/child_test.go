@@ -27,16 +27,16 @@ func TestOnlyTheParentKeepsItsOOMAdjustment(t *testing.T) {
 			cmd := exec.Command("sh", "-c", "cat "+scoreFile+" & wait")
 			cmd.Stdout = &out
 			if err := Run(cmd); err != nil || out.String() != "0\n" {
-				t.Errorf("a grandchild has the adjustment %q: %v", out.String(), err)
+				t.Errorf("OOM adjustment of a grandchild = %q, %v, want 0", out.String(), err)
 			}
 		})
 	}
 	all.Wait()
 	if err := Run(exec.Command("/nonexistent")); err == nil {
-		t.Error("a missing program was started")
+		t.Error("Run of a missing program succeeded")
 	}
 	if own, _ := os.ReadFile(scoreFile); string(own) != "777\n" {
-		t.Errorf("the parent has the adjustment %q afterwards", own)
+		t.Errorf("OOM adjustment of the parent = %q, want 777", own)
 	}
 }
 

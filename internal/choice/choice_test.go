@@ -33,7 +33,7 @@ func TestErrorNamesTheNearestWord(t *testing.T) {
 		t.Errorf("Of(\"yaml\") = %v, want an error that names both choices", err)
 	}
 	if _, err := Of(strings.Repeat("x", 1<<20), modes); err == nil || len(err.Error()) > 300 {
-		t.Errorf("a long word: %.400v", err)
+		t.Errorf("Of with a very long word = %.400v, want an error of at most 300 bytes", err)
 	}
 }
 

@@ -30,7 +30,7 @@ func read(t *testing.T, path string) map[string]string {
 		t.Fatal(err)
 	}
 	if got := strings.TrimSpace(fs.Label()); got != "CIDATA" {
-		t.Errorf("the label is %q", got)
+		t.Errorf("volume label = %q, want CIDATA", got)
 	}
 	all, err := fs.ReadDir(".")
 	if err != nil {
@@ -64,7 +64,7 @@ func TestImageHasNoCloudLayout(t *testing.T) {
 			routes: [{to: 0.0.0.0/0, via: 192.0.2.1}], nameservers: {addresses: [192.0.2.53, "2001:db8::53"]}}}}`,
 	}
 	if got["user-data"] != want["user-data"] {
-		t.Errorf("user-data is %q", got["user-data"])
+		t.Errorf("user-data = %q, want %q", got["user-data"], want["user-data"])
 	}
 	for name, text := range want {
 		if name == "user-data" {
@@ -82,7 +82,7 @@ func TestImageHasNoCloudLayout(t *testing.T) {
 		}
 	}
 	if len(got) != len(want) {
-		t.Errorf("it has %v", got)
+		t.Errorf("files in the image = %v, want %d files", got, len(want))
 	}
 	again, err := Read(path)
 	if d := cmp.Diff(Config{UserData: []byte(want["user-data"]), Keys: []byte(key)}, again); d != "" || err != nil {

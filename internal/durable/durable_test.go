@@ -28,7 +28,7 @@ func TestWriteReplacesFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left, _ := os.ReadDir(dir); len(left) != 1 {
-		t.Errorf("%v is left", left)
+		t.Errorf("files after WriteLike = %v, want only the target", left)
 	}
 }
 
@@ -39,10 +39,10 @@ func TestFailedWriteLeavesNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Write(filepath.Join(dir, "state"), []byte("now"), 0o600); err == nil {
-		t.Error("it was written")
+		t.Error("Write over a non-empty directory succeeded")
 	}
 	if left, _ := os.ReadDir(dir); len(left) != 1 {
-		t.Errorf("%v is left", left)
+		t.Errorf("files after the failed Write = %v, want only the directory", left)
 	}
 }
 
@@ -61,11 +61,11 @@ func TestConcurrentWrites(t *testing.T) {
 	lines := strings.Fields(string(text))
 	for _, l := range lines {
 		if l != lines[0] {
-			t.Fatalf("two are mixed: %v", err)
+			t.Fatalf("the file mixes lines of two writers (read error: %v)", err)
 		}
 	}
 	if len(lines) != 1000 {
-		t.Errorf("%d lines", len(lines))
+		t.Errorf("the file has %d lines, want 1000", len(lines))
 	}
 }
 

@@ -97,7 +97,7 @@ func TestErrorsNameLineAndKey(t *testing.T) {
 func TestLenientLeavesUnknownKeysAlone(t *testing.T) {
 	var got sample
 	if err := Lenient([]byte("NAME: s1\nlater: [1]\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err == nil {
-		t.Errorf("a key that is there twice is read: %+v", got)
+		t.Errorf("Lenient accepted a duplicate key: %+v", got)
 	}
 	if err := Lenient([]byte("NAME: s1\nlater: [1]\ndisks:\n- path: a\n  also: x\n"), &got); err != nil || got.Name != "s1" ||
 		got.Disks[0].Path != "a" {
@@ -180,7 +180,7 @@ func FuzzStrict(f *testing.F) {
 		d := yaml.NewDecoder(strings.NewReader(string(file)))
 		d.KnownFields(true)
 		if d.Decode(&plain) == nil && errors.Is(d.Decode(new(any)), io.EOF) && !reflect.DeepEqual(got, plain) {
-			t.Errorf("%q is read as %+v, %v, and by YAML as %+v", file, got, err, plain)
+			t.Errorf("Strict(%q) = %+v, %v, want the YAML decoder's result %+v", file, got, err, plain)
 		}
 	})
 }

@@ -32,7 +32,7 @@ func TestFirmwareByPartitions(t *testing.T) {
 		{gpt(512, systemPartition)[:600], false},
 	} {
 		if got := NeedsUEFI(c.disk); got != c.want {
-			t.Errorf("disk %d: %v", i, got)
+			t.Errorf("NeedsUEFI(disk %d) = %v, want %v", i, got, c.want)
 		}
 	}
 }

@@ -39,12 +39,12 @@ func TestMemberOffsets(t *testing.T) {
 		for i, m := range got {
 			text := string(b.Bytes()[m.Offset : m.Offset+m.Size])
 			if m.Name != names[i] || strings.Trim(text, fmt.Sprint(i)) != "" || names[i] != "empty" && len(text) != i*700 {
-				t.Errorf("%+v has %.20q", m, text)
+				t.Errorf("member %+v contains %.20q, want the name and contents of %s", m, text, names[i])
 			}
 		}
 		cut := int64(b.Len()) - 4000
 		if _, err := Members(bytes.NewReader(b.Bytes()[:cut]), cut); !errors.Is(err, ErrUnfit) {
-			t.Errorf("cut off: %v", err)
+			t.Errorf("Members of a truncated archive = %v, want ErrUnfit", err)
 		}
 	}
 }
@@ -56,7 +56,7 @@ func FuzzMembers(f *testing.F) {
 		all, _ := Members(bytes.NewReader(data), int64(len(data)))
 		for _, m := range all {
 			if m.Offset < 0 || m.Size < 0 || m.Offset+m.Size > int64(len(data)) {
-				t.Errorf("%+v in %d bytes", m, len(data))
+				t.Errorf("member %+v is outside the archive of %d bytes", m, len(data))
 			}
 		}
 	})

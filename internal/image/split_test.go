@@ -45,10 +45,10 @@ func TestSplitDiskDescriptor(t *testing.T) {
 	}
 	many := "# Disk DescriptorFile\n" + strings.Repeat("RW 1 SPARSE \"a\"\n", MostParts+1)
 	if _, err := split(t, many); err == nil || !strings.Contains(err.Error(), "more than 1024 files") {
-		t.Errorf("many: %v", err)
+		t.Errorf("Split with too many parts = %v, want an error that names the limit", err)
 	}
 	if _, err := split(t, "# Disk DescriptorFile\nRW 99999999999999999999 SPARSE \"a\"\n"); err == nil {
-		t.Error("an impossible size was taken")
+		t.Error("Split accepted a size that overflows")
 	}
 }
 
@@ -86,7 +86,7 @@ func FuzzSplit(f *testing.F) {
 		}
 		joined := Joined(parts, func(int) string { return "/part" })
 		if again, err := split(t, joined); err != nil || len(again) != len(parts) {
-			t.Errorf("%q becomes %q, %v", text, joined, err)
+			t.Errorf("%q was joined to %q, which splits into %d parts with error %v, want %d parts", text, joined, len(again), err, len(parts))
 		}
 	})
 }

@@ -220,9 +220,9 @@ func TestTapStaysConnectedIfTheNewBridgeLacksFiltering(t *testing.T) {
 	must(t, netlink.LinkSetMaster(addTap(t, testTap), old))
 	_, err := Connect(map[string]Port{testTap: {Bridge: "br1", VLAN: 42}})
 	if err == nil || !strings.Contains(err.Error(), "ip link set br1 type bridge vlan_filtering 1") {
-		t.Errorf("error: %v", err)
+		t.Errorf("Connect to a bridge without VLAN filtering = %v, want an error with the command that enables it", err)
 	}
 	if tap, _ := netlink.LinkByName(testTap); tap.Attrs().MasterIndex != old.Attrs().Index {
-		t.Error("the tap has left its bridge")
+		t.Error("the failed Connect removed the tap from its previous bridge")
 	}
 }

@@ -104,7 +104,7 @@ func TestProbeFindsWhatTheSwitchDoesToEachVLAN(t *testing.T) {
 			Received: map[Sender][]uint32{{peer, "eth0"}: {42}}, Mistagged: []uint32{44}, Diverted: map[uint32]string{},
 		}
 		if got := results[node]; len(got) != 1 {
-			t.Errorf("%s has %d interfaces", node, len(got))
+			t.Errorf("the probe reported %d interfaces of %s, want 1", len(got), node)
 		} else if !reflect.DeepEqual(*got[0], want) {
 			t.Errorf("%s: %+v, want %+v", node, *got[0], want)
 		}
@@ -131,7 +131,7 @@ func TestProbeTestsTheStandbyMemberOfABond(t *testing.T) {
 	addLink(t, &netlink.Vlan{LinkAttrs: attrs, VlanId: 42}, nil)
 	got := probeAll(t, map[string]netns.NsHandle{"s1": ns})["s1"]
 	if len(got) != 2 {
-		t.Fatalf("%d interfaces", len(got))
+		t.Fatalf("the probe reported %d interfaces, want 2", len(got))
 	}
 	for i, r := range got {
 		if r.Uplink != "bond0" || !slices.Equal(r.Received[Sender{"s1", got[1-i].Name}], []uint32{42}) || r.Diverted[42] != "bond0.42" {
@@ -174,7 +174,7 @@ func FuzzPayload(f *testing.F) {
 	f.Add(payload{"t", Sender{"s1", "eth0"}, 42}.encode())
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if p, ok := decodePayload(data); ok && !bytes.HasPrefix(data, p.encode()) {
-			t.Fatalf("%q was decoded as %+v", data, p)
+			t.Fatalf("decodePayload(%q) = %+v, which encodes to different bytes", data, p)
 		}
 	})
 }

@@ -61,11 +61,11 @@ func TestReportsOnlyWhileHealthy(t *testing.T) {
 		return nil
 	})
 	if got := nextMessage(t, c, patience); got != "READY=1" {
-		t.Fatalf("it began with %q", got)
+		t.Fatalf("first message = %q, want READY=1", got)
 	}
 	for range 3 {
 		if got := nextMessage(t, c, patience); got != "WATCHDOG=1" {
-			t.Fatalf("it reported %q", got)
+			t.Fatalf("message while healthy = %q, want WATCHDOG=1", got)
 		}
 	}
 	broken.Store(true)
@@ -74,16 +74,16 @@ func TestReportsOnlyWhileHealthy(t *testing.T) {
 	}
 	<-failed
 	if got := nextMessage(t, c, time.Millisecond); got != "" {
-		t.Errorf("it reported %q although it does not work", got)
+		t.Errorf("message while unhealthy = %q, want none", got)
 	}
 	broken.Store(false)
 	if got := nextMessage(t, c, patience); got != "WATCHDOG=1" {
-		t.Errorf("after it worked again, it reported %q", got)
+		t.Errorf("message after recovery = %q, want WATCHDOG=1", got)
 	}
 	cancel()
 	for got := ""; got != "STOPPING=1"; {
 		if got = nextMessage(t, c, patience); got == "" {
-			t.Fatal("it did not report that it stops")
+			t.Fatal("STOPPING=1 was not sent after cancellation")
 		}
 	}
 }
@@ -91,12 +91,12 @@ func TestReportsOnlyWhileHealthy(t *testing.T) {
 // TestWithoutWatchdog checks that a unit without WatchdogSec= gets only the ready message, and that a daemon
 // outside systemd runs no health checks.
 func TestWithoutWatchdog(t *testing.T) {
-	never := func(context.Context) error { t.Error("it was checked"); return nil }
+	never := func(context.Context) error { t.Error("the health check ran without a watchdog"); return nil }
 	c := fakeSystemd(t, time.Hour)
 	t.Setenv("WATCHDOG_PID", "1") // the watchdog belongs to another process
 	Running(t.Context(), zap.NewNop(), never)
 	if got := nextMessage(t, c, patience); got != "READY=1" {
-		t.Errorf("it began with %q", got)
+		t.Errorf("first message = %q, want READY=1", got)
 	}
 	t.Setenv("NOTIFY_SOCKET", "")
 	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
@@ -108,7 +108,7 @@ func TestDaemonReportsAfterItHasClearedItsEnvironment(t *testing.T) {
 	m := Take()
 	for _, name := range []string{"NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC"} {
 		if _, set := os.LookupEnv(name); set {
-			t.Errorf("children inherit %s", name)
+			t.Errorf("%s is still set after Take, so child processes inherit it", name)
 		}
 	}
 	m.Running(t.Context(), zap.NewNop(), func(context.Context) error { return nil })

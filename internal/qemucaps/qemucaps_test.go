@@ -35,11 +35,11 @@ func TestFeaturesFollowTheInstalledProgram(t *testing.T) {
 		install(c.script)
 		build, err := Of(t.Context(), program)
 		if err != nil || build.Zstd != c.has || build.SnapshotFilter != c.has || slices.Contains(build.Devices, "e1000e") != c.has {
-			t.Errorf("%s: zstd %v, filter %v, %d devices, %v", c.script, build.Zstd, build.SnapshotFilter, len(build.Devices), err)
+			t.Errorf("%s: zstd %v, filter %v, %d devices, error %v; want zstd, filter and e1000e = %v", c.script, build.Zstd, build.SnapshotFilter, len(build.Devices), err, c.has)
 		}
 	}
 	install("exit 1")
 	if _, err := Of(t.Context(), program); err == nil {
-		t.Error("a program that fails has features")
+		t.Error("Of succeeded for a program that exits with status 1")
 	}
 }

@@ -69,7 +69,7 @@ func TestWithRealAgent(t *testing.T) {
 	}
 	var refused *Error
 	if _, err := c.Start(t.Context(), "/nowhere"); !errors.As(err, &refused) {
-		t.Errorf("a program that is not there: %v", err)
+		t.Errorf("Start of a missing program = %v, want an *Error", err)
 	}
 	if err := c.Ping(t.Context()); err != nil {
 		t.Errorf("after a refusal: %v", err)
@@ -109,7 +109,7 @@ func TestStaleResponsesAreIgnored(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		answers <- says
 		if err := dial(t, path).Ping(ctx); err == nil {
-			t.Errorf("%s was taken for a sign of life", what)
+			t.Errorf("Ping succeeded after %s, want an error", what)
 		}
 		cancel()
 	}

@@ -49,13 +49,13 @@ func TestRepliesAreMatchedByID(t *testing.T) {
 	waitPending(t, m, 1)
 	name, err := m.QueryName(t.Context())
 	if err != nil || name != "sql01" {
-		t.Fatalf("query-name: %q, %v", name, err)
+		t.Fatalf("QueryName = %q, %v, want sql01", name, err)
 	}
 	if r := <-first; r.err != nil || r.s.Status != RunStateRunning {
-		t.Fatalf("query-status: %+v", r)
+		t.Fatalf("QueryStatus = %+v, want running", r)
 	}
 	if v := m.Version().String(); v != "7.2.22" {
-		t.Errorf("version %s", v)
+		t.Errorf("Version = %s, want 7.2.22", v)
 	}
 }
 
@@ -84,7 +84,7 @@ func TestRefusal(t *testing.T) {
 	err := dial(t, f, time.Minute).Cont(t.Context())
 	var refused *Error
 	if !errors.As(err, &refused) || refused.Command != "cont" || refused.Desc != "not now" {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Cont = %v, want an *Error for cont with \"not now\"", err)
 	}
 }
 
@@ -100,10 +100,10 @@ func TestSilenceEndsInTimeout(t *testing.T) {
 	})
 	m := dial(t, f, 50*time.Millisecond)
 	if err := m.Stop(t.Context()); !errors.Is(err, ErrTimeout) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Stop without a response = %v, want ErrTimeout", err)
 	}
 	if name, err := m.QueryName(t.Context()); err != nil || name != "x" {
-		t.Fatalf("after a timeout: %q, %v", name, err)
+		t.Fatalf("QueryName after a timeout = %q, %v, want x", name, err)
 	}
 }
 
@@ -111,7 +111,7 @@ func TestNoGreeting(t *testing.T) {
 	f := serve(t, "", nil)
 	_, err := Dial(t.Context(), f.path, Options{Timeout: 50 * time.Millisecond})
 	if !errors.Is(err, ErrTimeout) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Dial without a greeting = %v, want ErrTimeout", err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
@@ -129,7 +129,7 @@ func TestQEMUExit(t *testing.T) {
 	m := dial(t, f, time.Minute)
 	sub := m.Subscribe()
 	if err := m.Cont(t.Context()); !errors.Is(err, ErrClosed) {
-		t.Fatalf("got %v", err)
+		t.Fatalf("Cont while QEMU exits = %v, want ErrClosed", err)
 	}
 	if _, open := <-sub.C(); open {
 		t.Error("the subscription outlived the connection")
@@ -137,10 +137,10 @@ func TestQEMUExit(t *testing.T) {
 	sub.Cancel()
 	<-m.Done()
 	if err := m.Cont(t.Context()); !errors.Is(err, ErrClosed) {
-		t.Fatalf("afterwards: %v", err)
+		t.Fatalf("Cont after QEMU exited = %v, want ErrClosed", err)
 	}
 	if _, open := <-m.Subscribe().C(); open {
-		t.Error("subscribing to a closed connection delivers")
+		t.Error("Subscribe on a closed connection returned an open channel")
 	}
 }
 
@@ -156,7 +156,7 @@ func TestEventsAreFilteredAndBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n := all.Dropped(); n != 11 || len(all.C()) != eventBuffer {
-		t.Errorf("dropped %d, waiting %d", n, len(all.C()))
+		t.Errorf("%d events dropped and %d buffered, want 11 and %d", n, len(all.C()), eventBuffer)
 	}
 	e := <-some.C()
 	if s, err := MigrationChange(e); err != nil || s != MigrationCompleted || !e.At.Equal(time.Unix(5, 7000)) {
@@ -180,6 +180,6 @@ func FuzzDecoder(f *testing.F) {
 				_ = m.event()
 			}
 		}
-		t.Fatal("more messages than bytes")
+		t.Fatal("the decoder returned more messages than the input has bytes")
 	})
 }

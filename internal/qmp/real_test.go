@@ -46,23 +46,23 @@ func TestRealQEMU(t *testing.T) {
 	}
 	defer m.Close()
 	if s, err := m.QueryStatus(t.Context()); err != nil || s.Status != RunStatePrelaunch {
-		t.Errorf("status %+v, %v", s, err)
+		t.Errorf("QueryStatus = %+v, %v, want prelaunch", s, err)
 	}
 	if v, err := m.QueryVersion(t.Context()); err != nil || v != m.Version() {
-		t.Errorf("version %v, %v", v, err)
+		t.Errorf("QueryVersion = %v, %v, want %v", v, err, m.Version())
 	}
 	if k, err := m.QueryKVM(t.Context()); err != nil || k.Enabled {
-		t.Errorf("kvm %+v, %v", k, err)
+		t.Errorf("QueryKVM = %+v, %v, want disabled", k, err)
 	}
 	if i, err := m.QueryMigrate(t.Context()); err != nil || i.Status != "" {
-		t.Errorf("migration %+v, %v", i, err)
+		t.Errorf("QueryMigrate = %+v, %v, want no status", i, err)
 	}
 	if err := m.MigrateSetCapabilities(t.Context(), map[string]bool{"events": true}); err != nil {
 		t.Error(err)
 	}
 	var refused *Error
 	if err := m.MigrateContinue(t.Context(), MigrationPreSwitchover); !errors.As(err, &refused) {
-		t.Errorf("migrate-continue with no migration: %v", err)
+		t.Errorf("MigrateContinue without a migration = %v, want an *Error", err)
 	}
 
 	f, err := os.Open(os.DevNull)
@@ -75,7 +75,7 @@ func TestRealQEMU(t *testing.T) {
 	}
 	if sets, err := m.QueryDescriptorSets(t.Context()); err != nil || len(sets) != 1 || sets[0].ID != set ||
 		sets[0].Descriptors[0].Note != "a note" {
-		t.Errorf("sets %+v, %v", sets, err)
+		t.Errorf("QueryDescriptorSets = %+v, %v, want only set %v with its note", sets, err, set)
 	}
 	if err := m.RemoveDescriptorSet(t.Context(), set); err != nil {
 		t.Error(err)
@@ -83,7 +83,7 @@ func TestRealQEMU(t *testing.T) {
 	t.Run("second client waits", func(t *testing.T) {
 		_, err := Dial(t.Context(), path, Options{Timeout: 100 * time.Millisecond})
 		if !errors.Is(err, ErrTimeout) {
-			t.Errorf("got %v", err)
+			t.Errorf("Dial of a second client = %v, want ErrTimeout", err)
 		}
 	})
 	t.Run("hung", func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestRealQEMU(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()
 		if _, err := m.QueryStatus(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Errorf("got %v", err)
+			t.Errorf("QueryStatus of a hung QEMU = %v, want DeadlineExceeded", err)
 		}
 	})
 	if err := m.Quit(t.Context()); err != nil && !errors.Is(err, ErrClosed) {

@@ -59,7 +59,7 @@ func wantRejected(t *testing.T, text string, got any, err error, remedy string) 
 		t.Errorf("%q is read as %v, error %v, want one with %q", text, got, err, remedy)
 	}
 	if err != nil && (len(err.Error()) > 300 || strings.ContainsAny(err.Error(), "\n\x1b")) {
-		t.Errorf("the error about %.20q is not fit to be shown: %q", text, err)
+		t.Errorf("error for %.20q = %q, want one line of at most 300 bytes without escape characters", text, err)
 	}
 }
 
@@ -171,21 +171,21 @@ func FuzzQuantities(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, kind := range []Kind{Disk, Memory} {
 			if n, err := Size(text, kind); n < 0 || err != nil && n != 0 {
-				t.Errorf("Size(%q) = %d, %v", text, n, err)
+				t.Errorf("Size(%q) = %d, %v, want a non-negative size, and 0 on error", text, n, err)
 			}
 		}
 		if n, err := Rate(text); n < 0 || err != nil && n != 0 {
-			t.Errorf("Rate(%q) = %d, %v", text, n, err)
+			t.Errorf("Rate(%q) = %d, %v, want a non-negative rate, and 0 on error", text, n, err)
 		}
 		d, err := Time(text)
 		if d < 0 || err != nil && d != 0 {
-			t.Errorf("Time(%q) = %d, %v", text, d, err)
+			t.Errorf("Time(%q) = %d, %v, want a non-negative duration, and 0 on error", text, d, err)
 		}
 		if old, oldErr := time.ParseDuration(text); oldErr == nil && old > 0 && len(text) <= maxLength && (err != nil || old != d) {
-			t.Errorf("Time(%q) = %v, %v, and time.ParseDuration reads %v", text, d, err, old)
+			t.Errorf("Time(%q) = %v, %v, want %v as from time.ParseDuration", text, d, err, old)
 		}
 		if _, err := Percent(text); err != nil && len(err.Error()) > 1000 {
-			t.Errorf("a long error: %v", err)
+			t.Errorf("Percent error = %v, want at most 1000 bytes", err)
 		}
 	})
 }

@@ -30,7 +30,7 @@ func TestVLANsAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	if _, err := quantity.VLAN("10-30"); err == nil || !strings.Contains(err.Error(), "several VLANs") {
-		t.Errorf("a range as one VLAN: %v", err)
+		t.Errorf("VLAN(\"10-30\") = %v, want an error containing \"several VLANs\"", err)
 	}
 }
 
@@ -60,7 +60,7 @@ func FuzzVLANs(f *testing.F) {
 		}
 		again, err := quantity.VLANs(quantity.VLANText(ids))
 		if err != nil || !slices.Equal(again, ids) || ids[0] < 1 || ids[len(ids)-1] > quantity.MaxVLAN {
-			t.Fatalf("%q: %v, then %v, %v", text, ids, again, err)
+			t.Fatalf("VLANs(%q) = %v with round trip %v, %v, want the same valid IDs", text, ids, again, err)
 		}
 	})
 }

@@ -44,6 +44,6 @@ func TestFileThatHasNoSecret(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := ReadFile(image); err == nil || got != "" || !strings.Contains(err.Error(), "is it the right one?") {
-		t.Errorf("%d bytes, %v", len(got), err)
+		t.Errorf("ReadFile of an oversized file = %d bytes, %v, want none and an error that questions the file", len(got), err)
 	}
 }

@@ -18,7 +18,7 @@ func TestSocketsAreReachedHoweverLongTheirPaths(t *testing.T) {
 		}
 		path := filepath.Join(dir, "qmp-spare.sock")
 		if _, err := Dial(t.Context(), path); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: nobody listens, and it says %v", name, err)
+			t.Errorf("%s: Dial without a listener = %v, want ErrNotExist", name, err)
 		}
 		l, err := Listen(path)
 		if err != nil {

@@ -13,7 +13,7 @@ func TestFallbackIsUsedOnlyWhenItHelps(t *testing.T) {
 		{good, other, good}, {missing, other, other}, {unwritable, other, other}, {missing, unwritable, missing},
 	} {
 		if got := firstUsable(c.preferred, c.other); got != c.want {
-			t.Errorf("of %s and %s it chose %s", c.preferred, c.other, got)
+			t.Errorf("firstUsable(%s, %s) = %s, want %s", c.preferred, c.other, got, c.want)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func TestSweepRemovesWhatCrashesLeave(t *testing.T) {
 func TestPutCanFailAndBeRepeated(t *testing.T) {
 	b, e := Bin{t.TempDir()}, Entry{ID: IDFor("key"), Kind: Reverted, Time: time.Now()}
 	if id, err := b.Put(e, Move(filepath.Join(b.Volume, "missing"))); id != "" || err == nil || spaceOf(b.Path()) != 0 {
-		t.Errorf("a put without a content returned %q, %v and left %d bytes", id, err, spaceOf(b.Path()))
+		t.Errorf("Put of a missing file = %q, %v and left %d bytes, want an error and nothing left", id, err, spaceOf(b.Path()))
 	}
 	discard(t, b, e)
 	if id, err := b.Put(e, func(string) error { return errors.New("it is filled twice") }); id != e.ID || err != nil {
@@ -135,6 +135,6 @@ func TestLinkIsNotATrash(t *testing.T) {
 	b, elsewhere := Bin{t.TempDir()}, t.TempDir()
 	must(t, os.Symlink(elsewhere, b.Path()))
 	if _, err := b.List(); err == nil || b.Prepare() == nil {
-		t.Errorf("a link was accepted as the trash: %v", err)
+		t.Errorf("List or Prepare accepted a symlink as the trash (List error: %v)", err)
 	}
 }

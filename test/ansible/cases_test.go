@@ -32,16 +32,16 @@ func TestRole(t *testing.T) {
 	two, three := []string{"s1", "s2"}, []string{"s1", "s2", "s3"}
 
 	if n := p.changed(two, "--check"); n == 0 {
-		t.Error("--check reports no changes")
+		t.Error("--check on new servers reported no changes")
 	}
 	p.on("s1", "test", "!", "-e", "/usr/bin/clusterctl")
 	if out, err := p.run(two, "--limit", "s1"); err == nil || !strings.Contains(out, "Missing: s2.") {
-		t.Errorf("a cluster of one server of two: %v: %s", err, out)
+		t.Errorf("run limited to s1 = %v, want a failure that names s2 as missing: %s", err, out)
 	}
 	p.changed(two)
 	p.stands(2)
 	if info, err := os.Stat(filepath.Join(access, "anna.yaml")); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("the access file: %v, %v", info, err)
+		t.Errorf("Stat of the access file = %v, %v, want mode 0600", info, err)
 	}
 	for _, args := range [][]string{{"--check"}, nil} {
 		if n := p.changed(two, args...); n != 0 {
@@ -61,18 +61,18 @@ func TestRole(t *testing.T) {
 
 	p.vars["quorate_clusterd"] = map[string]any{"accel": "tcg", "log-level": "loud"}
 	if out, err := p.run(three); err == nil || !strings.Contains(out, "loud") {
-		t.Errorf("settings with an error: %v: %s", err, out)
+		t.Errorf("run with an invalid log level = %v, want a failure that names the value: %s", err, out)
 	}
 	for _, node := range two {
 		if got := p.on(node, "cat", "/etc/quorate/clusterd.yaml"); !strings.Contains(got, "log-level: debug") {
-			t.Errorf("%s got settings with an error: %s", node, got)
+			t.Errorf("clusterd.yaml on %s after the failed run = %q, want the previous log level", node, got)
 		}
 	}
 	p.vars["quorate_clusterd"] = map[string]any{"accel": "tcg", "log-level": "debug"}
 
 	p.vars["quorate_cluster"] = "other"
 	if out, err := p.run(three); err == nil || !strings.Contains(out, "s1 is in the cluster ws08r2-cl01, and quorate_cluster is other") {
-		t.Errorf("servers of another cluster: %v: %s", err, out)
+		t.Errorf("run on servers of another cluster = %v, want a failure that names both clusters: %s", err, out)
 	}
 }
 
@@ -113,11 +113,11 @@ func (p *play) stands(nodes int) {
 		p.t.Errorf("the cluster is %s, want %s: %s", got, want, text)
 	}
 	if s.Quorum.Witness.State != "online" {
-		p.t.Errorf("there is no witness: %s", text)
+		p.t.Errorf("witness state = %q, want online: %s", s.Quorum.Witness.State, text)
 	}
 	if got := p.on("s1", "clusterctl", "placement", "show", "-o", "json"); !strings.Contains(got, `"memory_percent": 90`) ||
 		!strings.Contains(got, `"reserve": 1`) {
-		p.t.Errorf("the limits are not those of the inventory: %s", got)
+		p.t.Errorf("placement show = %s, want the inventory's memory limit 90 and reserve 1", got)
 	}
 }
 
@@ -149,7 +149,7 @@ func (p *play) oneAfterTheOther() {
 	for _, a := range pauses["s1"] {
 		for _, b := range pauses["s2"] {
 			if a.from < b.to && b.from < a.to {
-				p.t.Errorf("s1 was without clusterd %v, and s2 %v", a, b)
+				p.t.Errorf("clusterd was down on s1 during %v and on s2 during %v, want no overlap", a, b)
 			}
 		}
 	}

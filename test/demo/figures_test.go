@@ -29,10 +29,10 @@ func TestBreakDown(t *testing.T) {
 func TestBreakDownNamesWhatIsMissing(t *testing.T) {
 	cutOff := story[:strings.Index(story, `{"at_ms":3900`)]
 	if _, err := breakDown(time.UnixMilli(1000), []byte(cutOff)); err == nil || !strings.Contains(err.Error(), "node-fenced of s2") {
-		t.Errorf("got %v", err)
+		t.Errorf("breakDown of truncated events = %v, want an error that names node-fenced of s2", err)
 	}
 	if _, err := breakDown(time.UnixMilli(1000), []byte("nonsense")); err == nil {
-		t.Error("nonsense was taken for events")
+		t.Error("breakDown accepted input that is not JSON")
 	}
 }
 

@@ -142,7 +142,7 @@ func TestAddressThatIsUsedIsRefused(t *testing.T) {
 	s.Must("s1", "cluster", "set", "--ip", other)
 	installClientConfig(s)
 	if got := holders(s, stage.Address); len(got) != 0 {
-		t.Fatalf("%v still have the old address", got)
+		t.Fatalf("holders of the old address = %v, want none", got)
 	}
 	owner, err := clusterAt(s)
 	s.Check(err)
@@ -191,10 +191,10 @@ func TestAddressLeavesANodeWhoseCableIsCut(t *testing.T) {
 		return err
 	})
 	if got := holders(s, stage.Address); len(got) != 1 || got[0] == first {
-		t.Fatalf("the address is on %v", got)
+		t.Fatalf("holders of the address = %v, want one node other than %s", got, first)
 	}
 	s.Heal(first, lab.Clients)
 	if list := events(s, first, "node-down"); len(list) > 0 {
-		t.Fatalf("unexpected events: %v", list)
+		t.Fatalf("node-down events = %v, want none", list)
 	}
 }

@@ -57,7 +57,7 @@ func TestBackupAndRestore(t *testing.T) {
 	// The backup reaches the guest agent, which cannot freeze, even though the node is monitoring that agent.
 	s.Must("s1", "group", "set", stage.Machine, "--watch", "agent", "--watch-action", "event")
 	if out := s.Must("s2", "backup", "run", "SQL"); !strings.Contains(out, "has not been found") {
-		t.Errorf("the agent has not answered: %s", out)
+		t.Errorf("backup run without a guest agent printed %q, want \"has not been found\"", out)
 	}
 	s.Home("s2")
 	s.Tell("%s", s.Must("s1", "backup", "schedule", "--every", "1 day", "--keep", "7d,4w"))
@@ -118,7 +118,7 @@ func damageIsFound(s *stage.Stage, point string) {
 		s.Fatalf("the status does not report the damage:\n%s", out)
 	}
 	if out := s.Must("s1", "backup", "run", stage.Machine, "--target", "nas"); !strings.Contains(out, ": full, ") {
-		s.Fatalf("after damage: %s", out)
+		s.Fatalf("backup run after the damage printed %q, want a full backup", out)
 	}
 }
 

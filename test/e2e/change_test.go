@@ -34,14 +34,14 @@ func TestVMIsChangedWhileItRuns(t *testing.T) {
 	says("The change applies immediately", "vm", "disk", "remove", stage.Machine, "disk1.raw", "--delete")
 	if _, errs, code := s.Ctl("s2", "vm", "disk", "grow", stage.Machine, "disk0", "--size", "1MiB"); code != 4 ||
 		!strings.Contains(errs, "cannot shrink") {
-		t.Fatalf("a smaller size: exit status %d, %s", code, errs)
+		t.Fatalf("vm disk grow to a smaller size: status %d, stderr %q, want 4 and \"cannot shrink\"", code, errs)
 	}
 	says("The change applies immediately", "vm", "disk", "add", stage.Machine, "--size", "32MiB", "--bus", "scsi")
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s1", "vm", "start", stage.Machine)
 	s.Counts()
 	if out := s.Must("s1", "vm", "show", stage.Machine); strings.Contains(out, "After the next start") {
-		t.Fatalf("something still waits:\n%s", out)
+		t.Fatalf("vm show lists pending changes after a restart:\n%s", out)
 	}
 	says("32 MiB", "vm", "disk", "list", stage.Machine)
 	s.Home("s2")

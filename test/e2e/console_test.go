@@ -173,7 +173,7 @@ func createdByThePage(s *stage.Stage, b *browser.Browser) {
 		}
 	}
 	if ran != 2 {
-		s.Fatalf("the page has %d commands:\n%s", ran, b.Text())
+		s.Fatalf("the page has %d commands, want 2:\n%s", ran, b.Text())
 	}
 	s.Tell("the cluster was created by the commands of the page")
 }
@@ -182,7 +182,7 @@ func createdByThePage(s *stage.Stage, b *browser.Browser) {
 func signIn(s *stage.Stage, b *browser.Browser, host string, flags []string, at string) {
 	out, errs, code := exec(s, host, append(append([]string{"clusterctl"}, flags...), "console", "login", "-o", "json")...)
 	if code != 0 {
-		s.Fatalf("console login: %s", errs)
+		s.Fatalf("console login failed: %s", errs)
 	}
 	var login struct{ URL, Code, Fingerprint string }
 	if err := json.Unmarshal([]byte(out), &login); err != nil || login.Fingerprint == "" {

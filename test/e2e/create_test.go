@@ -58,7 +58,7 @@ func TestReinstalledServersReclaimLUNs(t *testing.T) {
 	refused(s, "s1", "it is reserved by", disk...)
 	s.Must("s1", append(disk, "--force")...)
 	if e := events(s, "s1", "disk-taken"); len(e) != 3 {
-		t.Errorf("what was taken is recorded as %v", e)
+		t.Errorf("disk-taken events = %v, want 3", e)
 	}
 	// A former volume of this cluster can become its witness, and the former witness a volume.
 	s.Must("s1", "csv", "remove", "Volume1")
@@ -99,7 +99,7 @@ func TestClonedServersAreDetected(t *testing.T) {
 	for _, why := range []string{"the same identity", "the same machine-id", "the same iSCSI name"} {
 		refused(s, "s1", why, "create", "--name", "c", "--node", "s1", "--node", line, "--portal", portal)
 		if out, _, code := s.Ctl("s1", "validate", "--node", "s1", "--node", line); code != 6 || !strings.Contains(out, why) {
-			t.Errorf("validate: exit %d without %q:\n%s", code, why, out)
+			t.Errorf("validate exited with %d, want 6 and %q:\n%s", code, why, out)
 		}
 	}
 	refused(s, "s1", "this node is not in a cluster", "status")
@@ -127,10 +127,10 @@ func TestSingleNICSetup(t *testing.T) {
 	refused(s, "s1", "run the same command again", append(create, "--witness", "Cluster Disk 9")...)
 	s.Must("s1", create...)
 	if nets := networks(s, "s1"); len(nets) != 1 || nets[storageNet].Role != "cluster-and-client" {
-		t.Errorf("the networks are %v", nets)
+		t.Errorf("networks = %v, want one with the role cluster-and-client", nets)
 	}
 	if q, err := s.QuorumOf("s1"); err != nil || len(q.Voters()) != 3 {
-		t.Errorf("the votes are %v, %v", q, err)
+		t.Errorf("quorum = %v, %v, want 3 voters", q, err)
 	}
 	refused(s, "s1", "is already in cluster c", create...)
 }

@@ -41,7 +41,7 @@ func TestFirstHourFollowsTheManual(t *testing.T) {
 			for command := range strings.Lines(block[1]) {
 				m := typed.FindStringSubmatch(strings.TrimSpace(command))
 				if m == nil {
-					t.Fatalf("%q is no command with its prompt", command)
+					t.Fatalf("the manual's line %q is not a prompt followed by a command", command)
 				}
 				if ran++; strings.HasPrefix(m[2], "read ") {
 					continue // its input is already known
@@ -54,14 +54,14 @@ func TestFirstHourFollowsTheManual(t *testing.T) {
 					line = strings.TrimSpace(out)
 					if says := regexp.MustCompile("begins with `([^`]*)`").FindStringSubmatch(string(page)); says == nil ||
 						!strings.HasPrefix(line, says[1]) {
-						t.Errorf("the page has another beginning for the line %s", line)
+						t.Errorf("node enroll printed %s, want the prefix that the manual gives", line)
 					}
 				}
 			}
 		}
 	}
 	if ran < 15 {
-		t.Errorf("%d commands were found", ran)
+		t.Errorf("found %d commands in the manual, want at least 15", ran)
 	}
 	s.Start("s2")
 	s.Eventually("s2 is back", func() error {

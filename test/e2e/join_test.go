@@ -25,7 +25,7 @@ func TestFailedJoinLeavesNoNode(t *testing.T) {
 			t.Fatalf("want a refusal because %s, got: %d, %s", why, code, errs)
 		}
 		if out := s.Must("s1", "node", "list"); strings.Contains(out, "s3") {
-			t.Fatalf("the server is still a node: %s", out)
+			t.Fatalf("node list shows s3 after its failed join: %s", out)
 		}
 	}
 	path := filepath.Join(s.Lab.NodeDir("s3"), "etc", "clusterd.yaml")

@@ -39,7 +39,7 @@ func letIn(s *stage.Stage, from, addr, proto string, identity ...string) error {
 	case 1:
 		return errors.New(out)
 	}
-	s.Fatalf("knock: %d %s %s", code, out, errs)
+	s.Fatalf("knock exited with %d, want 0 or 1: %s %s", code, out, errs)
 	return nil
 }
 

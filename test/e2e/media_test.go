@@ -44,7 +44,7 @@ func TestMediaFromAnywhere(t *testing.T) {
 	sent, _, _ := exec(s, lab.Admin, "sha256sum", "/tmp/"+medium)
 	for _, node := range s.Lab.Nodes() {
 		if have, _ := s.Sh(node, "sha256sum '/ClusterStorage/Volume1/.media/"+medium+"'"); strings.Fields(have)[0] != strings.Fields(sent)[0] {
-			t.Fatalf("on %s it is %s, and %s was sent", node, have, sent)
+			t.Fatalf("checksum of the ISO image on %s = %s, want %s", node, have, sent)
 		}
 	}
 	refused("clusterctl media add FILE", "vm", "insert", stage.Machine, "/var/lib/quorate/identity/node.key")

@@ -29,11 +29,11 @@ func TestNodeLocalISOBlocksMigration(t *testing.T) {
 		out, errs, code := s.Ctl("s1", append([]string{"live-migrate", stage.Machine, "--to", "s2"}, more...)...)
 		if code == 0 || !strings.Contains(out+errs, "uses "+own+", which s2 does not have") ||
 			!strings.Contains(out+errs, "vm eject "+stage.Machine) {
-			t.Fatalf("%v: exit status %d\n%s%s", more, code, out, errs)
+			t.Fatalf("live-migrate %v with a node-local ISO image: status %d, want a refusal that suggests vm eject:\n%s%s", more, code, out, errs)
 		}
 	}
 	if _, errs, code := s.Ctl("s1", "vm", "insert", stage.Machine, "/none.iso"); code != 4 || !strings.Contains(errs, "/none.iso") {
-		t.Fatalf("a file that is not there: exit status %d, %s", code, errs)
+		t.Fatalf("vm insert of a missing file: status %d, stderr %q, want 4 and the file's name", code, errs)
 	}
 	s.Must("s2", "vm", "eject", stage.Machine)
 	s.Home("s2")
@@ -45,7 +45,7 @@ func TestNodeLocalISOBlocksMigration(t *testing.T) {
 	s.Home("s2")
 	s.Must("s1", "vm", "stop", stage.Machine)
 	if out := s.Must("s1", "vm", "show", stage.Machine); strings.Contains(out, "iso") {
-		t.Fatalf("its settings:\n%s", out)
+		t.Fatalf("vm show lists an ISO image after vm eject:\n%s", out)
 	}
 	if out := s.Must("s1", "vm", "insert", stage.Machine, shared); !strings.Contains(out, "which is off") {
 		t.Fatalf("vm insert printed %q, want it to mention that the VM is off", out)

@@ -25,16 +25,16 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add", "--name", "Том 1")
 	if _, errs, code := s.Ctl("s1", "csv", "add", "--name", "ТОМ 1"); code == 0 || !strings.Contains(errs, "already a volume Том 1") {
-		t.Errorf("a second volume of that name: %d, %s", code, errs)
+		t.Errorf("csv add with a duplicate name: status %d, stderr %q, want a refusal that names the volume", code, errs)
 	}
 	if _, errs, code := s.Ctl("s1", "vm", "create", "Склад, филиал", "--image", img.Path); code == 0 || !strings.Contains(errs, "','") {
-		t.Errorf("a name with a comma: %d, %s", code, errs)
+		t.Errorf("vm create with a comma in the name: status %d, stderr %q, want a refusal that names the comma", code, errs)
 	}
 	const machine = "Сервер бухгалтерии и склада (филиал на улице Ленина дом 5)"
 	s.Must("s1", "vm", "create", machine, "--volume", "том 1", "--image", img.Path, "--memory", "256MiB", "--network", "br0")
 	if _, errs, code := s.Ctl("s1", "vm", "create", strings.ToUpper(machine), "--image", img.Path); code == 0 ||
 		!strings.Contains(errs, machine) {
-		t.Errorf("a second VM of that name: %d, %s", code, errs)
+		t.Errorf("vm create with a duplicate name: status %d, stderr %q, want a refusal that names the VM", code, errs)
 	}
 	s.Must("s1", "vm", "add", strings.ToUpper(machine))
 	s.Must("s2", "vm", "start", strings.ToLower(machine))
@@ -52,7 +52,7 @@ func TestNamesAsPeopleTypeThem(t *testing.T) {
 	s.Must("s1", "live-migrate", strings.ToUpper(machine), "--to", "S2.lab.local")
 	counts()
 	if out := s.Must("s1", "vm", "show", machine); !strings.Contains(out, "s2") {
-		t.Errorf("the move did not happen: %s", out)
+		t.Errorf("vm show after the migration = %q, want the VM on s2", out)
 	}
 	s.Must("s1", "vm", "save", machine)
 	s.Must("s1", "vm", "start", machine)

@@ -84,16 +84,16 @@ func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 		})
 		if lost, restored := events(s, "s2", "network-path-lost"), events(s, "s2", "network-path-restored"); len(lost) != 2*(i+1) ||
 			len(restored) != len(lost) {
-			t.Fatalf("lost:\n%s\nrestored:\n%s", strings.Join(lost, "\n"), strings.Join(restored, "\n"))
+			t.Fatalf("want %d events each for lost and restored paths, got lost:\n%s\nrestored:\n%s", 2*(i+1), strings.Join(lost, "\n"), strings.Join(restored, "\n"))
 		}
 	}
 	after := s.MustStatus("s1")
 	if after.Quorum != before.Quorum {
-		t.Fatalf("quorum was %+v, is %+v", before.Quorum, after.Quorum)
+		t.Fatalf("quorum = %+v, want %+v unchanged", after.Quorum, before.Quorum)
 	}
 	for _, kind := range []string{"node-down", "group-moved"} {
 		if list := events(s, "s1", kind); len(list) > 0 {
-			t.Fatalf("unexpected events: %v", list)
+			t.Fatalf("%s events = %v, want none", kind, list)
 		}
 	}
 }

@@ -30,11 +30,11 @@ func show(s *stage.Stage) (m shown) {
 func checkSaved(s *stage.Stage, owner string) {
 	m := show(s)
 	if m.Group.State != "saved" || m.Group.Owner != owner || m.Group.SavedBytes == 0 {
-		s.Fatalf("after the save: %+v", m)
+		s.Fatalf("VM after the save = %+v, want a saved state on %s", m, owner)
 	}
 	for _, n := range s.Lab.Nodes() {
 		if p := s.Processes(n); p != 0 {
-			s.Fatalf("%d processes of the VM are on %s", p, n)
+			s.Fatalf("the saved VM has %d processes on %s, want 0", p, n)
 		}
 	}
 }
@@ -43,10 +43,10 @@ func checkSaved(s *stage.Stage, owner string) {
 func goesOn(s *stage.Stage, boots int) {
 	s.Counts()
 	if now := len(s.Console().Boots); now != boots {
-		s.Fatalf("the guest has booted %d times, %d before", now, boots)
+		s.Fatalf("the guest has booted %d times, want %d", now, boots)
 	}
 	if out, _ := s.Sh("s1", "ls "+stateFiles+" 2>/dev/null"); out != "" {
-		s.Fatalf("left: %s", out)
+		s.Fatalf("state files after the resume = %q, want none", out)
 	}
 }
 
@@ -63,7 +63,7 @@ func refusesHarmedStates(s *stage.Stage) {
 		}
 		_, errs, code := s.Ctl("s1", "vm", "start", stage.Machine)
 		if code == 0 || !strings.Contains(errs, "discard-state") {
-			s.Fatalf("%s: exit status %d: %s", what, code, errs)
+			s.Fatalf("vm start with a %s state: status %d, stderr %q, want a refusal that suggests discard-state", what, code, errs)
 		}
 		s.Tell("%s: %s", what, strings.TrimSpace(errs))
 		s.Eventually("the VM is off and saved", func() error {
@@ -101,16 +101,16 @@ func TestSavedVMResumes(t *testing.T) {
 	s.Must("s1", "vm", "start", stage.Machine)
 	goesOn(s, boots)
 	if p := s.Processes("s2"); p != 1 {
-		t.Fatalf("%d processes of the VM are on s2", p)
+		t.Fatalf("the VM has %d processes on s2, want 1", p)
 	}
 
 	s.Tell("%s", strings.TrimSpace(s.Must("s2", "quick-migrate", stage.Machine, "--to", "s1")))
 	goesOn(s, boots)
 	if a, b := s.Processes("s1"), s.Processes("s2"); a != 1 || b != 0 {
-		t.Fatalf("%d processes of the VM are on s1, %d on s2", a, b)
+		t.Fatalf("the VM has %d processes on s1 and %d on s2, want 1 and 0", a, b)
 	}
 	if list := s.Must("s1", "migration", "list"); !strings.Contains(list, "completed in") {
-		t.Fatalf("the move is not listed:\n%s", list)
+		t.Fatalf("migration list lacks the completed quick migration:\n%s", list)
 	}
 
 	s.Tell("%s", strings.TrimSpace(s.Must("s1", "csv", "maintenance", "on", "Volume1", "--save")))
@@ -119,11 +119,11 @@ func TestSavedVMResumes(t *testing.T) {
 
 	s.Must("s1", "vm", "save", stage.Machine)
 	if _, errs, code := s.Ctl("s1", "vm", "remove", stage.Machine); code == 0 || !strings.Contains(errs, "--discard-state") {
-		t.Fatalf("removing a saved VM: %d %s", code, errs)
+		t.Fatalf("vm remove of a saved VM: status %d, stderr %q, want a refusal that suggests --discard-state", code, errs)
 	}
 	s.Must("s1", "vm", "discard-state", stage.Machine, "--yes")
 	if out, _ := s.Sh("s1", "ls "+stateFiles+" 2>/dev/null"); out != "" {
-		t.Fatalf("left: %s", out)
+		t.Fatalf("state files after discard-state = %q, want none", out)
 	}
 	s.Must("s1", "vm", "start", stage.Machine)
 	goesOn(s, boots+1)

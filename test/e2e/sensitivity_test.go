@@ -33,7 +33,7 @@ func TestSensitivityChangesAtRuntime(t *testing.T) {
 	}
 	for _, kind := range []string{"node-down", "group-moved"} {
 		if list := events(s, "s1", kind); len(list) > 0 {
-			t.Fatalf("the change cost: %v", list)
+			t.Fatalf("%s events after changing the sensitivity = %v, want none", kind, list)
 		}
 	}
 	q, err := s.QuorumOf("s1")

@@ -20,7 +20,7 @@ func TestShareThatCannotGuardIsRefused(t *testing.T) {
 		"/nowhere": "no such file",
 	} {
 		if _, errs, code := s.Ctl("s1", "quorum", "set", "node-and-share-majority", "--share", dir); code != 4 || !strings.Contains(errs, why) {
-			t.Errorf("%s: exit status %d: %s", dir, code, errs)
+			t.Errorf("quorum set --share %s: status %d, stderr %q, want 4 and %q", dir, code, errs, why)
 		} else {
 			s.Tell("%s", strings.TrimSpace(errs))
 		}
@@ -29,7 +29,7 @@ func TestShareThatCannotGuardIsRefused(t *testing.T) {
 		"/var/lib/quorate": "local to one node", "/ClusterStorage/Volume1": "already a cluster shared volume", "/nowhere": "no such file",
 	} {
 		if _, errs, code := s.Ctl("s1", "csv", "add", "--path", dir); code != 4 || !strings.Contains(errs, why) {
-			t.Errorf("%s: exit status %d: %s", dir, code, errs)
+			t.Errorf("csv add --path %s: status %d, stderr %q, want 4 and %q", dir, code, errs, why)
 		} else {
 			s.Tell("%s", strings.TrimSpace(errs))
 		}

@@ -29,7 +29,7 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 	s := stage.Raise(t, 2)
 	s.Create()
 	if out := s.Must("s1", "cluster", "cpu", "show"); !strings.Contains(out, "auto, which is x86-64-v2 now") {
-		t.Errorf("a new cluster gives VMs this CPU model: %s", out)
+		t.Errorf("cpu show of a new cluster = %q, want auto with x86-64-v2", out)
 	}
 	s.Must("s1", "group", "create", "shop", "--node", "s1")
 	s.Must("s1", "resource", "add", "shop", "ip", "--type", "address", "ip="+ip)
@@ -60,18 +60,18 @@ func TestRemovedAddressesAreRestored(t *testing.T) {
 		})
 	}
 	if out := s.Must("s1", "resource", "add", "shop", "web", "--type", "service", "start=sleep 1234 &"); !strings.Contains(out, "online") {
-		t.Errorf("it does not run when the command has ended: %s", out)
+		t.Errorf("resource add printed %q, want the service online", out)
 	}
 	_, errs, code := s.Ctl("s1", "resource", "add", "shop", "broken", "--type", "service", "--restarts", "0", "--on-failure", "stay",
 		"start=exit 7")
 	if code != 1 || !strings.Contains(errs, "broken of shop failed on s1") || !strings.Contains(errs, "7") {
-		t.Errorf("one that does not start: status %d, %s", code, errs)
+		t.Errorf("resource add of a failing service: status %d, stderr %q, want 1 and the service's exit status", code, errs)
 	}
 	if out := s.Must("s1", "resource", "list", "shop"); !strings.Contains(out, "broken") {
-		t.Errorf("it is gone: %s", out)
+		t.Errorf("resource list = %q, want the failed resource listed", out)
 	}
 	s.Must("s1", "resource", "add", "shop", "slow", "--type", "service", "--no-wait", "--on-failure", "stay", "start=sleep 20; sleep 1234 &")
 	if out := s.Must("s1", "resource", "list", "shop"); !strings.Contains(out, "starting") {
-		t.Errorf("without a wait it is seen to start: %s", out)
+		t.Errorf("resource list after add --no-wait = %q, want the resource starting", out)
 	}
 }

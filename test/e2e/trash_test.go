@@ -128,14 +128,14 @@ func revertWithoutISO(v smallVolume) {
 		v.t.Fatalf("after the refusals the VM has the process %s, want %s", now, pid)
 	}
 	if out := v.ctl("checkpoint revert m before --without-memory --yes"); !strings.Contains(out, "is online") {
-		v.t.Fatalf("a revert without the memory: %s", out)
+		v.t.Fatalf("revert --without-memory printed %q, want the VM online", out)
 	}
 	if out := v.ctl("trash restore m --yes"); !strings.Contains(out, "To undo this") {
-		v.t.Fatalf("the state before the revert: %s", out)
+		v.t.Fatalf("trash restore of the state before the revert printed %q, want an undo hint", out)
 	}
 	v.ctl("checkpoint delete m --all")
 	if left := v.trashed(); len(left) > 0 {
-		v.t.Errorf("the trash lists %v, whose checkpoint is deleted", left)
+		v.t.Errorf("trash after deleting all checkpoints = %v, want empty", left)
 	}
 }
 
@@ -215,7 +215,7 @@ func restoreIsChecked(v smallVolume) {
 	v.sh("clusterctl vm disk add db --size 40MiB; dd if=/dev/urandom of=db/disk1.raw bs=1M count=40 conv=notrunc; clusterctl backup run db")
 	v.sh("clusterctl vm disk add db --size 1MiB; echo later | dd of=db/disk2.raw conv=notrunc")
 	if out, _ := v.Sh("s1", "echo no | clusterctl backup restore db --replace"); !strings.Contains(out, "disk2.raw") {
-		v.t.Errorf("the question does not name the disk that was added after the point:\n%s", out)
+		v.t.Errorf("the prompt does not name the disk that was added after the restore point:\n%s", out)
 	}
 	v.sh("fallocate -l $(( $(stat -f -c '%a * %S' .) - 20000000 )) filler")
 	v.refused("backup restore db --replace --yes", "41 MiB of data", "nothing was changed")

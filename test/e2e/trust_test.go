@@ -23,7 +23,7 @@ func TestEnrolment(t *testing.T) {
 	line := strings.TrimSpace(s.Must("s2", "node", "enroll"))
 	parts := strings.Split(line, ",")
 	if len(parts) != 5 {
-		t.Fatalf("the line is %q", line)
+		t.Fatalf("node enroll printed %q, want 5 comma-separated fields", line)
 	}
 	forged := func(i int, v string) string {
 		p := append([]string(nil), parts...)
@@ -35,20 +35,20 @@ func TestEnrolment(t *testing.T) {
 		return errs, code
 	}
 	if errs, code := create(forged(3, strings.Repeat("ab", 32))); code == 0 || !strings.Contains(errs, "enrolment line names") {
-		t.Fatalf("a wrong fingerprint: %d, %s", code, errs)
+		t.Fatalf("create with a wrong fingerprint: status %d, stderr %q, want a refusal that cites the enrolment line", code, errs)
 	}
 	if errs, code := create(forged(4, strings.Repeat("A", 43))); code == 0 || !strings.Contains(errs, "secret") {
-		t.Fatalf("a wrong secret: %d, %s", code, errs)
+		t.Fatalf("create with a wrong secret: status %d, stderr %q, want a refusal about the secret", code, errs)
 	}
 	if errs, code := create("no,line"); code != 2 {
-		t.Fatalf("no line: %d, %s", code, errs)
+		t.Fatalf("create with a malformed line: status %d, stderr %q, want 2", code, errs)
 	}
 	s.Must("s1", "create", "--name", "c1", "--node", "s1", "--node", line)
 	if _, errs, code := s.Ctl("s1", "node", "add", "--node", line); code == 0 || !strings.Contains(errs, "already") {
-		t.Fatalf("a used line: %d, %s", code, errs)
+		t.Fatalf("node add with a used line: status %d, stderr %q, want a refusal with \"already\"", code, errs)
 	}
 	if _, errs, code := s.Ctl("s2", "create", "--name", "c2", "--node", "s2"); code != 4 || !strings.Contains(errs, "already") {
-		t.Fatalf("a member founds another cluster: %d, %s", code, errs)
+		t.Fatalf("create on a cluster member: status %d, stderr %q, want 4 and \"already\"", code, errs)
 	}
 }
 
@@ -80,7 +80,7 @@ func export(s *stage.Stage, user string) (file string) {
 // denied checks that access is denied for the given reason.
 func denied(s *stage.Stage, who string, err error, why string) {
 	if err == nil || !strings.Contains(err.Error(), why) {
-		s.Fatalf("%s: %v, and not %q", who, err, why)
+		s.Fatalf("access by %s = %v, want an error containing %q", who, err, why)
 	}
 }
 

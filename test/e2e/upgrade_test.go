@@ -60,7 +60,7 @@ func roll(t *testing.T, from string) {
 	if f := formatOf(s, "s2"); f.Format < cluster.Format {
 		// s1 does not support the newer format yet, so the upgrade is rejected with a reason.
 		if _, errs, code := s.Ctl("s2", "cluster", "upgrade"); code == 0 || !strings.Contains(errs, "s1") {
-			t.Fatalf("exit status %d: %s", code, errs)
+			t.Fatalf("cluster upgrade while s1 is old: status %d, stderr %q, want a refusal that names s1", code, errs)
 		}
 		s.Tell("the database stays at format %d: %v", f.Format, f.FormatWaits)
 	}
@@ -89,7 +89,7 @@ func roll(t *testing.T, from string) {
 	s.Home("s2")
 	s.Healthy()
 	if n := len(s.Console().Boots); n != boots {
-		t.Fatalf("the VM started %d times meanwhile", n-boots)
+		t.Fatalf("the VM restarted %d times during the upgrade, want 0", n-boots)
 	}
 	serves(s, programs)
 }
@@ -109,7 +109,7 @@ func serves(s *stage.Stage, programs string) {
 		s.Check(json.Unmarshal([]byte(old), &had))
 		s.Check(json.Unmarshal([]byte(s.Must("s1", append(strings.Fields(line), "-o", "json")...)), &has))
 		if gone := missingKeys(had, has, ""); len(gone) > 0 {
-			s.Fatalf("clusterctl %s -o json has lost %v", line, gone)
+			s.Fatalf("clusterctl %s -o json lacks the keys %v of the previous release", line, gone)
 		}
 	}
 	for _, line := range []string{"vm stop " + stage.Machine, "vm start " + stage.Machine, "live-migrate " + stage.Machine} {

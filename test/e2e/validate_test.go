@@ -31,18 +31,18 @@ func TestValidate(t *testing.T) {
 	for _, more := range [][]string{nil, {"--node", "S1", "--node", "192.168.0.12"}} {
 		if out, errs, code := s.Ctl("s1", append([]string{"validate"}, more...)...); code != 0 ||
 			!strings.Contains(out, "the cluster uses the LUN as the witness") {
-			t.Errorf("%v: exit %d, %s\n%s", more, code, errs, out)
+			t.Errorf("validate %v: status %d, want 0 and the witness LUN reported as in use: %s\n%s", more, code, errs, out)
 		}
 	}
 	out, errs, code = s.Ctl("s1", "validate", "--probe-guest")
 	if code != 0 || !strings.Contains(out, "nor gossip over UDP") || strings.Count(out, "the probe guest migrated in") != 2 {
-		t.Errorf("with a probe guest: exit %d, %s\n%s", code, errs, out)
+		t.Errorf("validate --probe-guest: status %d, want 0, the gossip note and two migrations: %s\n%s", code, errs, out)
 	}
 	if strings.Contains(out, "for VMs with a TPM) does not work") {
 		t.Errorf("swtpm fails on the volume:\n%s", out)
 	}
 	if left := s.Must("s1", "vm", "list"); strings.Contains(left, "validation-probe") {
-		t.Errorf("the probe guest is left:\n%s", left)
+		t.Errorf("the probe guest still exists after validation:\n%s", left)
 	}
 	for _, node := range []string{"s1", "s2"} {
 		if out, code := s.Sh(node, "ip link set eth2 mtu 9000"); code != 0 {
@@ -50,7 +50,7 @@ func TestValidate(t *testing.T) {
 		}
 	}
 	if out, _, code := s.Ctl("s1", "validate"); code != 6 || !strings.Contains(out, "a packet of 9000 bytes does not arrive") {
-		t.Errorf("exit %d:\n%s", code, out)
+		t.Errorf("validate with an unusable MTU: status %d, want 6 and a finding about 9000 bytes:\n%s", code, out)
 	}
 	refused(s, "s1", "s1 is named twice", "validate", "--node", "s1", "--node", "s1")
 	refused(s, "s1", "one command accepts at most 64",

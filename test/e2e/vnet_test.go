@@ -43,7 +43,7 @@ func TestVMMigratesBetweenBridges(t *testing.T) {
 	s.Check(err)
 	if _, errs, code := s.Ctl("s1", "vm", "create", stage.Machine, "--image", img.Path, "--network", "Extern"); code != 4 ||
 		!strings.Contains(errs, external) {
-		t.Fatalf("a network that is not there: %d, %s", code, errs)
+		t.Fatalf("vm create with an unknown network: status %d, stderr %q, want 4 and %q", code, errs, external)
 	}
 	s.Must("s1", "vm", "create", stage.Machine, "--image", img.Path, "--memory", "256MiB", "--network", strings.ToLower(external))
 	s.Must("s1", "vm", "add", stage.Machine)
@@ -58,7 +58,7 @@ func TestVMMigratesBetweenBridges(t *testing.T) {
 
 	pingDuringMigrations(t, s)
 	if _, errs, code := s.Ctl("s1", "vnet", "remove", external); code != 4 || !strings.Contains(errs, "is used by "+stage.Machine) {
-		t.Fatalf("a network in use is removed: %d, %s", code, errs)
+		t.Fatalf("vnet remove of a network in use: status %d, stderr %q, want 4 and the VM's name", code, errs)
 	}
 	if out, code := s.Sh("s1", "ip link set br0 down"); code != 0 {
 		t.Fatalf("taking br0 down failed: %s", out)
@@ -87,11 +87,11 @@ func lacksBridge(s *stage.Stage) {
 		{"live-migrate", stage.Machine, "--best"},
 	} {
 		if out, errs, code := s.Ctl("s1", args...); code == 0 || !strings.Contains(out+errs, lacking) {
-			s.Fatalf("%v: exit status %d\n%s%s", args, code, out, errs)
+			s.Fatalf("%v: status %d, want a refusal with %q:\n%s%s", args, code, lacking, out, errs)
 		}
 	}
 	if out, _, _ := s.Ctl("s1", "validate"); !strings.Contains(out, "s2 has no bridge br0") {
-		s.Fatalf("validate says:\n%s", out)
+		s.Fatalf("validate does not report that s2 has no bridge br0:\n%s", out)
 	}
 }
 
@@ -115,7 +115,7 @@ func pingDuringMigrations(t *testing.T, s *stage.Stage) {
 	gap := heard.longest()
 	s.Tell("the client got %d replies from the VM, with gaps of at most %v", heard.count(), gap)
 	if gap > 5*time.Second {
-		t.Errorf("the client heard nothing for %v", gap)
+		t.Errorf("longest gap between ping replies = %v, want at most 5s", gap)
 	}
 }
 

@@ -67,7 +67,7 @@ func TestPackages(t *testing.T) {
 	}
 	settings := []string{"/etc/needrestart/conf.d/quorate.conf", "/etc/quorate/clusterd.yaml", "/etc/quorate/noded.yaml"}
 	if got := strings.Fields(output(t, "dpkg-deb", "--info", deb, "conffiles")); !slices.Equal(got, settings) {
-		t.Errorf("the settings that an upgrade keeps are %q", got)
+		t.Errorf("conffiles = %q, want %q", got, settings)
 	}
 	for what, c := range map[string]struct {
 		is    string
@@ -89,7 +89,7 @@ func TestPackages(t *testing.T) {
 	version := output(t, "dpkg-deb", "--field", deb, "Version")
 	release, err := os.ReadFile("../../VERSION")
 	if err != nil || !strings.HasPrefix(version, strings.TrimSpace(string(release))) {
-		t.Errorf("the version is %s, and VERSION has %s: %v", version, release, err)
+		t.Errorf("package version = %s, want the prefix %s from VERSION (read error: %v)", version, release, err)
 	}
 }
 
@@ -101,13 +101,13 @@ func runsEverywhere(t *testing.T, root string) {
 	for _, name := range []string{"/usr/sbin/clusterd", "/usr/sbin/noded", "/usr/bin/clusterctl"} {
 		for _, m := range regexp.MustCompile(`\(NEEDED\).*\[(.*)\]`).FindAllStringSubmatch(output(t, "readelf", "-d", root+name), -1) {
 			if !slices.Contains(have, m[1]) {
-				t.Errorf("%s needs %s", name, m[1])
+				t.Errorf("%s links against %s, want only %v", name, m[1], have)
 			}
 		}
 		for _, m := range regexp.MustCompile(`GLIBC_2\.(\d+)`).FindAllStringSubmatch(output(t, "readelf", "--dyn-syms", "--wide", root+name),
 			-1) {
 			if len(m[1]) > 2 || len(m[1]) == 2 && m[1] > "34" {
-				t.Errorf("%s needs %s", name, m[0])
+				t.Errorf("%s needs %s, want at most GLIBC_2.34", name, m[0])
 			}
 		}
 	}
@@ -134,7 +134,7 @@ func TestManPagesHaveAllFlags(t *testing.T) {
 		has := names(`set\.String(?:Var\([^,]+, |\()"([a-z-]+)"`, string(source))
 		told := names(`\.BI --([a-z-]+) `, strings.ReplaceAll(string(page), `\-`, "-"))
 		if len(has) == 0 || !slices.Equal(has, told) {
-			t.Errorf("%s has the flags %q, and its man page %q", daemon, has, told)
+			t.Errorf("%s has the flags %q, but its man page lists %q", daemon, has, told)
 		}
 	}
 }

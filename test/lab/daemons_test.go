@@ -38,7 +38,7 @@ func TestDaemons(t *testing.T) {
 	running("noded")
 	must(t, l.StartDaemon(ctx, "s1", "clusterd"))
 	if err := l.StartDaemon(ctx, "s1", "clusterd"); err == nil {
-		t.Error("clusterd was started twice")
+		t.Error("StartDaemon of a running clusterd succeeded")
 	}
 	must(t, l.SignalDaemon(ctx, "s1", "noded", syscall.SIGKILL))
 	running("clusterd")
@@ -52,9 +52,9 @@ func TestDaemons(t *testing.T) {
 		t.Errorf("log %q, want %q", out.String(), want)
 	}
 	if err := l.StartDaemon(ctx, "s1", "sshd"); err == nil {
-		t.Error("an unknown daemon was started")
+		t.Error("StartDaemon of an unknown daemon succeeded")
 	}
 	if out, _ := sh(t, l, "s1", "command -v clusterd"); out != filepath.Join(bin, "clusterd") {
-		t.Errorf("clusterd is not in the PATH: %q", out)
+		t.Errorf("command -v clusterd = %q, want the program in %s", out, bin)
 	}
 }

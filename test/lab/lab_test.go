@@ -93,11 +93,11 @@ func TestNetworksAndSAN(t *testing.T) {
 		}
 	}
 	if reaches(t, l, "s1", "192.168.0.13") {
-		t.Error("there is a third node")
+		t.Error("s1 reaches a third node in a lab of two")
 	}
 	if out, _ := sh(t, l, "s2", "hostname; cat /etc/hostname; ls /ClusterStorage /etc/quorate; "+
 		"stat -c %a /etc/quorate/enroll.key"); out != "s2\ns2\n/ClusterStorage:\n\n/etc/quorate:\nclusterd.yaml\nenroll.key\n600" {
-		t.Errorf("s2: %q", out)
+		t.Errorf("host name and files of s2 = %q, want s2, no volumes, clusterd.yaml, and enroll.key with mode 600", out)
 	}
 	out, code := sh(t, l, "s1", "iscsi-ls -s iscsi://192.168.0.1:3260")
 	if code != 0 {
@@ -110,7 +110,7 @@ func TestNetworksAndSAN(t *testing.T) {
 	}
 	must(t, l.RestartSAN(testContext(t)))
 	if out, code := sh(t, l, "s2", "iscsi-ls iscsi://192.168.0.1:3260"); code != 0 {
-		t.Errorf("after the SAN's restart: %s", out)
+		t.Errorf("iscsi-ls after the SAN's restart failed: %s", out)
 	}
 }
 
@@ -122,10 +122,10 @@ func TestCutAndHeal(t *testing.T) {
 		t.Error("s2 reaches the SAN through a cable that was cut")
 	}
 	if !reaches(t, l, "s2", "192.168.100.11") || !reaches(t, l, "s1", SANAddress) {
-		t.Error("more was cut than the cable")
+		t.Error("cutting s2's storage cable also broke another connection")
 	}
 	if out, _ := sh(t, l, "s2", "cat /sys/class/net/eth1/carrier"); out != "1" {
-		t.Errorf("the carrier is %q", out)
+		t.Errorf("carrier of the cut link = %q, want 1", out)
 	}
 	// Another program sees the same status, and the link stays cut across a power cut.
 	again, err := Open(l.Dir())
@@ -133,21 +133,21 @@ func TestCutAndHeal(t *testing.T) {
 	must(t, again.Kill(ctx, "s2"))
 	must(t, again.Start(ctx, "s2"))
 	if reaches(t, l, "s2", SANAddress) || !reaches(t, l, "s2", "s1") {
-		t.Error("the power cut has changed the cables")
+		t.Error("a power cycle of s2 changed which of its cables are cut")
 	}
 	must(t, l.Heal(ctx, "s2", "all"))
 	if !comesToReach(t, l, "s2", SANAddress) {
-		t.Error("not healed")
+		t.Error("s2 does not reach the SAN after Heal")
 	}
 	must(t, l.Cut(ctx, "s1", "all"))
 	if reaches(t, l, "s2", "s1") {
 		t.Error("s1 is reached with all of its cables cut")
 	}
 	if err := l.Cut(ctx, "s1", "nowhere"); err == nil {
-		t.Error("an unknown network was cut")
+		t.Error("Cut of an unknown network succeeded")
 	}
 	if err := l.Cut(ctx, "s3", Storage); err == nil {
-		t.Error("an unknown node was cut")
+		t.Error("Cut of an unknown node succeeded")
 	}
 }
 
@@ -157,7 +157,7 @@ func TestKillHangStart(t *testing.T) {
 	sh(t, l, "s1", "echo kept > /var/lib/quorate/f; (setsid sleep 1000 >/dev/null 2>&1 &)")
 	must(t, l.Hang(ctx, "s1"))
 	if reaches(t, l, "s2", "192.168.0.99") {
-		t.Error("nobody answers as somebody")
+		t.Error("s2 reaches an unused address")
 	}
 	if _, err := l.Exec(ctx, "s1", []string{"true"}, box.Stdio{}); err == nil {
 		t.Error("a node that hangs ran a command")
@@ -181,10 +181,10 @@ func TestKillHangStart(t *testing.T) {
 	}
 	must(t, l.Start(ctx, "s1"))
 	if out, _ := sh(t, l, "s1", "cat /var/lib/quorate/f"); out != "kept" {
-		t.Errorf("the node's disk after the power cut: %q", out)
+		t.Errorf("file on s1 after the power cut = %q, want \"kept\"", out)
 	}
 	if !comesToReach(t, l, "s2", "s1") {
-		t.Error("s1 is back and not reached")
+		t.Error("s2 does not reach s1 after Start")
 	}
 }
 
@@ -192,11 +192,11 @@ func TestKillHangStart(t *testing.T) {
 func TestSideBySideAndDown(t *testing.T) {
 	a, b := raise(t), raise(t, func(o *Options) { o.Nodes = 1 })
 	if !reaches(t, a, "s1", "s2") || reaches(t, b, "s1", "192.168.100.12") {
-		t.Error("the labs are not apart")
+		t.Error("want s2 reachable within its own lab, and not from the other lab")
 	}
 	must(t, a.Down())
 	if !reaches(t, b, "s1", SANAddress) {
-		t.Error("one lab's end was the other's")
+		t.Error("Down of one lab cut the other lab off from its SAN")
 	}
 	must(t, b.Down())
 	must(t, Down(b.Dir())) // Down is idempotent
@@ -205,10 +205,10 @@ func TestSideBySideAndDown(t *testing.T) {
 			t.Errorf("boxes after Down = %v, %v, want none", found, err)
 		}
 		if _, err := os.Stat(l.Dir()); err == nil {
-			t.Errorf("%s is still there", l.Dir())
+			t.Errorf("%s still exists after Down", l.Dir())
 		}
 		if rest := left(t, l.Dir()); rest != "" {
-			t.Errorf("left on the host: %s", rest)
+			t.Errorf("leftovers on the host after Down = %q, want none", rest)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func TestOptions(t *testing.T) {
 	} {
 		o.EnsureDefaults()
 		if o.Validate() == nil {
-			t.Errorf("%s: %+v was taken", name, o)
+			t.Errorf("%s: Validate accepted %+v, want an error", name, o)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func backups(t *testing.T, a, b *client) {
 	ctx, folder := t.Context(), "/mounted/копии 1"
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "копии 1"), 0o700))
 	if s, _ := share.Parse("nfs://" + a.server + "/other"); !strings.Contains(s.Mount(ctx, folder).Error(), "does not export") {
-		t.Error(s.Mount(ctx, folder))
+		t.Errorf("Mount of an unexported path = %v, want an error containing \"does not export\"", s.Mount(ctx, folder))
 	}
 	s, err := share.Parse("nfs://" + a.server + "/копии 1")
 	must(t, errors.Join(err, s.Mount(ctx, folder), s.Mount(ctx, folder)))
@@ -65,18 +65,18 @@ func backups(t *testing.T, a, b *client) {
 		raw := filepath.Join(t.TempDir(), "raw")
 		must(t, third.Restore(ctx, store.Reading{Machine: "m", ID: id}, map[string]string{"disk": raw}))
 		if got, _ := os.ReadFile(raw); !bytes.Equal(got, disk) {
-			t.Errorf("%s differs", id)
+			t.Errorf("the disk restored from restore point %s differs from the original", id)
 		}
 	}
 	adds(onA, "1", "")
 	adds(onB, "2", "1")
 	restores("2")
 	if _, err := write(onA, "3", func() { adds(onB, "3", "2") }); !errors.Is(err, store.ErrExists) {
-		t.Errorf("the earlier of two writers: %v", err)
+		t.Errorf("Write by the earlier of two writers = %v, want ErrExists", err)
 	}
 	restores("3")
 	if _, err := write(onB, "4", func() { must(t, onA.Remove(ctx, "m", "1", "3")) }); !errors.Is(err, store.ErrSuperseded) {
-		t.Errorf("a writer whose parent was removed: %v", err)
+		t.Errorf("Write whose parent was removed = %v, want ErrSuperseded", err)
 	}
 	adds(onB, "5", "2")
 	must(t, onA.Remove(ctx, "m", "2"))
@@ -96,12 +96,12 @@ func backups(t *testing.T, a, b *client) {
 		return oneDisk(disk), nil
 	})
 	if a.plug(t); !errors.Is(err, context.Canceled) {
-		t.Errorf("without a cable: %v", err)
+		t.Errorf("canceled Write with the cable pulled = %v, want Canceled", err)
 	}
 	adds(onA, "9", "7")
 	must(t, onB.Remove(ctx, "m", "5", "7"))
 	restores("9")
 	if left, _ := filepath.Glob(filepath.Join(exportDir, "копии 1", "m", "*", "*")); len(left) != 4 {
-		t.Errorf("the share has %q", left)
+		t.Errorf("files on the share = %q, want 4", left)
 	}
 }

@@ -139,6 +139,6 @@ func backupTargetIsMounted(t *testing.T, a, b *client) {
 	}
 	before := mounted()
 	if out, err := a.ctl("backup", "target", "remove", "points"); err != nil || !before || mounted() {
-		t.Errorf("mounted before the removal: %v, and after it: %v; %s, %v", before, mounted(), out, err)
+		t.Errorf("mounted before the removal = %v and after = %v, want true and false; target remove: %s, %v", before, mounted(), out, err)
 	}
 }

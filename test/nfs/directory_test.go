@@ -20,7 +20,7 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	onA, onB, other := adopted(a, "adopted"), adopted(b, "adopted"), adopted(b, "another")
 	// Cached lookups must not be trusted later.
 	if err := onB.Marked(ctx, "id"); err == nil {
-		t.Error("the directory is not marked yet")
+		t.Error("Marked succeeded before Mark")
 	}
 	for _, name := range []string{"first", "second"} {
 		test, err := onA.Begin(ctx, name, "nonce "+name)
@@ -28,13 +28,13 @@ func directoryIsTested(t *testing.T, a, b *client) {
 		must(t, onB.Answer(ctx, name, "nonce "+name, "b", "answer"))
 		must(t, test.Answered(ctx, "b", "answer"))
 		if err := other.Answer(ctx, name, "nonce "+name, "b", "answer"); err == nil || !strings.Contains(err.Error(), "a different directory") {
-			t.Errorf("a different directory answers: %v", err)
+			t.Errorf("Answer from another directory = %v, want an error containing \"a different directory\"", err)
 		}
 		must(t, test.End(ctx))
 	}
 	must(t, onA.Mark(ctx, "id"))
 	if err := onB.Mark(ctx, "id2"); err == nil {
-		t.Error("the directory was marked twice")
+		t.Error("Mark of a marked directory succeeded")
 	}
 	must(t, onB.Marked(ctx, "id"))
 	for range 10 {
@@ -43,13 +43,13 @@ func directoryIsTested(t *testing.T, a, b *client) {
 	}
 	size, free, err := onB.Space(ctx)
 	if err != nil || size <= 0 || free <= 0 || free > size {
-		t.Errorf("%d of %d bytes are free, %v", free, size, err)
+		t.Errorf("Space = %d free of %d bytes, %v, want 0 < free <= size", free, size, err)
 	}
 	// After the directory is removed and added again, the other client must see that immediately.
 	for _, again := range []string{"id3", "id4"} {
 		must(t, onA.Unmark(ctx))
 		if err := onB.Marked(ctx, "id"); err == nil {
-			t.Error("the directory is no longer marked")
+			t.Error("Marked succeeded after Unmark")
 		}
 		must(t, onA.Mark(ctx, again))
 		must(t, onB.Marked(ctx, again))

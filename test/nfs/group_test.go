@@ -151,7 +151,7 @@ func groupMoves(t *testing.T, a, one, other *client) {
 	must(t, errors.Join(err, f.Sync()))
 	t.Log("written to after ", time.Since(began))
 	if b, err := os.ReadFile(f.Name()); err != nil || string(b) != "012" {
-		t.Errorf("the file contains %q, %v", b, err)
+		t.Errorf("file contents = %q, %v, want \"012\"", b, err)
 	}
 	must(t, f.Close())
 	t.Logf("stopped after %v, without one", one.takesStep(t, "stop"))

@@ -46,7 +46,7 @@ func checkFirstBlock(t *testing.T, f *os.File, letter string) {
 	t.Helper()
 	b := make([]byte, 4096)
 	if _, err := io.ReadFull(io.NewSectionReader(f, 0, 4096), b); err != nil || !bytes.Equal(b, block(letter)) {
-		t.Errorf("%s holds %q, and should hold %s: %v", f.Name(), b[0], letter, err)
+		t.Errorf("first block of %s starts with %q, want a block of %s (read error: %v)", f.Name(), b[0], letter, err)
 	}
 }
 
@@ -55,7 +55,7 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 	t.Helper()
 	began := time.Now()
 	if !wait.True(patience, ok) {
-		t.Fatalf("not so: %s", what)
+		t.Fatalf("timed out waiting until %s", what)
 	}
 	return time.Since(began)
 }
@@ -81,14 +81,14 @@ func locksEndWithTheirHolder(t *testing.T, a, b *client) {
 	fa, fb := a.head(t, "ends"), b.head(t, "ends")
 	t.Log("the first lock, past the grace period of a server that is new: ", awaitLock(t, fa))
 	if err := lock(fb, unix.F_WRLCK); !checkLockHeld(err) {
-		t.Fatal("both have the lock: ", err)
+		t.Fatalf("lock by b while a holds it = %v, want a conflict", err)
 	}
 	must(t, put(fa, "a"))
 	checkFirstBlock(t, fb, "a")
 	must(t, lock(fa, unix.F_UNLCK))
 	must(t, lock(fb, unix.F_WRLCK))
 	if err := lock(fa, unix.F_WRLCK); !checkLockHeld(err) {
-		t.Fatal("both have the lock: ", err)
+		t.Fatalf("lock by a while b holds it = %v, want a conflict", err)
 	}
 	must(t, fb.Close()) // as the kernel does when a process exits
 	must(t, lock(fa, unix.F_WRLCK))
@@ -106,7 +106,7 @@ func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	took := awaitLock(t, fb)
 	t.Log("the server broke the lock of a silent client after ", took)
 	if took < leaseSeconds*time.Second/2 {
-		t.Errorf("its lease is longer than %v", took)
+		t.Errorf("the server broke the lock after %v, want at least half the lease", took)
 	}
 	must(t, put(fb, "b"))
 	a.plug(t)
@@ -119,14 +119,14 @@ func lockIsBrokenAndLost(t *testing.T, a, b *client) {
 	checkFirstBlock(t, fb, "b")
 	must(t, put(fb, "c"))
 	if err := lock(a.head(t, "broken"), unix.F_WRLCK); !checkLockHeld(err) {
-		t.Error("both have the lock: ", err)
+		t.Errorf("lock by a while b holds it = %v, want a conflict", err)
 	}
 }
 
 func lost(t *testing.T, what string, err error) {
 	t.Helper()
 	if !errors.Is(err, unix.EIO) {
-		t.Errorf("%s of a client that has lost its lock: %v", what, err)
+		t.Errorf("%s by a client that lost its lock = %v, want EIO", what, err)
 	}
 }
 
@@ -145,13 +145,13 @@ func lockIsReclaimed(t *testing.T, s *server, a, b *client) {
 	must(t, <-waiting)
 	t.Log("the holder's write came through after ", time.Since(began))
 	if err := <-other; !checkLockHeld(err) {
-		t.Error("another got the lock while its holder reclaimed it: ", err)
+		t.Errorf("lock by b while a reclaims it = %v, want a conflict", err)
 	}
 	t.Log("the other was refused after ", time.Since(began))
 	checkFirstBlock(t, fb, "w")
 	must(t, put(fa, "a"))
 	if err := lock(fb, unix.F_WRLCK); !checkLockHeld(err) {
-		t.Error("both have the lock: ", err)
+		t.Errorf("lock by b after a reclaimed it = %v, want a conflict", err)
 	}
 }
 

@@ -97,7 +97,7 @@ func (h host) hosts(t *testing.T, records string) *voter {
 	select {
 	case v := <-h.begun:
 		if v.kept != records {
-			t.Fatalf("generation %d has %q, and should have %q", v.Generation, v.kept, records)
+			t.Fatalf("records of generation %d = %q, want %q", v.Generation, v.kept, records)
 		}
 		return v
 	case <-time.After(patience):
@@ -130,7 +130,7 @@ func shareChangesHands(t *testing.T, a, b *client) {
 	a.plug(t)
 	t.Log("a late record: ", <-late)
 	if err := first.Confirm(t.Context()); err == nil {
-		t.Fatal("the old host speaks, and its lock is broken")
+		t.Fatal("Confirm succeeded on the previous host after its lock was broken")
 	}
 	until(t, "the old host watches", func() bool { return onA.Status().State == "watching" })
 	leader.Store(uint64(b.number))
@@ -140,7 +140,7 @@ func shareChangesHands(t *testing.T, a, b *client) {
 	leader.Store(uint64(a.number))
 	third := onA.hosts(t, "one two three")
 	if third.Generation != 3 {
-		t.Errorf("generation %d", third.Generation)
+		t.Errorf("generation of the third host = %d, want 3", third.Generation)
 	}
 }
 
@@ -168,7 +168,7 @@ func shareOutlivesItsServer(t *testing.T, s *server, a, b *client) {
 	}
 	t.Logf("hosted again, generation %d, %v after the server was back", next.Generation, time.Since(began))
 	if next.kept != "one" {
-		t.Errorf("the log has %q", next.kept)
+		t.Errorf("records after the server's restart = %q, want \"one\"", next.kept)
 	}
 	must(t, next.says(t.Context(), "two"))
 }
@@ -184,7 +184,7 @@ func sameNameIsRefused(t *testing.T, a, twin *client) {
 	must(t, err)
 	twin.mount(t, "share", plain, 0)
 	if err := twin.share("twins").Probe(t.Context()); !errors.Is(err, witness.ErrUnguarded) {
-		t.Errorf("a node of the same host name: %v", err)
+		t.Errorf("Probe from a node with the same host name = %v, want ErrUnguarded", err)
 	} else {
 		t.Log(err)
 	}

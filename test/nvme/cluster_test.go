@@ -137,11 +137,11 @@ func checkValidation(t *testing.T, n *node, args []string, passed ...string) {
 		}
 		t.Logf("%s %s, %s: %s", c.Result, c.Name, c.Subject, c.Text)
 		if c.Result == validate.Failed {
-			t.Errorf("%s has failed", c.Name)
+			t.Errorf("check %q failed", c.Name)
 		}
 		passed = slices.DeleteFunc(passed, func(name string) bool { return name == c.Name && c.Result == validate.Passed })
 	}
 	if len(passed) > 0 {
-		t.Errorf("%v have not passed", passed)
+		t.Errorf("checks %q did not pass", passed)
 	}
 }

@@ -66,7 +66,7 @@ func basics(t *testing.T) {
 	must(t, err)
 	t.Logf("Linux %s: %+v, %+v", run(t, "/bin/busybox", "uname", "-r"), a.Info(), c)
 	if i := a.Info(); i.ID != s.id(1) || i.ID != b.Info().ID || i.Size != 64<<20 || !c.Reservations {
-		t.Fatal("that is not the namespace")
+		t.Fatalf("Info = %+v with capabilities %+v, want namespace 1 on both hosts, of 64 MiB and with reservations", i, c)
 	}
 	want := bytes.Repeat([]byte("quorate"), 3<<20)[:3<<20]
 	must(t, a.WriteAt(ctx, want, 4096))
@@ -75,16 +75,16 @@ func basics(t *testing.T) {
 	got := make([]byte, len(want))
 	must(t, b.ReadAt(ctx, got, 4096))
 	if there, _ := os.ReadFile(file); !bytes.Equal(got, want) || !bytes.Equal(there[4096:][:len(want)], want) {
-		t.Fatal("something else was written or read")
+		t.Fatal("the data read by the other host, or stored in the backing file, differs from the data written")
 	}
 	for _, pair := range [][2]*disk.Guard{{a, b}, {b, a}} { // the first host created the reservation
 		own, victim := pair[0], pair[1]
 		fence(t, own, victim.Key())
 		if err := victim.WriteAt(ctx, block(1), 0); !errors.Is(err, disk.ErrFenced) {
-			t.Errorf("write of a fenced host: %v", err)
+			t.Errorf("WriteAt by a fenced host = %v, want ErrFenced", err)
 		}
 		if err := retryOnAttention(func() error { return victim.LUN().WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
-			t.Errorf("write past the gate: %v", err)
+			t.Errorf("WriteAt by a fenced host without its guard = %v, want ErrConflict", err)
 		}
 		must(t, own.WriteAt(ctx, block(2), 0))
 		must(t, victim.Admit(ctx, victim.Key()+0x10))
@@ -92,7 +92,7 @@ func basics(t *testing.T) {
 	}
 	must(t, a.LUN().Reserve(ctx, disk.ReserveOut{Action: disk.Clear, Key: a.Key()}))
 	if r, err := a.LUN().Reservations(ctx); err != nil || len(r.Keys) > 0 || r.Type != 0 {
-		t.Errorf("after a clear: %+v, %v", r, err)
+		t.Errorf("Reservations after Clear = %+v, %v, want none", r, err)
 	}
 }
 
@@ -138,7 +138,7 @@ func lateWrites(t *testing.T) {
 	}
 	t.Logf("in %d of %d runs, writes landed during the fence", during, runs)
 	if during == 0 {
-		t.Error("no write was in flight, so nothing was shown")
+		t.Error("no write was in flight during any fence, so the test proved nothing")
 	}
 }
 
@@ -160,13 +160,13 @@ func witnessMoves(t *testing.T) {
 	must(t, b.Reserve(ctx, disk.ReserveOut{Action: disk.RegisterIgnore, ServiceKey: 3}))
 	must(t, a.WriteAt(ctx, block(1), 0))
 	if err := b.WriteAt(ctx, block(2), 0); !errors.Is(err, disk.ErrConflict) {
-		t.Errorf("write of a host that is only registered: %v", err)
+		t.Errorf("WriteAt by a registered non-holder = %v, want ErrConflict", err)
 	}
 	_, err := disk.Fence(ctx, b, disk.FenceRequest{Own: 3, Victim: 2, Type: disk.WriteExclusive})
 	must(t, err)
 	must(t, b.WriteAt(ctx, block(2), 0))
 	if err := retryOnAttention(func() error { return a.WriteAt(ctx, block(1), 0) }); !errors.Is(err, disk.ErrConflict) {
-		t.Errorf("write of the former holder: %v", err)
+		t.Errorf("WriteAt by the former holder = %v, want ErrConflict", err)
 	}
 }
 
@@ -185,7 +185,7 @@ func restarts(t *testing.T) {
 	p.live(t)
 	until(t, "it writes again", func() error { return a.WriteAt(ctx, block(2), 0) })
 	if r, err := a.LUN().Reservations(ctx); err != nil || !r.Has(0xa) || r.Type != shared {
-		t.Errorf("the host wrote without its key: %+v, %v", r, err)
+		t.Errorf("Reservations after the target's restart = %+v, %v, want key 0xa and the shared reservation", r, err)
 	}
 }
 
@@ -212,14 +212,14 @@ func refusals(t *testing.T) {
 	t.Logf("%+v", list)
 	if len(list) != 1 || len(list[0].LUNs) != 1 || list[0].LUNs[0].ID != s.id(1) || list[0].LUNs[0].HostID != hostID(1) ||
 		len(list[0].Withheld) != 4 {
-		t.Fatal("only the first namespace is free")
+		t.Fatalf("List = %+v, want the first namespace available and 4 withheld", list)
 	}
 	for i, says := range []string{"no persistent reservations", "is busy", "is made of", "open for writing"} {
 		if !strings.Contains(list[0].Withheld[i], says) {
 			t.Errorf("%s, want %q", list[0].Withheld[i], says)
 		}
 		if _, err := node.Device(t.Context(), p.device(t, i+2)); i > 0 && !errors.Is(err, kernel.ErrInUse) {
-			t.Errorf("namespace %d by its name: %v", i+2, err)
+			t.Errorf("Device of namespace %d = %v, want ErrInUse", i+2, err)
 		}
 	}
 	for name, says := range map[string]string{
@@ -245,7 +245,7 @@ func pathIsLost(t *testing.T) {
 	first.cut.Lock()
 	began := time.Now()
 	if err := g.WriteAt(ctx, block('o'), 0); !errors.Is(err, disk.ErrPathLost) || !disk.Uncertain(err) || !g.LUN().(disk.Lingerer).Lingers() {
-		t.Fatalf("a write over a path that is cut: %v", err)
+		t.Fatalf("WriteAt over a cut path = %v, want an uncertain ErrPathLost and a lingering write", err)
 	}
 	until(t, "it reads again", func() error { return g.ReadAt(ctx, block(0), 0) })
 	t.Logf("reads again after %v", time.Since(began))
@@ -255,10 +255,10 @@ func pathIsLost(t *testing.T) {
 	first.cut.Unlock()
 	first.live(t)
 	if there, _ := os.ReadFile(file); there[0] != 'y' {
-		t.Errorf("the namespace has %q", there[0])
+		t.Errorf("first byte of the namespace = %q, want 'y' from the later write", there[0])
 	}
 	s.connect(t, 2).live(t)
 	if _, err := open.Open(ctx, first.device(t, 1), open.Options{}); !strings.Contains(fmt.Sprint(err), "different host IDs") {
-		t.Errorf("paths of two hosts: %v", err)
+		t.Errorf("Open with paths of two hosts = %v, want an error containing \"different host IDs\"", err)
 	}
 }

@@ -137,7 +137,7 @@ func must(t *testing.T, args ...string) {
 func await(t *testing.T, what string, holds func() bool) {
 	t.Helper()
 	if !wait.True(wait.Limit, func() bool { return holds() }) {
-		t.Fatalf("waited 30 s until %s; the tasks are:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
+		t.Fatalf("timed out waiting until %s; running tasks:\n%s", what, ctl(t, "task", "list", "--running").Stdout)
 	}
 }
 

@@ -83,7 +83,7 @@ func hold(t *testing.T, v *vm, op pb.Operation) *held {
 	h.command = begin(t, "s2", operations[op].command(v, "a"))
 	await(t, "the "+name+" is in its middle", func() bool {
 		if h.ended() {
-			t.Fatalf("the %s has ended without being held: %+v", name, h.result)
+			t.Fatalf("the %s ended before its hold point: %+v", name, h.result)
 		}
 		_, err := os.Stat(h.path + ".held")
 		return err == nil
@@ -91,7 +91,7 @@ func hold(t *testing.T, v *vm, op pb.Operation) *held {
 	tasks := openTasks(t, v.name)
 	i := slices.IndexFunc(tasks, func(k task) bool { return k.Operation == name })
 	if i < 0 {
-		t.Fatalf("the %s is in its middle, but the tasks are %+v", name, tasks)
+		t.Fatalf("open tasks = %+v, want one for the held %s", tasks, name)
 	}
 	h.task = tasks[i].ID
 	return h
@@ -217,7 +217,7 @@ func checkOutcomes(t *testing.T, v *vm, outcomes []outcome) {
 		}
 		if done := operations[o.op].done; done != nil && done(v, o.tag) != succeeded && (!succeeded || v.now() != "") &&
 			!sharesEffect(o, outcomes) {
-			t.Errorf("`%s` has the status %d (%s), but its effect is there: %v", o.Command, o.Status, o.Stderr, !succeeded)
+			t.Errorf("`%s` exited with %d (%s), but effect present = %v, want %v", o.Command, o.Status, o.Stderr, !succeeded, succeeded)
 		}
 		if succeeded && o.op == pb.Operation_OPERATION_BACKUP && v.now() != "" {
 			must(t, "backup", "verify", v.now())

@@ -147,7 +147,7 @@ func (v *vm) checkData(returns int) {
 		case r.Kind == rig.Written:
 			last = r.Record
 		case r.Kind != rig.Booted:
-			v.t.Errorf("the guest reports %c for the record %v", r.Kind, r.Record)
+			v.t.Errorf("the guest reported %c for record %v, want only writes and boots", r.Kind, r.Record)
 		case r.Record == last || r.Parent == last:
 		case r.Record == v.past:
 			returned, last = returned+1, r.Record
@@ -156,7 +156,7 @@ func (v *vm) checkData(returns int) {
 		}
 	}
 	if returned > returns || returns > 0 && returned == 0 {
-		v.t.Errorf("the guest has found its past %d times, after %d reverts and restores", returned, returns)
+		v.t.Errorf("the guest booted from its earlier state %d times after %d reverts and restores, want at most once each, and at least once if there were any", returned, returns)
 	}
 }
 

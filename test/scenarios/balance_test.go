@@ -31,7 +31,7 @@ func balanceScenarios() []scenario {
 				awaitUpdateResult(s, "s1", "done")
 				for _, n := range s.Lab.Nodes() {
 					if got, _ := s.Sh(n, "cat /var/lib/quorate/mark"); got != "updated" {
-						s.Fatalf("the command has written %q on %s", got, n)
+						s.Fatalf("the update command wrote %q on %s, want \"updated\"", got, n)
 					}
 				}
 				s.Tell("%s", s.Must("s1", "update", "show"))
@@ -48,19 +48,19 @@ func balanceScenarios() []scenario {
 				out, errs, code := s.Ctl("s1", "update", "run", "--node", "s1,s2,s3", "--patience", "3m", command)
 				s.Tell("%s%s", out, errs)
 				if code != 1 || !strings.Contains(errs, "exit status 1: no room") {
-					s.Fatalf("an update whose command fails: exit status %d", code)
+					s.Fatalf("update with a failing command: status %d, stderr %q, want 1 and the command's output", code, errs)
 				}
 				if state, _ := drainOf(s, "s1", "s2"); state != "drained" {
-					s.Fatalf("s2, where the command failed, is %s", state)
+					s.Fatalf("state of s2 after its command failed = %s, want drained", state)
 				}
 				if _, code := s.Sh("s3", "test -e /var/lib/quorate/tried"); code == 0 {
-					s.Fatalf("the command ran on s3")
+					s.Fatalf("the command ran on s3 after it failed on s2")
 				}
 				s.Counts()
 				s.Sh("s2", "touch /var/lib/quorate/room")
 				s.Tell("%s", s.Must("s1", "update", "run", "--resume"))
 				if got, _ := s.Sh("s2", "cat /var/lib/quorate/tried"); got != "tried\ntried" {
-					s.Fatalf("the command ran on s2 so often: %q", got)
+					s.Fatalf("runs of the command on s2 = %q, want two", got)
 				}
 				backHome(s, "s1", "s2")
 				s.Counts()

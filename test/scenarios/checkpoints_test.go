@@ -45,7 +45,7 @@ func makeCheckpoint(s *stage.Stage, name string, more ...string) moment {
 func hasItsRecords(s *stage.Stage, m moment) {
 	s.Must("s2", "vm", "clone", stage.Machine, "copy", "--from-checkpoint", m.name, "--volume", volume)
 	if last := recordsOf(s, "copy").Last; last < m.before || last > m.after {
-		s.Fatalf("%s was made between the records %d and %d, and has them up to %d", m.name, m.before, m.after, last)
+		s.Fatalf("checkpoint %s ends at record %d, want %d to %d", m.name, last, m.before, m.after)
 	}
 	s.Must("s1", "vm", "delete", "copy", "--yes")
 }
@@ -124,7 +124,7 @@ func chainOfCheckpoints(s *stage.Stage) {
 	}
 	s.Must("s1", "checkpoint", "delete", stage.Machine, "--all")
 	if out, _ := s.Sh("s1", "ls /ClusterStorage/"+volume+"/"+stage.Machine+"/checkpoints"); strings.TrimSpace(out) != "index.json" {
-		s.Fatalf("these files are left: %s", out)
+		s.Fatalf("files after deleting all checkpoints = %q, want only index.json", out)
 	}
 	s.Counts()
 	s.Verify()
@@ -189,11 +189,11 @@ func revertToCheckpoints(s *stage.Stage) {
 	s.Must("s1", "vm", "remove", stage.Machine)
 	s.Must("s1", "vm", "add", stage.Machine)
 	if l, err := checkpointsOn(s, "s2"); err != nil || len(l.Checkpoints) != 2 {
-		s.Fatalf("after it was added again: %+v, %v", l, err)
+		s.Fatalf("checkpoints after the VM was added again = %+v, %v, want 2", l, err)
 	}
 	hasItsRecords(s, disks)
 	s.Tell("%s", s.Must("s2", "checkpoint", "delete", stage.Machine, "--all"))
 	if l, err := checkpointsOn(s, "s1"); err != nil || len(l.Checkpoints) != 0 {
-		s.Fatalf("after all were deleted: %+v, %v", l, err)
+		s.Fatalf("checkpoints after delete --all = %+v, %v, want none", l, err)
 	}
 }

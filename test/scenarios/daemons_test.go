@@ -116,7 +116,7 @@ func machineCrashes(s *stage.Stage) {
 	s.Crash("s2")
 	s.Eventually("the VM restarted", func() error { return booted(s, boots) })
 	if owner, _, _ := s.MustStatus("s1").Owner(); owner != "s2" {
-		s.Fatalf("the VM is owned by %s", owner)
+		s.Fatalf("owner after the crash = %s, want s2", owner)
 	}
 }
 

@@ -80,7 +80,7 @@ func migrateAllOffS1(s *stage.Stage) {
 	s.Tell("%d VMs, %d MiB in %.1f s: %.1f %% of a link of %d Mbit/s, which was idle for %.1f s before the first VM and %.1f s later",
 		len(moves), bytes>>20, took.Seconds(), 100*share, leavingLink*8/1_000_000, waited[0].Seconds(), waited[1].Seconds())
 	if share < leavingShare {
-		s.Fatalf("%.1f %% of the link were used, and not %.0f", 100*share, 100*leavingShare)
+		s.Fatalf("link utilization = %.1f %%, want at least %.0f %%", 100*share, 100*leavingShare)
 	}
 }
 

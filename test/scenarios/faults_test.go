@@ -106,7 +106,7 @@ func partitionScenarios() []scenario {
 			}
 			s.Healthy()
 			if now, _, epoch := s.MustStatus("s2").Owner(); now != owner || epoch != before {
-				s.Fatalf("the VM moved from %s to %s", owner, now)
+				s.Fatalf("the VM is on %s at epoch %d, want %s and %d unchanged", now, epoch, owner, before)
 			}
 		},
 	})

@@ -122,7 +122,7 @@ func serviceFailsOver(s *stage.Stage) {
 	s.Tell("%s", s.Must("s1", "group", "move", shop, "--to", "s2"))
 	shopOn(s, "s2")
 	if names := s.Must("s1", "group", "names"); !strings.Contains(names, shopAddress+"\tshop.example.com\t# shop, online") {
-		s.Fatalf("the names of groups are %q", names)
+		s.Fatalf("group names = %q, want shop.example.com online at its address", names)
 	}
 }
 
@@ -152,7 +152,7 @@ func serviceCrashes(s *stage.Stage) {
 	crash := func() string {
 		out, code := s.Sh("s1", "p=$(pgrep -f '[h]ttpd -p 192') && kill -9 $p && echo $p")
 		if code != 0 {
-			s.Fatalf("no web server is on s1: %s", out)
+			s.Fatalf("killing the web server on s1 failed: %s", out)
 		}
 		s.Tell("s1: the web server is killed")
 		return out
@@ -180,7 +180,7 @@ func serviceCrashes(s *stage.Stage) {
 		s.Answers("s1")
 		allUp(s, "s1")
 		if now := pid(); now != runs {
-			s.Fatalf("the web server was process %s, and is %q", runs, now)
+			s.Fatalf("web server PID after restarting %s = %q, want %s unchanged", daemon, now, runs)
 		}
 	}
 	was = crash()
@@ -300,7 +300,7 @@ func lunFailsOver(s *stage.Stage) {
 	checkJournal(s, "s2", lastAcknowledgedOn(s, "s1"))
 	// resize2fs needs a capability that a lab may lack.
 	if out, _ := s.Sh("s2", "blockdev --getsize64 $(findmnt -n -o SOURCE /srv/db)"); out != fmt.Sprint(300<<20) {
-		s.Fatalf("the disk did not grow with its LUN: %s", out)
+		s.Fatalf("disk size after the LUN grew = %s, want 300 MiB", out)
 	}
 	ownerLosesItsPath(s)
 	s.Must("s2", "group", "stop", "db")
@@ -315,7 +315,7 @@ func takeLUNs(s *stage.Stage) {
 	add := []string{"resource", "add", "db", "disk", "--type", "disk", "lun=LABR0003", "mount=/srv/db"}
 	refused := func(says string, more ...string) {
 		if _, err, code := s.Ctl("s1", append(add, more...)...); code == 0 || !strings.Contains(err, says) {
-			s.Fatalf("%v: status %d, %s", more, code, err)
+			s.Fatalf("resource add %v: status %d, stderr %q, want a refusal with %q", more, code, err, says)
 		}
 	}
 	refused("is empty: choose a file system")
@@ -338,7 +338,7 @@ func hungOwnerWakes(s *stage.Stage) {
 		return nil
 	})
 	if now := lastAcknowledgedOn(s, "s2"); now > said+1 { // one request may have been served before the hang
-		s.Fatalf("s2 had acknowledged %d when it hung, and then %d", said, now)
+		s.Fatalf("s2 acknowledged up to %d after waking, want at most one more than %d", now, said)
 	}
 	allUp(s, "s1")
 }
@@ -355,7 +355,7 @@ func ownerLosesItsPath(s *stage.Stage) {
 		s.Fatalf("the group was restarted on a node without a path to its LUN")
 	}
 	if _, err, code := s.Ctl("s1", "group", "move", "db", "--to", "s2"); code == 0 || !strings.Contains(err, "it has no path to") {
-		s.Fatalf("moving the group to a node without a path: status %d, %s", code, err)
+		s.Fatalf("group move to a node without a path: status %d, stderr %q, want a refusal about the path", code, err)
 	}
 	s.Heal("s2", lab.Storage)
 	s.Eventually("the database may go to s2 again", func() error {

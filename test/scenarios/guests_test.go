@@ -111,7 +111,7 @@ func movesOn(s *stage.Stage) {
 	s.Must("s1", "group", "set", stage.Machine, "--watch-service", "none") // otherwise the VM would be stopped again
 	s.MovedTo("s2", before)
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("the VM migrated, and has booted %d times since", n-boots)
+		s.Fatalf("the VM restarted %d times, want a live migration without a restart", n-boots)
 	}
 	s.Tell("the VM was live-migrated, which did not revive its agent")
 	s.Eventually("the VM is killed, to start on another node", func() error {
@@ -167,7 +167,7 @@ func guestScenarios() []scenario {
 			s.Counts()
 			untilAgent(s, "s1", "well")
 			if countResets(s) != before || len(s.Console().Boots) != boots {
-				s.Fatalf("a guest that moved, or was saved, was taken for dead: %s", s.Must("s1", "events"))
+				s.Fatalf("a guest was considered dead after a migration or a save: %s", s.Must("s1", "events"))
 			}
 			s.Tell("the VM was migrated and saved, and the guest still runs")
 

@@ -31,7 +31,7 @@ func hardwareScenarios() []scenario {
 			s.Must("s2", "vm", "stop", stage.Machine) // for a change that was recorded but not yet applied
 			s.Must("s2", "vm", "start", stage.Machine)
 			if out := outputOnS2(s, "vm", "show", stage.Machine); strings.Contains(out, "After the next start") {
-				s.Fatalf("something still waits for the next start:\n%s", out)
+				s.Fatalf("vm show lists pending changes after a restart:\n%s", out)
 			}
 			s.Home("s2") // the migration compares the VM's devices with its settings
 		},
@@ -51,7 +51,7 @@ func hardwareKept(s *stage.Stage) {
 	s.Must("s1", "vm", "start", server)
 	awaitTPMText(s, "s1")
 	if out, _ := s.Sh("s1", "grep -a efi: "+consoleOf(server)); !strings.Contains(out, "secure boot: 1 disks: sda cards: eth0 eth1") {
-		s.Fatalf("the guest finds %s", out)
+		s.Fatalf("the guest reports %q, want secure boot, one disk and two NICs", out)
 	}
 	s.Must("s2", "vm", "disk", "add", server, "--size", "64MiB", "--bus", "scsi")
 	s.Must("s2", "vm", "nic", "add", server, "--network", "br0")
@@ -83,11 +83,11 @@ func hardwareKept(s *stage.Stage) {
 // hasAll checks that the running VM has the hot-plugged disk and NIC.
 func hasAll(s *stage.Stage, node string) {
 	if out := s.Must(node, "vm", "show", server); strings.Contains(out, "After the next start") {
-		s.Fatalf("something waits for the next start:\n%s", out)
+		s.Fatalf("vm show lists pending changes, want none:\n%s", out)
 	}
 	if disks, cards := s.Must(node, "vm", "disk", "list", server), s.Must(node, "vm", "nic", "list", server); !strings.Contains(disks,
 		"64 MiB") || strings.Count(cards, "br0") != 3 {
-		s.Fatalf("it has %s%s", disks, cards)
+		s.Fatalf("want a disk of 64 MiB and 3 NICs on br0, got:\n%s%s", disks, cards)
 	}
 }
 
@@ -152,7 +152,7 @@ func changesCut(s *stage.Stage) {
 				return !slices.Contains(list(kind), added)
 			})
 			if now := list(kind); !slices.Equal(now, before) {
-				s.Fatalf("the VM had %v, and now has %v", before, now)
+				s.Fatalf("devices after adding and removing one = %v, want %v", now, before)
 			}
 		}
 		s.Counts()

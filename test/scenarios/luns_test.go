@@ -56,7 +56,7 @@ func lunScenarios() []scenario {
 					s.Check(s.Lab.GiveLUN(context.Background(), "V"))
 					s.Counts()
 					if n := paused() - before; n != 1 {
-						s.Fatalf("the VM was paused %d times", n)
+						s.Fatalf("the VM was paused %d times, want 1", n)
 					}
 				})
 			},

@@ -40,11 +40,11 @@ func checkNodeEmpty(s *stage.Stage, at, node string) {
 		s.Fatalf("%d processes of the VM run on %s, which is drained", n, node)
 	}
 	if c := showVolume(s, at).Coordinator; c == node {
-		s.Fatalf("%s is drained, and coordinates the volume", node)
+		s.Fatalf("drained node %s still coordinates the volume", node)
 	}
 	for _, g := range s.MustStatus(at).Groups {
 		if g.Owner == node {
-			s.Fatalf("%s is drained, and has %s", node, g.Name)
+			s.Fatalf("drained node %s still owns %s", node, g.Name)
 		}
 	}
 }
@@ -119,7 +119,7 @@ func drainedForShutdown(s *stage.Stage) {
 	checkNodeEmpty(s, "s2", "s1")
 	s.Counts()
 	if _, errs, code := s.Ctl("s2", "live-migrate", stage.Machine, "--to", "s1"); code != 4 || !strings.Contains(errs, "being drained") {
-		s.Fatalf("a migration to that node: exit status %d, %s", code, errs)
+		s.Fatalf("migration to a drained node: status %d, stderr %q, want 4 and \"being drained\"", code, errs)
 	}
 	s.Kill("s1")
 	s.Counts()
@@ -177,14 +177,14 @@ func nodeQuarantined(s *stage.Stage) {
 	// Earlier scenarios may be counted too.
 	for lost := 1; lost == 1 || is("up", "quarantined") == "up"; lost++ {
 		if lost > 3 {
-			s.Fatalf("%s was lost three times, and is up as any other", bad)
+			s.Fatalf("%s is not quarantined after it failed three times", bad)
 		}
 		s.Kill(bad)
 		is("down")
 		s.Start(bad)
 	}
 	if _, errs, code := s.Ctl("s1", "live-migrate", stage.Machine, "--to", bad); code != 4 || !strings.Contains(errs, "quarantined") {
-		s.Fatalf("a migration to that node: exit status %d, %s", code, errs)
+		s.Fatalf("migration to a quarantined node: status %d, stderr %q, want 4 and \"quarantined\"", code, errs)
 	}
 	s.Must("s1", "node", "quarantine", "clear", bad)
 	s.Home(bad)
@@ -196,19 +196,19 @@ func drainSaves(s *stage.Stage) {
 	s.Must("s1", "node", "drain", "s2", "--timeout", "2m")
 	if out, errs, code := s.Ctl("s2", "node", "drain", "s1"); code != 4 || !strings.Contains(out, "CANNOT MOVE") ||
 		!strings.Contains(errs, stage.Machine) {
-		s.Fatalf("the drain of the last node: exit status %d, %s%s", code, out, errs)
+		s.Fatalf("drain of the last node: status %d, want 4 and the VM listed as unable to move: %s%s", code, out, errs)
 	}
 	s.Tell("%s", s.Must("s2", "node", "drain", "s1", "--force", "save", "--timeout", "3m"))
 	if n := s.Processes("s1") + s.Processes("s2"); n > 0 {
 		s.Fatalf("%d processes of the VM run on two drained nodes", n)
 	}
 	if _, errs, code := s.Ctl("s1", "vm", "start", stage.Machine); code != 4 || !strings.Contains(errs, "is drained") {
-		s.Fatalf("its start: exit status %d, %s", code, errs)
+		s.Fatalf("vm start with all nodes drained: status %d, stderr %q, want 4 and \"is drained\"", code, errs)
 	}
 	s.Tell("%s", s.Must("s2", "node", "resume", "s1"))
 	s.Counts()
 	if n := len(s.Console().Boots); n != boots {
-		s.Fatalf("the VM restarted %d times", n-boots)
+		s.Fatalf("the VM restarted %d times, want 0", n-boots)
 	}
 	s.Must("s1", "node", "resume", "s2", "--failback")
 }
@@ -236,7 +236,7 @@ func disarmed(s *stage.Stage) {
 		return fmt.Errorf("the cluster is disarmed: %s", errs)
 	})
 	if !silent {
-		s.Fatalf("nothing said that s1 is silent")
+		s.Fatalf("status never showed s1 as silent while the cluster was disarmed")
 	}
 	s.MovedTo("s2", before)
 	s.Counts()

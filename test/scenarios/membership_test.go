@@ -87,7 +87,7 @@ func leaveAndReturn(s *stage.Stage) {
 	awaitMembers(s, "s1", "s1", "s2")
 	s.Counts()
 	if _, errs, code := s.Ctl("s3", "status"); code == 0 || !strings.Contains(errs, "not in a cluster") {
-		s.Fatalf("exit status %d: %s", code, errs)
+		s.Fatalf("status on a node that left: exit status %d, stderr %q, want a failure with \"not in a cluster\"", code, errs)
 	}
 	addNode(s, "s3", "s2")
 	awaitMembers(s, "s1", "s1", "s2", "s3")
@@ -100,7 +100,7 @@ func leaderLeaves(s *stage.Stage) {
 	s.Home(others[0])
 	_, errs, code := s.Ctl(others[0], "node", "leave")
 	if code != 4 || !strings.Contains(errs, "move it first") {
-		s.Fatalf("removing the VM's node: exit status %d: %s", code, errs)
+		s.Fatalf("node leave on the VM's node: status %d, stderr %q, want 4 and \"move it first\"", code, errs)
 	}
 	s.Must(others[1], "node", "evict", q.Leader)
 	s.Tell("%s, which led, is out", q.Leader)

@@ -83,7 +83,7 @@ func alone() []scenario {
 			name: "move-stopped", story: "a request to stop the VM during a migration is refused; the migration continues",
 			asked: "s1", do: func(s *stage.Stage) {
 				if _, errs, code := s.Ctl("s2", "vm", "stop", stage.Machine); code != 4 || !strings.Contains(errs, "to s2 is in progress (task ") {
-					s.Fatalf("the stop: exit status %d, %s", code, errs)
+					s.Fatalf("vm stop during a migration: status %d, stderr %q, want 4 and the migration's task", code, errs)
 				}
 			}, after: func(s *stage.Stage) { nothingOn(s, "s1") }, event: "migration-switched",
 		},
@@ -103,7 +103,7 @@ func alone() []scenario {
 			})
 			s.Tell("%s", eventsOf(s, f.event)[told])
 			if n := len(s.Console().Boots); n != boots {
-				s.Fatalf("the VM restarted %d times", n-boots)
+				s.Fatalf("the VM restarted %d times, want 0", n-boots)
 			}
 			s.Must("s1", "migration", "set", "--bandwidth", "0")
 		}})
@@ -147,7 +147,7 @@ func migrationScenarios() []scenario {
 				duringMigration(s, "s1", func() { s.Must("s2", "migration", "cancel", stage.Machine) })
 				nothingOn(s, "s2")
 				if owner, state, _ := s.MustStatus("s1").Owner(); owner != "s1" || state != "online" {
-					s.Fatalf("the VM is %s on %s", state, owner)
+					s.Fatalf("after the canceled migration the VM is %s on %s, want online on s1", state, owner)
 				}
 				s.Counts()
 				s.Must("s1", "live-migrate", stage.Machine, "--to", "s2", "--bandwidth", "0", "--streams", "2", "--compress", "on")

@@ -84,13 +84,13 @@ func volumeGrown(s *stage.Stage) {
 	const by = 1 << 30
 	before := sizeOf(s)
 	if _, errs, code := s.Ctl("s1", "csv", "grow", volume); code != 4 {
-		s.Fatalf("a LUN that has not grown: exit status %d, %s", code, errs)
+		s.Fatalf("csv grow before the LUN grew: status %d, stderr %q, want 4", code, errs)
 	}
 	s.GrowLUN("V", by)
 	s.Healthy()
 	s.Tell("%s", s.Must("s2", "csv", "grow", volume))
 	if got := sizeOf(s) - before; got != by {
-		s.Fatalf("the volume grew by %d bytes", got)
+		s.Fatalf("the volume grew by %d bytes, want %d", got, by)
 	}
 	s.Counts() // new space is first allocated beyond the old end of the volume
 	s.Home("s2")
@@ -110,7 +110,7 @@ func volumeGrown(s *stage.Stage) {
 func volumeMaintenance(s *stage.Stage) {
 	s.Home("s1")
 	if _, errs, code := s.Ctl("s1", "csv", "maintenance", "on", volume); code != 4 || !strings.Contains(errs, stage.Machine) {
-		s.Fatalf("with a running VM: exit status %d, %s", code, errs)
+		s.Fatalf("csv maintenance on with a running VM: status %d, stderr %q, want 4 and the VM's name", code, errs)
 	}
 	s.Counts()
 	s.Tell("%s", s.Must("s2", "csv", "maintenance", "on", volume, "--stop"))
@@ -152,7 +152,7 @@ func volumeMaintenance(s *stage.Stage) {
 	}
 	s.Tell("%s", s.Must("s1", "csv", "check", volume))
 	if _, errs, code := s.Ctl("s1", "vm", "start", stage.Machine); code != 4 {
-		s.Fatalf("starting a VM on the closed volume: exit status %d, %s", code, errs)
+		s.Fatalf("vm start on a volume in maintenance: status %d, stderr %q, want 4", code, errs)
 	}
 	s.Tell("%s", s.Must("s1", "csv", "maintenance", "off", volume))
 	s.Counts()
@@ -162,7 +162,7 @@ func volumeRemoved(s *stage.Stage) {
 	s.Create()
 	s.Furnish()
 	if _, errs, code := s.Ctl("s1", "csv", "remove", volume); code != 4 || !strings.Contains(errs, stage.Machine) {
-		s.Fatalf("with a VM on the volume: exit status %d, %s", code, errs)
+		s.Fatalf("csv remove with a VM on the volume: status %d, stderr %q, want 4 and the VM's name", code, errs)
 	}
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s1", "vm", "remove", stage.Machine)
@@ -170,11 +170,11 @@ func volumeRemoved(s *stage.Stage) {
 	s.Check(json.Unmarshal([]byte(s.Must("s1", "csv", "remove", volume, "-o", "json")), &gone))
 	for _, n := range s.Lab.Nodes() {
 		if s.Mounted(n, "/ClusterStorage/"+volume) {
-			s.Fatalf("%s has the volume mounted", n)
+			s.Fatalf("%s still has the removed volume mounted", n)
 		}
 	}
 	if _, errs, code := s.Ctl("s2", "csv", "add", gone.Disk); code == 0 || !strings.Contains(errs, "--keep") {
-		s.Fatalf("its disk is formatted: %s", errs)
+		s.Fatalf("csv add of the removed volume's disk: status %d, stderr %q, want a refusal that suggests --keep", code, errs)
 	}
 	s.Tell("%s", s.Must("s2", "csv", "add", gone.Disk, "--keep"))
 	s.Must("s1", "vm", "add", stage.Machine)
@@ -205,7 +205,7 @@ func volumeHeldUp(s *stage.Stage) {
 	}
 	s.Counts()
 	if out := s.Must("s1", "events"); !strings.Contains(out, "node s2 is down: s2 blocks "+volume) {
-		s.Fatalf("the events do not say why: %s", out)
+		s.Fatalf("the events do not report that s2 is down because it blocks the volume: %s", out)
 	}
 	if _, _, epoch := s.MustStatus("s1").Owner(); epoch != before || len(s.Console().Boots) != boots {
 		s.Fatalf("the VM on s1 was restarted")
@@ -234,7 +234,7 @@ func volumeFull(s *stage.Stage) {
 		s.Fatalf("writing a file on s2 failed: %s", out)
 	}
 	if out, code := s.Sh("s2", "dd if=/dev/zero of="+dir+"/filler bs=1M"); code == 0 || !strings.Contains(out, "No space left") {
-		s.Fatalf("the volume was not filled up: %s", out)
+		s.Fatalf("filling the volume printed %q, want a failure with \"No space left\"", out)
 	}
 	s.Tell("the volume is full")
 	s.Eventually("the VM is paused", func() error {
@@ -245,20 +245,20 @@ func volumeFull(s *stage.Stage) {
 	})
 	for _, kind := range []string{"volume-space", "volume-full"} {
 		if out := s.Must("s1", "events", "-o", "json"); !strings.Contains(out, kind) || !strings.Contains(out, "csv grow "+volume) {
-			s.Fatalf("no event %s: %s", kind, out)
+			s.Fatalf("want a %s event that suggests csv grow, got: %s", kind, out)
 		}
 	}
 	if out, code := s.Sh("s2", "sha256sum -c /run/other"); code != 0 {
-		s.Fatalf("another file has changed: %s", out)
+		s.Fatalf("an unrelated file changed while the volume was full: %s", out)
 	}
 	s.Sh("s2", "rm "+dir+"/filler")
 	s.Tell("the volume has free space again")
 	s.Counts()
 	if now := pidOf(s, "s1"); now != pid {
-		s.Fatalf("the VM's process is %s, and was %s", now, pid)
+		s.Fatalf("QEMU PID = %s, want %s unchanged", now, pid)
 	}
 	if out, code := s.Sh("s2", "sha256sum -c /run/other"); code != 0 {
-		s.Fatalf("another file has changed: %s", out)
+		s.Fatalf("an unrelated file changed after space was freed: %s", out)
 	}
 	s.Tell("%s", s.Must("s1", "csv", "check", volume))
 	s.Verify()

@@ -319,7 +319,7 @@ func isolationScenarios() []scenario {
 				})
 				_, errs, code := s.Ctl("s1", "csv", "enable")
 				if code != 5 || !strings.Contains(errs, "no quorum: 1 vote, 2 of 3 needed") {
-					s.Fatalf("exit status %d: %s", code, errs)
+					s.Fatalf("csv enable without quorum: status %d, stderr %q, want 5 and the vote count", code, errs)
 				}
 			},
 		},

@@ -121,7 +121,7 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			lost := pulse.Longest()
 			if status := s.Must(node, "status"); !strings.Contains(status,
 				"the path to the SAN over "+portal+" is lost on "+strings.Join(losers, ", ")) {
-				s.Fatalf("status says:\n%s", status)
+				s.Fatalf("status does not report the path over %s as lost on %v:\n%s", portal, losers, status)
 			}
 			s.Tell("\n%s", s.Must(node, "san", "paths"))
 			for _, box := range boxes {
@@ -132,7 +132,7 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			s.Tell("the VM's longest pause was %v when %s was lost, and %v when it came back",
 				lost.Round(time.Millisecond), portal, back.Round(time.Millisecond))
 			if max(lost, back) >= pathPause {
-				s.Fatalf("that is not under %v", pathPause)
+				s.Fatalf("the VM's longest pause = %v, want less than %v", max(lost, back), pathPause)
 			}
 		}
 		s.Eventually("each loss and return is one event, and nothing was redirected", func() error {
@@ -143,7 +143,7 @@ func eachPath(s *stage.Stage, node, coordinator string, losers []string, boxes .
 			return nil
 		})
 		if now := showVolume(s, node).Coordinator; now != coordinator {
-			s.Fatalf("%s has become the coordinator", now)
+			s.Fatalf("coordinator = %s, want %s unchanged", now, coordinator)
 		}
 	})
 }
@@ -178,7 +178,7 @@ func slowOnBothPaths(s *stage.Stage) {
 		s.Healthy()
 		awaitPaths(s, s.Lab.Nodes(), "")
 		if now, events := activePortal(s, "s1", false), since(); now[0] != before[0] || events["san-path-lost"] != 0 {
-			s.Fatalf("s1 uses %s, and used %s; events: %v", now[0], before[0], events)
+			s.Fatalf("s1 uses portal %s with events %v, want %s unchanged and no lost path", now[0], events, before[0])
 		}
 	})
 }

@@ -72,7 +72,7 @@ func force(s *stage.Stage) {
 	})
 	_, errs, code := s.Ctl("s1", "quorum", "force", "--cluster-name", "another")
 	if code == 0 || !strings.Contains(errs, "nothing was done") {
-		s.Fatalf("exit status %d: %s", code, errs)
+		s.Fatalf("quorum force with a wrong cluster name: status %d, stderr %q, want a refusal with \"nothing was done\"", code, errs)
 	}
 	out := s.Must("s1", "quorum", "force", "--cluster-name", stage.Cluster)
 	for _, want := range []string{"s2 does not answer", "s3 does not answer", stage.Machine + " may still run on s2"} {
@@ -88,7 +88,7 @@ func force(s *stage.Stage) {
 	s.Voting("s2", "s1", "s2", "s3")
 	for _, n := range []string{"s2", "s3"} {
 		if out := s.Must(n, "events"); !strings.Contains(out, "quorum was forced on s1") {
-			s.Fatalf("%s has another history:\n%s", n, out)
+			s.Fatalf("the events on %s lack the forced quorum:\n%s", n, out)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func lastTwo(s *stage.Stage) {
 	s.Kill(rest[0])
 	s.Voting(lead, lead)
 	if q, err = s.QuorumOf(rest[1]); err != nil || !slices.Equal(q.NotSurvived, []string{lead}) {
-		s.Fatalf("not survived: %v, %v", q.NotSurvived, err)
+		s.Fatalf("NotSurvived = %v, %v, want only the leader %s", q.NotSurvived, err, lead)
 	}
 	s.Kill(rest[1])
 	s.Eventually(lead+" alone has quorum", func() error {

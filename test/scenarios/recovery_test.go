@@ -51,7 +51,7 @@ func nodesLost(s *stage.Stage) {
 		s.Tell("%s: its disks are erased", n)
 		if out, code := s.Sh(n,
 			"pkill -9 -x clusterd; find /var/lib/quorate -xdev -type f -delete; find /var/lib/quorate -xdev -type f"); out != "" || code != 0 {
-			s.Fatalf("exit status %d, and left is %q", code, out)
+			s.Fatalf("erasing %s: status %d, remaining files %q, want 0 and none", n, code, out)
 		}
 		s.Kill(n)
 	}
@@ -63,7 +63,7 @@ func nodesLost(s *stage.Stage) {
 	s.Healthy()
 	s.Must("s1", "cluster", "backup", file)
 	if after := settingsOf(s, file); after != before {
-		s.Fatalf("before:\n%s\nafter:\n%s", before, after)
+		s.Fatalf("the restored settings differ; before:\n%s\nafter:\n%s", before, after)
 	}
 	s.Verify()
 }
@@ -76,7 +76,7 @@ func clusterDestroyed(s *stage.Stage) {
 	s.Must("s2", "cluster", "rename", "old")
 	if _, errs, code := s.Ctl("s2", "cluster", "destroy", "--cluster-name", "old"); code == 0 ||
 		!strings.Contains(errs, "not off: "+stage.Machine) {
-		s.Fatalf("while a VM runs: exit status %d, %s", code, errs)
+		s.Fatalf("cluster destroy with a running VM: status %d, stderr %q, want a refusal that names the VM", code, errs)
 	}
 	s.Must("s1", "vm", "stop", stage.Machine)
 	s.Must("s2", "cluster", "destroy", "--cluster-name", "OLD")

@@ -65,7 +65,7 @@ func recordsOf(s *stage.Stage, machine string) guest.Report {
 	report, err := guest.Verify(f.Name())
 	s.Check(err)
 	if len(report.Faults) > 0 {
-		s.Fatalf("the disk of %s: %v", machine, report.Faults)
+		s.Fatalf("faults on the disk of %s = %v, want none", machine, report.Faults)
 	}
 	return report
 }
@@ -113,7 +113,7 @@ func (m *meter) increment(s *stage.Stage, what string) {
 	m.read = m.line.Carried()
 	s.Tell("%s, the line carried %d bytes", what, m.read-before)
 	if m.read-before > smallIncrement {
-		s.Fatalf("that is no increment")
+		s.Fatalf("the link carried %d bytes, want an incremental transfer of at most %v", m.read-before, smallIncrement)
 	}
 }
 
@@ -155,7 +155,7 @@ func plannedFailover(a *stage.Stage) {
 		return nil
 	})
 	if out, _ := b.Sh("s1", "find /ClusterStorage/"+volume+"/.replicas -name '*.qcow2'"); out != "" {
-		b.Fatalf("left: %s", out)
+		b.Fatalf("replica files after replica disable = %q, want none", out)
 	}
 	a.Must("s1", "replica", "peer", "remove", siteB)
 }
@@ -223,7 +223,7 @@ func unplannedFailover(a *stage.Stage) {
 	refusedWith(b, "--force", "replica", "failover", stage.Machine, "--yes")
 	b.Tell("%s", b.Must("s1", "replica", "failover", stage.Machine, "--yes", "--force", "--point", earlier.name, "--stay-off"))
 	if has := recordsOf(b, stage.Machine).Last; has < earlier.before || has > earlier.after {
-		b.Fatalf("the point was made between the records %d and %d, and has them up to %d", earlier.before, earlier.after, has)
+		b.Fatalf("the restore point ends at record %d, want %d to %d", has, earlier.before, earlier.after)
 	}
 	b.Must("s1", "vm", "start", stage.Machine)
 	b.Tell("the VM was started at the second site %v after the loss of the first", time.Since(lost).Round(time.Second))

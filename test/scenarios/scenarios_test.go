@@ -131,7 +131,7 @@ func TestScenariosHaveNamesOfTheirOwn(t *testing.T) {
 		seen[sc.name] = true
 	}
 	if len(seen) < 24 {
-		t.Errorf("%d scenarios", len(seen))
+		t.Errorf("found %d scenarios, want at least 24", len(seen))
 	}
 }
 
@@ -161,6 +161,6 @@ func TestDocumentsNameScenariosThatExist(t *testing.T) {
 		}
 	}
 	if found < 30 {
-		t.Errorf("%d scenarios are named", found)
+		t.Errorf("the documents name %d scenarios, want at least 30", found)
 	}
 }

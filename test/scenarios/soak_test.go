@@ -46,13 +46,13 @@ func TestSoakLoad(t *testing.T) {
 		s.Check(err)
 		slowest = max(slowest, time.Since(at))
 		if q.Stale || q.Leader != leader.Leader {
-			s.Fatalf("after %v %s says: stale %v, %s leads; %s led", time.Since(began), node, q.Stale, q.Leader, leader.Leader)
+			s.Fatalf("after %v, %s reports stale = %v and leader %s, want quorum and leader %s", time.Since(began), node, q.Stale, q.Leader, leader.Leader)
 		}
 		s.Pass(time.Second)
 	}
 	busyAfter, allAfter := hostCPUTimes(t)
 	if now, state, e := s.MustStatus("s2").Owner(); now != owner || e != epoch || state != "online" {
-		s.Fatalf("the VM is %s on %s, epoch %d; it was on %s, epoch %d", state, now, e, owner, epoch)
+		s.Fatalf("the VM is %s on %s at epoch %d, want online on %s at epoch %d", state, now, e, owner, epoch)
 	}
 	for _, line := range strings.Split(s.Must("s1", "events", "-o", "json"), "\n") {
 		var e struct{ Kind, Text string }

@@ -92,7 +92,7 @@ func whileCopied(s *stage.Stage, do func()) {
 		out, errs, code := s.Ctl("s1", "vm", "move-storage", stage.Machine, "--to", secondVolume, "--bandwidth", "2MiB")
 		s.Tell("the storage move ended with exit status %d: %s%s", code, outputTail(out), outputTail(errs))
 		if code == 0 {
-			s.Fatalf("the VM moved to %s", secondVolume)
+			s.Fatalf("the interrupted storage move to %s succeeded", secondVolume)
 		}
 	})
 	s.Eventually("the VM's disks are being copied", func() error {

@@ -58,7 +58,7 @@ func modes(s *stage.Stage) {
 				s.Voting("s2", "s1", "s2", "the witness")
 			case node:
 				if q, err := s.QuorumOf("s2"); err != nil || !slices.Equal(q.Voters(), []string{q.Leader}) {
-					s.Fatalf("%v vote, %v", q.Voters(), err)
+					s.Fatalf("voters = %v, %v, want only the leader", q.Voters(), err)
 				}
 			}
 		}
@@ -137,11 +137,11 @@ func witnessForeign(s *stage.Stage) {
 		s.Check(f.Close())
 		_, errs, code := s.Ctl("s1", "quorum", "set", "--witness", secondWitness)
 		if code != 4 || !strings.Contains(errs, "contains data of an unknown kind") {
-			s.Fatalf("exit status %d: %s", code, errs)
+			s.Fatalf("witness on a LUN with unknown data: status %d, stderr %q, want 4 and a refusal about the data", code, errs)
 		}
 		_, errs, code = s.Ctl("s1", "quorum", "set", "--witness", "LABV0002", "--force")
 		if code != 4 || !strings.Contains(errs, ", as volume") {
-			s.Fatalf("exit status %d: %s", code, errs)
+			s.Fatalf("witness on a volume's LUN with --force: status %d, stderr %q, want 4 and a refusal about the volume", code, errs)
 		}
 		s.Must("s1", "quorum", "set", "--witness", secondWitness, "--force")
 		s.Must("s1", "quorum", "set", "--witness", firstWitness)

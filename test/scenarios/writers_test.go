@@ -157,7 +157,7 @@ func appendFromBothNodes(s *stage.Stage, lock string, lines int) {
 		s.Tell("%s: all lines are there, whole, once and in order; the nodes took turns %d times", node, turns)
 	}
 	if texts["s1"] != texts["s2"] {
-		s.Fatalf("%s: the nodes do not see the same", file)
+		s.Fatalf("%s has different contents on s1 and s2", file)
 	}
 	sh(s, "s2", "rm "+file)
 }

@@ -171,7 +171,7 @@ func checkDisk(t *testing.T, reader *server, vm string, replies []reply) {
 	}
 	disk := reader.records(t, vm, newest)
 	if gap := slices.Index(disk[1:], 0); gap >= 0 {
-		t.Errorf("%s lacks record %d, and %d were acknowledged", vm, gap+1, newest)
+		t.Errorf("%s lacks record %d although %d records were acknowledged", vm, gap+1, newest)
 	}
 	checked := map[uint32]uint32{} // by boot
 	for _, r := range replies {
@@ -189,7 +189,7 @@ func checkDisk(t *testing.T, reader *server, vm string, replies []reply) {
 func (g *guest) check(t *testing.T, reader *server, wantBoots int) {
 	t.Helper()
 	if last := g.awaitWrites(t); last.Errors != 0 {
-		t.Errorf("%s got %d I/O errors", g.name, last.Errors)
+		t.Errorf("%s got %d I/O errors, want 0", g.name, last.Errors)
 	}
 	all, boots := g.history(), map[uint32]bool{}
 	for _, r := range all {

@@ -14,7 +14,7 @@ func migration(t *testing.T, b *bed) {
 		t.Fatalf("the guest's hypervisor is %q, want KVM", got)
 	}
 	if out := b.s1.run(t, "clusterctl live-migrate app --to s2 --check"); strings.Contains(out, " 0 B/s") {
-		t.Errorf("the forecast rests on a rate of 0: %s", out)
+		t.Errorf("the migration forecast uses a rate of 0: %s", out)
 	}
 	for _, to := range []*server{b.s2, b.s1} {
 		b.s1.run(t, "clusterctl live-migrate app --to "+to.name)
@@ -26,7 +26,7 @@ func migration(t *testing.T, b *bed) {
 	}
 	// The guest sends nothing by itself, so without an announcement the switch would keep its old port for minutes.
 	if silence := app.longestSilence(); silence > 3*time.Second {
-		t.Errorf("the guest did not respond for %v", silence)
+		t.Errorf("the guest did not respond for %v, want at most 3s", silence)
 	}
 }
 

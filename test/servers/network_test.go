@@ -33,7 +33,7 @@ func vlanOverBond(t *testing.T, b *bed) {
 	b.s1.run(t, "networkctl reconfigure bond0")
 	awaitNewReplies()
 	if log := b.s1.run(t, "sort -u /run/quorate/machines/caller/console.log"); strings.Contains(log, app.mac.String()) {
-		t.Errorf("a guest in VLAN 42 reached the guest %s, which is in none", app.mac)
+		t.Errorf("a guest in VLAN 42 reached the untagged guest %s", app.mac)
 	}
 
 	if out, _ := b.s1.try("clusterctl validate"); !strings.Contains(out, "tagged frames pass between all nodes in VLAN 42") {

@@ -22,7 +22,7 @@ func needrestart(t *testing.T, b *bed) {
 	b.s1.await(t, `test -z "$(`+staleProcesses+`)"`)
 	app.check(t, b.s2, 1)
 	if now := b.s1.qemuPID(t, "app"); now != qemu {
-		t.Errorf("the VM's process is %s, and was %s", now, qemu)
+		t.Errorf("QEMU PID after reloading noded = %s, want %s unchanged", now, qemu)
 	}
 	b.s2.run(t, "ping -c 1 -W 10 192.168.100.200")
 	noAlarms()
@@ -57,7 +57,7 @@ func restartUnits(t *testing.T, b *bed) {
 	b.s2.run(t, "systemctl kill --kill-whom=main --signal=KILL noded")
 	app.check(t, b.s2, 1)
 	if now := b.s2.qemuPID(t, "app"); now != qemu {
-		t.Errorf("after a crash of noded the VM's process is %s, and was %s", now, qemu)
+		t.Errorf("QEMU PID after a crash of noded = %s, want %s unchanged", now, qemu)
 	}
 }
 
@@ -113,7 +113,7 @@ func upgrade(t *testing.T, b *bed) {
 		app.check(t, s, 1)
 	}
 	if now := b.s1.qemuPID(t, "app"); now != qemu {
-		t.Errorf("the VM's process is %s, and was %s", now, qemu)
+		t.Errorf("QEMU PID after the upgrade = %s, want %s unchanged", now, qemu)
 	}
 	b.s1.await(t, "grep machine.slice /proc/"+qemu+"/cgroup")
 	b.s1.run(t, "clusterctl cluster upgrade && clusterctl live-migrate app --to s2")

@@ -10,7 +10,7 @@ func TestBackupsSurviveFaults(t *testing.T) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: backupsTheme.name}).Done)
 	}
 	if all.BackupsRepeated == 0 || all.BackupsExpired == 0 || all.Moves == 0 || all.StorageMoves == 0 || all.NodesDown == 0 {
-		t.Errorf("too little happened: %+v", all)
+		t.Errorf("activity = %+v, want repeated and expired backups, migrations, storage moves and node failures", all)
 	}
 	t.Logf("%+v", all)
 }
@@ -23,6 +23,6 @@ func TestSiteFailoverAndRetentionUnderFaults(t *testing.T) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: replicasTheme.name}).Done)
 	}
 	if all.ReplicaPoints == 0 || all.SiteFailovers == 0 || all.BackupsExpired == 0 || all.NodesDown == 0 {
-		t.Errorf("too little happened: %+v", all)
+		t.Errorf("activity = %+v, want replica restore points, site failovers, expired backups and node failures", all)
 	}
 }

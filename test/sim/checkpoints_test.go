@@ -10,6 +10,6 @@ func TestCheckpointsPreserveDataUnderFaults(t *testing.T) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: checkpointsTheme.name}).Done)
 	}
 	if all.Checkpoints == 0 || all.Reverts == 0 || all.Merges == 0 || all.Moves == 0 || all.NodesDown == 0 {
-		t.Errorf("too little happened: %+v", all)
+		t.Errorf("activity = %+v, want checkpoints, reverts, merges, migrations and node failures", all)
 	}
 }

@@ -129,10 +129,10 @@ func TestPowerCutsAreQuick(t *testing.T) {
 		t.Run(b.name, func(t *testing.T) {
 			c := suffer(t, b)
 			if median, most := c.fenced[len(c.fenced)/2], c.fenced[len(c.fenced)-1]; median > 2450*time.Millisecond || most > 4*time.Second {
-				t.Errorf("the node is fenced after %v at the median, and %v at most", median, most)
+				t.Errorf("time until fenced: median %v, maximum %v, want at most 2.45s and 4s", median, most)
 			}
 			if c.left[0] < 400*time.Millisecond {
-				t.Errorf("a node had %v of its lease left", c.left[0])
+				t.Errorf("shortest remaining lease = %v, want at least 400ms", c.left[0])
 			}
 		})
 	}
@@ -160,7 +160,7 @@ func TestShortOutageCostsNoLease(t *testing.T) {
 	} {
 		t.Run(b.name, func(t *testing.T) {
 			if c := suffer(t, b); c.done.NodesDown > 0 || c.left[0] < 400*time.Millisecond {
-				t.Errorf("%d nodes counted as dead, and a node had %v of its lease left", c.done.NodesDown, c.left[0])
+				t.Errorf("%d nodes were declared down and the shortest remaining lease was %v, want 0 and at least 400ms", c.done.NodesDown, c.left[0])
 			}
 		})
 	}

@@ -9,6 +9,6 @@ func TestHotPluggedDisksSurviveFaults(t *testing.T) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: hardwareTheme.name}).Done)
 	}
 	if all.Plugged == 0 || all.Moves == 0 || all.NodesDown == 0 {
-		t.Errorf("too little happened: %+v", all)
+		t.Errorf("activity = %+v, want hot-plugged disks, migrations and node failures", all)
 	}
 }

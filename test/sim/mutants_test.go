@@ -144,7 +144,7 @@ func TestMutant(t *testing.T) {
 				return
 			}
 		}
-		t.Fatalf("not caught with %d seeds", maxSeeds)
+		t.Fatalf("the mutant was not caught by any of %d seeds", maxSeeds)
 	}
 	if os.Getenv(chosen) == "" {
 		skip.NotApplicable(t, "it is run by TestMutantsAreCaught")

@@ -12,7 +12,7 @@ func TestPartialLosses(t *testing.T) {
 				all.add(check(t, Options{Seed: seed + 1, Part: part}).Done)
 			}
 			if all.Partial == 0 || all.Settled == 0 || all.NodesDown == 0 || all.Starts == 0 {
-				t.Fatalf("little happened: %+v", all)
+				t.Fatalf("activity = %+v, want partial losses, settled states, node failures and VM starts", all)
 			}
 		})
 	}

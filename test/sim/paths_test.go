@@ -10,7 +10,7 @@ func TestPathFailoverUnderFaults(t *testing.T) {
 		all.add(check(t, Options{Seed: seed + 1, Theme: pathsTheme.name}).Done)
 	}
 	if all.PathChanges == 0 || all.Fences == 0 || all.LateWrites == 0 || all.Takeovers == 0 {
-		t.Errorf("too little happened: %+v", all)
+		t.Errorf("activity = %+v, want path changes, fences, late writes and takeovers", all)
 	}
 	t.Logf("%+v", all)
 }

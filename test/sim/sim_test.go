@@ -67,7 +67,7 @@ func TestSeeds(t *testing.T) {
 		"formats after the first": int(all.Format) - cluster.OldestFormat,
 	} {
 		if n == 0 {
-			t.Errorf("in all seeds there were no %s", what)
+			t.Errorf("no seed produced any %s", what)
 		}
 	}
 }
@@ -98,13 +98,13 @@ func TestSameSeedSameRun(t *testing.T) {
 	if one.Hash != two.Hash || !slices.Equal(one.Story, two.Story) {
 		for i := range min(len(one.Story), len(two.Story)) {
 			if one.Story[i] != two.Story[i] {
-				t.Fatalf("the stories part at line %d:\n%s\n%s", i, one.Story[i], two.Story[i])
+				t.Fatalf("two runs of one seed diverge at line %d:\n%s\n%s", i, one.Story[i], two.Story[i])
 			}
 		}
-		t.Fatalf("hashes %x and %x, %d and %d lines", one.Hash, two.Hash, len(one.Story), len(two.Story))
+		t.Fatalf("two runs of one seed have hashes %x and %x, and %d and %d lines, want them identical", one.Hash, two.Hash, len(one.Story), len(two.Story))
 	}
 	if len(one.Story) < 50 || one.Faults == 0 {
-		t.Fatalf("little happened: %d faults, %d lines", one.Faults, len(one.Story))
+		t.Fatalf("the run has %d faults and %d lines, want at least 1 and 50", one.Faults, len(one.Story))
 	}
 	opt.Seed++
 	if Run(opt).Hash == one.Hash {

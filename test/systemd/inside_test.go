@@ -59,7 +59,7 @@ func until(t *testing.T, what string, ok func() bool) time.Duration {
 		groups, _ := run("/usr/bin/clusterctl", "group", "show", "shop")
 		journal, _ := run("journalctl", "--no-pager", "--lines=40", "--output=short-monotonic", "--identifier=systemd", "--identifier=noded",
 			"--identifier=clusterd")
-		t.Fatalf("not so: %s\n%s\n%s", what, groups, journal)
+		t.Fatalf("timed out waiting until %s\n%s\n%s", what, groups, journal)
 	}
 	return time.Since(began)
 }
@@ -84,10 +84,10 @@ func processes(unit string) []string {
 func refused(t *testing.T, unit, when string) {
 	t.Helper()
 	if out, err := run("systemctl", "start", unit); err == nil || !strings.Contains(out, "Assertion failed") {
-		t.Errorf("%s: started by hand: %v: %s", when, err, out)
+		t.Errorf("%s: systemctl start %s = %v, want a failed assertion: %s", when, unit, err, out)
 	}
 	if p := processes(unit); len(p) > 0 {
-		t.Errorf("%s: %s runs: %v", when, unit, p)
+		t.Errorf("%s: processes of %s = %v, want none", when, unit, p)
 	}
 }
 
@@ -187,13 +187,13 @@ func startAndStop(t *testing.T) {
 	for _, unit := range []string{"web.service", "pg@main.service", "ready.service", "table.service", "db@15-main.service"} {
 		if state, at := property(t, unit, "ActiveState"), property(t, unit, "ControlGroup"); state != "active" ||
 			unit != "table.service" && at != "/quorate.slice/"+unit {
-			t.Errorf("%s is %s in %q", unit, state, at)
+			t.Errorf("%s is %s in cgroup %q, want active in quorate.slice", unit, state, at)
 		}
 	}
 	ctl(t, "group", "stop", "shop")
 	for _, gone := range []string{"/run/table"} {
 		if _, err := os.Stat(gone); err == nil {
-			t.Errorf("%s is still there", gone)
+			t.Errorf("%s still exists after group stop", gone)
 		}
 	}
 	if _, err := os.Stat("/run/stopped-in-good-order"); err != nil {
@@ -226,7 +226,7 @@ func endsAndStarts(t *testing.T) {
 		return now != "0" && now != was && states()["web"] == "online"
 	}))
 	if n := property(t, "web.service", "NRestarts"); n != "0" {
-		t.Errorf("systemd started the unit %s times", n)
+		t.Errorf("systemd restarted the unit %s times, want 0", n)
 	}
 }
 

@@ -222,7 +222,7 @@ func TestOldEncryptedPointsStayWithTheirVM(t *testing.T) {
 	b.must(b.api.VmDelete(t.Context(), connect.NewRequest(&apipb.VmDeleteRequest{Name: "db"})))
 	b.must(b.api.VmRename(t.Context(), connect.NewRequest(&apipb.VmRenameRequest{Name: "next", NewName: "db"})))
 	if first := b.night("db"); first.Directory == old.Directory {
-		t.Errorf("the VM that was renamed to db continues the points of the deleted one in %s, and will make them expire", first.Directory)
+		t.Errorf("the VM renamed to db shares the restore points of the deleted VM in %s, and will expire them", first.Directory)
 	}
 }
 

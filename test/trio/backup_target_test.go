@@ -48,10 +48,10 @@ func TestTargetOfAnEarlierVersionGetsAnID(t *testing.T) {
 		return err == nil && now.State.BackupTargets["nas"].GetId() != ""
 	})
 	if fault := b.targetFault(); fault != "" {
-		t.Errorf("the identified target has the fault %q", fault)
+		t.Errorf("fault of the target after it got an ID = %q, want none", fault)
 	}
 	if b.must(nil, os.WriteFile(marker, old, 0o600)); b.targetFault() == "" {
-		t.Error("a directory with an old marker still passes for the target")
+		t.Error("a directory with an old marker is still accepted as the target")
 	}
 }
 

@@ -34,7 +34,7 @@ func TestOnlyRootPlacesAndProtectsBackups(t *testing.T) {
 	}
 	want(connect.CodePermissionDenied, "only root")(admin.BackupTargetAdd(t.Context(), add(dir)))
 	if made, _ := os.ReadDir(dir); len(made) > 0 {
-		t.Fatalf("a refused request has made %v", made)
+		t.Fatalf("files after the refused request = %v, want none", made)
 	}
 	want(connect.CodeInvalidArgument, "--archive")(root.BackupTargetAdd(t.Context(), add("s3://bucket")))
 	want(connect.CodeNotFound, "no directory")(root.BackupTargetAdd(t.Context(), add(filepath.Join(dir, "missing"))))
@@ -123,7 +123,7 @@ func TestVMIsRestoredFromAnArchive(t *testing.T) {
 	})
 	if _, err := api.BackupFetch(ctx,
 		connect.NewRequest(&apipb.BackupFetchRequest{Point: web})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("into a target with points: %v", err)
+		t.Errorf("BackupFetch into a target with restore points = %v, want FailedPrecondition", err)
 	}
 
 	must(api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: "web"})))
@@ -134,6 +134,6 @@ func TestVMIsRestoredFromAnArchive(t *testing.T) {
 	for must(nil, err); updates.Receive(); {
 	}
 	if got, err := os.ReadFile(disk); updates.Err() != nil || string(got) != content {
-		t.Errorf("the disk has %d bytes: %v, %v", len(got), updates.Err(), err)
+		t.Errorf("the restored disk has %d bytes (restore error %v, read error %v), want the original contents", len(got), updates.Err(), err)
 	}
 }

@@ -77,7 +77,7 @@ func screenIsInAPage(t *testing.T, c *Cluster, n *Node, machine string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if _, data, err := ws.Read(ctx); err != nil || !strings.HasPrefix(string(data), "RFB 003.") {
-		t.Errorf("by the page of %s: %q, %v", n.Name, data, err)
+		t.Errorf("screen data through %s = %q, %v, want an RFB greeting", n.Name, data, err)
 	}
 }
 

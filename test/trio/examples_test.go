@@ -24,16 +24,16 @@ func examplesRun(t *testing.T, n *Node, machine string) {
 		t.Errorf("problems.sh finds the cluster not well: %v: %s", err, out)
 	}
 	if out, err := run(examples, []string{"SOCKET=" + socket + "x"}, "sh", "problems.sh"); err == nil || !strings.Contains(out, "curl") {
-		t.Errorf("problems.sh without clusterd: %v: %s", err, out)
+		t.Errorf("problems.sh without clusterd = %v, want a failure from curl: %s", err, out)
 	}
 	if out, err := run(examples, nil, "python3", "machines.py", socket); err != nil ||
 		!regexp.MustCompile(`(?m)^`+machine+`,online,s\d$`).MatchString(out) {
-		t.Errorf("machines.py: %v: %s", err, out)
+		t.Errorf("machines.py = %q, %v, want %s listed as online", out, err, machine)
 	}
 	out, err := run(copyOutOfCheckout(t, examples+"/note"), []string{"GOFLAGS=-mod=mod"}, "go", "run", ".", "-socket", socket,
 		"an example's note")
 	if err != nil || !strings.Contains(out, "info: an example's note") {
-		t.Errorf("note: %v: %s", err, out)
+		t.Errorf("the note example = %q, %v, want its event printed", out, err)
 	}
 }
 

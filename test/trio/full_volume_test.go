@@ -54,7 +54,7 @@ func (t fullTest) move(name, to string) {
 		last = updates.Msg()
 	}
 	if updates.Err() != nil || !last.GetMoved() {
-		t.Fatalf("the storage move of %s to %s ended with %v, %v", name, to, last, updates.Err())
+		t.Fatalf("the storage move of %s to %s ended with %v, %v, want success", name, to, last, updates.Err())
 	}
 }
 
@@ -126,6 +126,6 @@ func diskComesBackFromAnotherVolume(t fullTest) {
 	t.holds("../Small/app/disk1.raw", "second")
 	settings, _ := os.ReadFile(filepath.Join(t.small, "app/app.yaml"))
 	if !strings.Contains(string(settings), "disk1.raw") || len(t.entries()) > 0 {
-		t.Errorf("after the restore the trash has %v, and the settings are:\n%s", t.entries(), settings)
+		t.Errorf("after the restore, want an empty trash and disk1.raw in the settings; got %v and:\n%s", t.entries(), settings)
 	}
 }

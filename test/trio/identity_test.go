@@ -62,6 +62,6 @@ func TestNoCopyJoinsTheClusterWithTheIdentityOfAnotherVM(t *testing.T) {
 	refused("a restore after another VM got its address", err, "MAC address")
 	b.must(b.api.TrashRestore(t.Context(), connect.NewRequest(&apipb.TrashRestoreRequest{Entry: "www", NewName: "back"})))
 	if s, err := vm.Load(folder("back")); err != nil || s.Networks[0].MAC == mac {
-		t.Errorf("restored from the trash after another VM got its address, it has the NICs %v (%v)", s.Networks, err)
+		t.Errorf("NICs of the VM restored from the trash = %v, %v, want a new MAC address because another VM has the old one", s.Networks, err)
 	}
 }

@@ -44,7 +44,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 	for _, n := range c.Nodes {
 		c.Until(n.Name+" is healthy", func() bool { status, _ := n.Get("/health"); return status == http.StatusOK })
 		if status, text := n.Get("/health?group=none"); status != http.StatusNotFound {
-			t.Errorf("a group that does not exist: %d %s", status, text)
+			t.Errorf("/health of an unknown group = %d %s, want 404", status, text)
 		}
 		status, text := n.Get("/metrics")
 		if status != http.StatusOK {
@@ -57,13 +57,13 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 			`quorate_moves_total{result="failed"} 0`,
 		} {
 			if !strings.Contains(text, "\n"+line+"\n") {
-				t.Errorf("%s does not say %s", n.Name, line)
+				t.Errorf("the metrics of %s lack the line %s", n.Name, line)
 			}
 		}
 		if strings.Contains(text, "\nquorate_leader 1\n") {
 			leaders++
 			if strings.Contains(text, "\nquorate_commit_seconds_count 0\n") {
-				t.Error("the leader has committed nothing")
+				t.Error("quorate_commit_seconds_count of the leader = 0, want commits")
 			}
 		}
 		problems, err := promlint.New(strings.NewReader(text)).Lint()
@@ -77,7 +77,7 @@ func nodesAreMeasured(t *testing.T, c *Cluster, machine string) {
 		}
 	}
 	if leaders != 1 {
-		t.Errorf("%d nodes say that they lead", leaders)
+		t.Errorf("%d nodes report quorate_leader 1, want exactly one", leaders)
 	}
 }
 
@@ -144,7 +144,7 @@ func notificationsOutliveTheirLeader(t *testing.T, c *Cluster) {
 		return len(ids) > 1 && told[leader.Name]
 	})
 	if len(slices.Compact(ids)) != 1 || ids[0] == "" {
-		t.Errorf("the repeat has another ID: %q", ids)
+		t.Errorf("IDs of the repeated notification = %q, want one non-empty ID", ids)
 	}
 	for _, name := range []string{lost, leader.Name} {
 		c.Until("mail says that "+name+" failed", func() bool {
@@ -174,10 +174,10 @@ func logsComeFromEveryNode(t *testing.T, c *Cluster) {
 	}
 	// The response has either a journal or the reason why there is none.
 	if files, err := ask(c.Nodes[0].Root()); err != nil || !slices.Contains(files, "clusterd.log") || !slices.Contains(files, "noded.log") {
-		t.Errorf("logs of s2: %v, %v", files, err)
+		t.Errorf("log files of s2 = %v, %v, want clusterd.log and noded.log", files, err)
 	}
 	if _, err := ask(c.Administrator(c.Nodes[0])); connect.CodeOf(err) != connect.CodePermissionDenied ||
 		!strings.Contains(err.Error(), "log collect") {
-		t.Errorf("as a user other than root: %v", err)
+		t.Errorf("log request by a user other than root = %v, want PermissionDenied that suggests log collect", err)
 	}
 }

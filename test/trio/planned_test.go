@@ -59,10 +59,10 @@ func TestPlannedStopsRaiseNoAlarm(t *testing.T) {
 	n.Terminate()
 	c.awaitState(n, "down")
 	if n.leased() {
-		t.Error("the node is down, and still has its lease")
+		t.Error("the node still has its lease although it is down")
 	}
 	if p := c.Status(first).Problems; slices.ContainsFunc(p, func(p *apipb.ProblemInfo) bool { return p.Severity == "error" }) {
-		t.Errorf("status reports %v", p)
+		t.Errorf("problems after a planned stop = %v, want no errors", p)
 	}
 	n.PowerOff()
 	n.Start()

@@ -33,7 +33,7 @@ func TestWrongClockExpiresNothingInTheTrash(t *testing.T) {
 	young, old := put(time.Now().AddDate(-20, 0, 0), "0"), put(time.Now().AddDate(-10, 0, 0), "604800")
 	c.Until("the entry that was kept for seven days expires", func() bool { return !bin.Has(old) })
 	if !bin.Has(young) {
-		t.Error("a new entry has expired, because its time is long ago")
+		t.Error("a new entry expired because of its old timestamp")
 	}
 }
 

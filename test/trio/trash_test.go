@@ -154,6 +154,6 @@ func onlyRootEmpties(t trashTest) {
 	})
 	t.must(t.root.TrashSet(t.Context(), keep(0)))
 	if t.create("three", "3"); t.delete("three") != "" || len(t.entries()) > 0 {
-		t.Errorf("the trash is off, and has %v", t.entries())
+		t.Errorf("entries with the trash turned off = %v, want none and no entry ID", t.entries())
 	}
 }

@@ -41,7 +41,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 		return res.Msg, nil
 	}
 	if _, err := clone(machine, "clone"); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "vm stop") {
-		t.Errorf("with a running VM: %v", err)
+		t.Errorf("VmClone of a running VM = %v, want FailedPrecondition that suggests vm stop", err)
 	}
 	if _, err := api.VmCreate(ctx, connect.NewRequest(&apipb.VmCreateRequest{
 		Name: "debian", MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20,
@@ -57,7 +57,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	}
 	if _, err := api.VmAdd(ctx,
 		connect.NewRequest(&apipb.VmAddRequest{Name: "debian"})); connect.CodeOf(err) != connect.CodeFailedPrecondition {
-		t.Errorf("a template is added: %v", err)
+		t.Errorf("VmAdd of a template = %v, want FailedPrecondition", err)
 	}
 	made, err := clone("debian", "clone")
 	if err != nil {
@@ -65,7 +65,7 @@ func machineIsCloned(t *testing.T, c *Cluster, machine string) {
 	}
 	seed, err := os.ReadFile(filepath.Join(made.Folder, "cloud-init.iso"))
 	if err != nil || !bytes.Contains(seed, []byte("packages: [nginx]")) || !bytes.Contains(seed, []byte("local-hostname: clone")) {
-		t.Errorf("the ISO image for the first boot: %v", err)
+		t.Errorf("the clone's cloud-init.iso lacks the user data or the host name (read error: %v)", err)
 	}
 	if _, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: "clone"})); err != nil {
 		t.Error(err)
@@ -80,11 +80,11 @@ func machineIsRenamed(t *testing.T, c *Cluster, machine, running string) {
 		return err
 	}
 	if err := rename(running, "other"); connect.CodeOf(err) != connect.CodeFailedPrecondition || !strings.Contains(err.Error(), "vm stop") {
-		t.Errorf("with a running VM: %v", err)
+		t.Errorf("VmRename of a running VM = %v, want FailedPrecondition that suggests vm stop", err)
 	}
 	if err := rename(machine, running); connect.CodeOf(err) != connect.CodeFailedPrecondition ||
 		!strings.Contains(err.Error(), "choose another name") {
-		t.Errorf("a name that is in use: %v", err)
+		t.Errorf("VmRename to a name in use = %v, want FailedPrecondition with \"choose another name\"", err)
 	}
 	if err := rename(machine, "copy"); err != nil {
 		t.Fatal(err)
@@ -150,7 +150,7 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 	}
 	if _, err := remove(false); connect.CodeOf(err) != connect.CodeFailedPrecondition ||
 		!strings.Contains(err.Error(), "clusterctl vm stop "+machine) {
-		t.Fatalf("with a running VM: %v", err)
+		t.Fatalf("VmDelete of a running VM = %v, want FailedPrecondition that suggests vm stop", err)
 	}
 	if _, err := api.VmStop(t.Context(), connect.NewRequest(&apipb.VmStopRequest{Name: machine, Hard: true, Wait: true})); err != nil {
 		t.Fatal(err)
@@ -160,17 +160,17 @@ func machineIsDeleted(t *testing.T, c *Cluster, machine string) {
 	}
 	for _, check := range []bool{true, false} {
 		if res, err := remove(check); err != nil || !slices.Equal(res.Foreign, []string{"notes.txt"}) || !res.HighlyAvailable {
-			t.Fatalf("check %v: %v, %v", check, res, err)
+			t.Fatalf("VmDelete with check %v = %v, %v, want a highly available VM with the foreign file notes.txt", check, res, err)
 		}
 		if _, err := os.Stat(folder); (err == nil) != check {
-			t.Errorf("check %v: its directory: %v", check, err)
+			t.Errorf("Stat after VmDelete with check %v = %v, want the directory kept only by a check", check, err)
 		}
 	}
 	if all := c.Status(c.Nodes[2]).Groups; slices.ContainsFunc(all, func(g *apipb.GroupInfo) bool { return g.Name == machine }) {
-		t.Errorf("the cluster still has %v", all)
+		t.Errorf("groups after VmDelete = %v, want %s removed", all, machine)
 	}
 	if _, err := remove(false); connect.CodeOf(err) != connect.CodeNotFound {
-		t.Errorf("again: %v", err)
+		t.Errorf("second VmDelete = %v, want NotFound", err)
 	}
 }
 
@@ -189,7 +189,7 @@ func everyNodeAnswers(t *testing.T, c *Cluster) {
 	for level, want := range map[string]connect.Code{"warning": 0, "loud": connect.CodeInvalidArgument} {
 		_, err := c.Administrator(follower).Cluster.EventAdd(t.Context(), connect.NewRequest(&apipb.EventAddRequest{Text: note, Level: level}))
 		if want == 0 && err != nil || want != 0 && connect.CodeOf(err) != want {
-			t.Fatalf("a note of the level %s: %v", level, err)
+			t.Fatalf("EventAdd with level %s = %v, want code %v (0 is success)", level, err, want)
 		}
 	}
 	for _, n := range c.Nodes {
@@ -228,7 +228,7 @@ func runningNode(t *testing.T, c *Cluster, machine string) *Node {
 	t.Helper()
 	all := c.Running(machine)
 	if len(all) != 1 {
-		t.Fatalf("%s runs on %d nodes", machine, len(all))
+		t.Fatalf("%s runs on %d nodes, want 1", machine, len(all))
 	}
 	return all[0]
 }

@@ -63,11 +63,11 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 	root, admin := newBrowser(t), newBrowser(t)
 	if text := root.page(root.PostForm(used+"/signin", code(made.Root()))); !strings.Contains(text, "<bdi>root@s1</bdi>") ||
 		!strings.Contains(text, machine) {
-		t.Errorf("root sees:\n%s", text)
+		t.Errorf("root's start page lacks the user name or the VM:\n%s", text)
 	}
 	anna := c.Administrator(made)
 	if text := admin.page(admin.PostForm(used+"/signin", code(anna))); !strings.Contains(text, machine) {
-		t.Errorf("an administrator sees:\n%s", text)
+		t.Errorf("an administrator's start page lacks the VM:\n%s", text)
 	}
 	// Events record the name of the user who acted.
 	for _, act := range []string{"stop", "start"} {
@@ -98,6 +98,6 @@ func peopleUseTheWebConsole(t *testing.T, c *Cluster, machine string) {
 		return strings.Contains(admin.page(admin.Get(used+"/")), "clusterctl console login")
 	})
 	if text := root.page(root.Get(used + "/nodes")); !strings.Contains(text, "3 of 3 nodes are up.") {
-		t.Errorf("root is out too:\n%s", text)
+		t.Errorf("want root still signed in with 3 nodes up after an administrator was revoked, got:\n%s", text)
 	}
 }

@@ -54,7 +54,7 @@ func TestSlowAgentIsWaitedFor(t *testing.T) {
 	began := time.Now()
 	<-ctx.Done()
 	if took := time.Since(began); took < time.Second || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
-		t.Errorf("given up after %v, and it needs a second: %v", took, context.Cause(ctx))
+		t.Errorf("the context ended after %v with %v, want DeadlineExceeded after at least 1s", took, context.Cause(ctx))
 	}
 	fault("hangs")
 	s.Timeout = 50 * time.Millisecond

@@ -38,7 +38,7 @@ func started(t *testing.T) (dir string, now *atomic.Int64, kills chan struct{}, 
 		case err := <-ended:
 			must(t, err)
 		case <-time.After(time.Minute):
-			t.Error("the holder does not end")
+			t.Error("the holder did not exit within a minute")
 		}
 	})
 	return dir, now, kills, ended
@@ -69,7 +69,7 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 	names, until, err := c.List()
 	must(t, err)
 	if len(names) != 1 || names[0] != "v" || until != time.Hour {
-		t.Fatalf("%v until %v", names, until)
+		t.Fatalf("List = %v, %v, want [v], 1h", names, until)
 	}
 	for range 2 { // the holder keeps the mount after Get
 		m, err := c.Get("v")
@@ -82,18 +82,18 @@ func TestNextNodedGetsTheMounts(t *testing.T) {
 		must(t, m.Dev.Close())
 	}
 	if _, err := c.Get("w"); err == nil {
-		t.Error("there is no w")
+		t.Error("Get of the unknown mount w succeeded")
 	}
 	must(t, c.Drop("v"))
 	got, err := io.ReadAll(r) // returns because the write end is closed everywhere
 	must(t, err)
 	if string(got) != "xx" {
-		t.Errorf("read %q", got)
+		t.Errorf("read %q from the pipe, want \"xx\"", got)
 	}
 	must(t, r.Close())
 	must(t, c.Close())
 	if len(kills) != 0 {
-		t.Error("VMs were killed")
+		t.Error("the holder killed VMs although the lease was valid")
 	}
 }
 
@@ -109,21 +109,21 @@ func TestLeaseEndsWithoutNoded(t *testing.T) {
 	must(t, c.Lease(0))
 	now.Store(int64(2 * time.Second))
 	if _, _, err := c.List(); err != nil || len(kills) != 0 {
-		t.Fatalf("while noded is there: %v, %d kills", err, len(kills))
+		t.Fatalf("with noded connected: List = %v, %d kills, want no error and no kills", err, len(kills))
 	}
 	must(t, c.Close())
 	err = <-ended
 	ended <- err
 	must(t, err)
 	if len(kills) != 2 { // the second kill catches a VM that was being started
-		t.Errorf("%d kills", len(kills))
+		t.Errorf("got %d kills after the lease expired, want 2", len(kills))
 	}
 	if _, err := io.ReadAll(r); err != nil {
 		t.Error(err)
 	}
 	must(t, r.Close())
 	if _, err := Dial(dir); err == nil {
-		t.Error("the holder is still there")
+		t.Error("Dial succeeded after the holder exited")
 	}
 }
 
@@ -142,7 +142,7 @@ func TestLeaseEndsWhileNodedHangs(t *testing.T) {
 	}
 	must(t, c.Lease(time.Minute))
 	if len(kills) != 0 {
-		t.Fatalf("%d kills though the lease goes on", len(kills))
+		t.Fatalf("got %d kills while the lease was renewed, want 0", len(kills))
 	}
 	now.Store(int64(time.Minute))
 	for err == nil { // each message makes the holder check the clock
@@ -150,13 +150,13 @@ func TestLeaseEndsWhileNodedHangs(t *testing.T) {
 		now.Add(int64(hangLimit / 4))
 	}
 	if looked := time.Duration(now.Load()) - time.Minute; looked < hangLimit {
-		t.Errorf("noded was given %v to say something", looked)
+		t.Errorf("the holder waited %v for noded, want at least %v", looked, hangLimit)
 	}
 	err = <-ended
 	ended <- err
 	must(t, err)
 	if len(kills) != 2 {
-		t.Errorf("%d kills", len(kills))
+		t.Errorf("got %d kills after the lease expired, want 2", len(kills))
 	}
 	must(t, c.Close())
 	must(t, r.Close())

@@ -84,7 +84,7 @@ func TestBox(t *testing.T) {
 		t.Errorf("Exec = %d, %v, want the status 137", code, err)
 	}
 	if _, err := b.Exec(context.Background(), []string{"no-such-program"}, nil, Stdio{}); err == nil {
-		t.Error("no-such-program ran")
+		t.Error("Exec of a missing program succeeded")
 	}
 }
 
@@ -100,7 +100,7 @@ func TestExecEndsWithItsContext(t *testing.T) {
 	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 2 })
 	cancel()
 	if err := <-done; err == nil {
-		t.Error("no error")
+		t.Error("Exec returned no error after its context was canceled")
 	}
 	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 1 })
 }
@@ -110,7 +110,7 @@ func TestDaemonsHangAndKill(t *testing.T) {
 	b := startBox(t)
 	must(t, b.StartDaemon(ctx, "d", []string{"sh", "-c", "echo started; sleep 1000 & sleep 1000"}, nil))
 	if err := b.StartDaemon(ctx, "d", []string{"true"}, nil); err == nil {
-		t.Error("started twice")
+		t.Error("StartDaemon of a running daemon succeeded")
 	}
 	wait.For(t, "the box has the expected number of processes", func() bool { return count(t, b) == 4 })
 	must(t, b.Hang(ctx))
@@ -118,11 +118,11 @@ func TestDaemonsHangAndKill(t *testing.T) {
 	must(t, err)
 	for _, p := range procs {
 		if s := state(p); s != 'T' {
-			t.Errorf("process %d is in state %c", p, s)
+			t.Errorf("state of process %d after Hang = %c, want T", p, s)
 		}
 	}
 	if !b.Hung() {
-		t.Error("the box is not frozen")
+		t.Error("Hung = false after Hang, want true")
 	}
 	must(t, b.Wake(ctx))
 	must(t, b.StopDaemon(ctx, "d", syscall.SIGKILL))
@@ -132,19 +132,19 @@ func TestDaemonsHangAndKill(t *testing.T) {
 		t.Errorf("Daemons = %+v, want one that has exited with 137", ds)
 	}
 	if n := count(t, b); n != 3 {
-		t.Errorf("%d processes: what the daemon has started should have stayed", n)
+		t.Errorf("got %d processes, want 3: the daemon's children must survive it", n)
 	}
 	log, err := os.ReadFile(b.LogPath("d"))
 	must(t, err)
 	if string(log) != "started\n" {
-		t.Errorf("log: %q", log)
+		t.Errorf("daemon log = %q, want \"started\\n\"", log)
 	}
 	must(t, b.Kill())
 	if n := count(t, b); n != 0 {
-		t.Errorf("%d processes after the power cut", n)
+		t.Errorf("got %d processes after Kill, want 0", n)
 	}
 	if _, err := b.Daemons(ctx); err == nil || !strings.Contains(err.Error(), "off") {
-		t.Errorf("a box that is off: %v", err)
+		t.Errorf("Daemons after Kill = %v, want an error containing \"off\"", err)
 	}
 }
 

@@ -44,13 +44,13 @@ func TestNothingLost(t *testing.T) {
 	out += "boot 6262626262626262 last 4106\r\nverify ok 4096\r\n" + fill(region, "bbbbbbbb", slots+11, slots+20) + "tick 62626262626"
 	c, r := parse(t, out), verify(region)
 	if lost := Lost(c, r); len(lost) != 0 {
-		t.Errorf("faults: %q", lost)
+		t.Errorf("Lost = %q, want none", lost)
 	}
 	if r.Last != slots+20 || c.Last() != slots+20 || r.Records != slots || len(r.Boots) != 2 {
-		t.Errorf("report %d %d %v, console %d", r.Last, r.Records, r.Boots, c.Last())
+		t.Errorf("report has last %d, %d records, boots %v, and console has last %d; want last %d, %d records and 2 boots", r.Last, r.Records, r.Boots, c.Last(), slots+20, slots)
 	}
 	if len(c.Boots) != 2 || c.Boots[1].Last != 4106 || c.Boots[1].Verified != "ok 4096" {
-		t.Errorf("boots %+v", c.Boots)
+		t.Errorf("Boots = %+v, want two, the second with last 4106 and \"ok 4096\"", c.Boots)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestLossIsFound(t *testing.T) {
 		region := append([]byte(nil), whole...)
 		spoil(region)
 		if len(Lost(parse(t, out), verify(region))) == 0 {
-			t.Errorf("the loss of %s was not seen", name)
+			t.Errorf("Lost found no fault in the case %q", name)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func TestBehind(t *testing.T) {
 		return len(lost)
 	}
 	if n := behind(region); n != 0 {
-		t.Errorf("%d faults", n)
+		t.Errorf("Behind found %d faults in an intact region, want 0", n)
 	}
 	for name, spoil := range map[string]func(region []byte){
 		"an older number": func(r []byte) { put(r, "aaaaaaaa", 5) },
@@ -95,11 +95,11 @@ func TestBehind(t *testing.T) {
 		spoiled := append([]byte(nil), region...)
 		spoil(spoiled)
 		if n := behind(spoiled); n != 1 {
-			t.Errorf("%s: %d faults", name, n)
+			t.Errorf("%s: Behind found %d faults, want 1", name, n)
 		}
 	}
 	if _, err := Behind(Console{}, region[:100]); err == nil {
-		t.Error("a part of a region was taken for one")
+		t.Error("Behind accepted a truncated region")
 	}
 }
 
@@ -109,10 +109,10 @@ func TestTwoThatRunAreFound(t *testing.T) {
 	second := fill(region, "aaaaaaaa", 51, 60)
 	third := fill(region, "aaaaaaaa", 61, 70)
 	if c := Merge(parse(t, first+third), parse(t, second)); len(Lost(c, verify(region))) != 0 || c.Last() != 70 {
-		t.Errorf("there and back: %q", c.Faults)
+		t.Errorf("Merge after a migration and back has faults %q and last %d, want no loss and 70", c.Faults, c.Last())
 	}
 	if c := Merge(parse(t, first+second), parse(t, second+third)); len(c.Faults) != 10 {
-		t.Errorf("ten numbers were acknowledged twice: %q", c.Faults)
+		t.Errorf("faults for ten records acknowledged twice = %q, want 10", c.Faults)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestConsoleFaults(t *testing.T) {
 		"tick 6161616161616161 5 00000000\ntick 6161616161616161 4 00000000",
 	} {
 		if c := parse(t, line+"\n"); len(c.Faults) != 1 {
-			t.Errorf("%q: faults %q", line, c.Faults)
+			t.Errorf("faults in %q = %q, want one", line, c.Faults)
 		}
 	}
 }
@@ -132,6 +132,6 @@ func TestConsoleFaults(t *testing.T) {
 func TestOptionsValidate(t *testing.T) {
 	err := Options{DirtyMiB: -1, HotMiB: -1}.Validate()
 	if err == nil || (Options{DirtyMiB: 5}).Validate() == nil || (Options{DirtyMiB: 5, HotMiB: 5}).Validate() != nil {
-		t.Errorf("got %v", err)
+		t.Errorf("Validate of negative sizes = %v; want errors for negative sizes and for DirtyMiB without HotMiB, and none with both", err)
 	}
 }

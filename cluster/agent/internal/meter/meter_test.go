@@ -44,7 +44,7 @@ func TestNodeMeasuresItsLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, known := m.Load(); known {
-		t.Error("one look at what was used since the start is taken for a load")
+		t.Error("Load is known after one sample, want unknown until the second")
 	}
 	writeProc(t, dir, 2500, 5500, 900)
 	if err := m.Measure(now.Add(10*time.Second), pids); err != nil {
