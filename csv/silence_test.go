@@ -20,7 +20,7 @@ func TestSilenceIsPerRecall(t *testing.T) {
 		return s.Of()
 	}
 	if got := tick(); len(got) != 0 {
-		t.Fatalf("no recall was sent, but the silence is %v", got)
+		t.Fatalf("silence before any recall = %v, want none", got)
 	}
 	leases.Blockers(3, 0, Exclusive) // both nodes get a recall, which is pending from the first poll
 	tick()
@@ -32,7 +32,7 @@ func TestSilenceIsPerRecall(t *testing.T) {
 		leases.Blockers(3, 1, Exclusive)
 		got := tick()
 		if want := time.Duration(i+1) * time.Second; got[1] != 0 || got[2] != want {
-			t.Fatalf("after %d s: %v", i+1, got)
+			t.Fatalf("silence after %d s = %v, want 0 for node 1 and %v for node 2", i+1, got, want)
 		}
 	}
 	leases.Settle(2, 0, None, ^uint64(0))

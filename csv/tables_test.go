@@ -16,12 +16,12 @@ func TestReconnectReplacesLeases(t *testing.T) {
 		t.Fatalf("Blockers = %v, %v, want a recall of inode 7 from node 1", ask, ok)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
-		t.Fatalf("the recall was sent twice: %v, %v", ask, ok)
+		t.Fatalf("second Blockers = %v, %v; want false and no second recall", ask, ok)
 	}
 	owed := l.Owing()[1]
 	if ask := l.Replace(1, []Claim{{Ino: 7, Mode: Exclusive}, {Ino: 9, Mode: None}}); !slices.Equal(ask,
 		[]Recall{{Holder: 1, Ino: 7, Keep: Shared}}) {
-		t.Errorf("the recall was not sent again: %v", ask)
+		t.Errorf("Replace = %v, want the recall of inode 7 from node 1 again", ask)
 	}
 	if got := l.Owing()[1]; owed == 0 || got != owed {
 		t.Errorf("the pending recall has number %d, want %d as before the reconnect", got, owed)
@@ -30,11 +30,11 @@ func TestReconnectReplacesLeases(t *testing.T) {
 		t.Errorf("leases after Replace = %v, want node 1 exclusive on 7 and node 2 shared on 8", l.byIno)
 	}
 	if ask, ok := l.Blockers(2, 7, Shared); ok || len(ask) != 0 {
-		t.Errorf("the recall was sent twice after the reconnect: %v, %v", ask, ok)
+		t.Errorf("Blockers after the reconnect = %v, %v; want false and no second recall", ask, ok)
 	}
 	l.Settle(1, 7, Shared, 0) // the holder has seen all grants that it claims
 	if l.Exclude(7); l.Owing()[1] == 0 || l.Replace(1, []Claim{{Ino: 7, Mode: None}}) != nil || len(l.Owing()) != 0 {
-		t.Errorf("the holder has no leases, but has the unanswered recalls %v", l.Owing())
+		t.Errorf("Owing() = %v, want a recall after Exclude, and none after the holder claims no lease", l.Owing())
 	}
 	l.Grant(1, 7, Shared)
 	if _, ok := l.Blockers(2, 7, Shared); !ok {
@@ -66,15 +66,15 @@ func TestLocksGoWithTheirOwners(t *testing.T) {
 		t.Fatalf("locks = %v, want 5, with a holding inode 5 and b not holding inode 6", l.All())
 	}
 	if _, conflict := l.Conflict(Lock{Ino: 5, Class: WholeFile, Owner: b, Type: ReadLock}); !conflict {
-		t.Error("a whole-file lock does not conflict with other locks")
+		t.Error("Conflict = false for a whole-file read lock against another owner's write lock, want true")
 	}
 	l.Release(5, a)
 	if l.Holds(5, a) || !l.Holds(6, a) || l.Count() != 3 {
-		t.Errorf("after the release: %v", l.All())
+		t.Errorf("locks after Release = %v, want 3, with owner a holding inode 6 and not inode 5", l.All())
 	}
 	l.Drop(1)
 	if got := l.All(); len(got) != 1 || got[0].Owner != c {
-		t.Errorf("after the node has gone: %v", got)
+		t.Errorf("locks after Drop(1) = %v, want only the lock of owner c", got)
 	}
 }
 

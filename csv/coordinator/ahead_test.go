@@ -36,7 +36,7 @@ func TestLatePreallocationIsFreed(t *testing.T) {
 			return
 		}
 		if time.Since(began) > 10*time.Second {
-			t.Fatalf("the file still has %d blocks", blocks)
+			t.Fatalf("the closed file still has %d blocks after 10s, want 0", blocks)
 		}
 		c.Evict(csv.NodeID(look))
 	}

@@ -25,18 +25,18 @@ func TestEvictionReleasesLocks(t *testing.T) {
 	}
 	_ = lost.conn.Close()
 	if err := lock(other); err != syscall.EAGAIN {
-		t.Fatalf("%v, and another node holds the lock", err)
+		t.Fatalf("taking a lock that a disconnected node holds = %v, want EAGAIN", err)
 	}
 	if h := c.Status().Holders; len(h) != 2 || h[1] != epochOfPeers {
 		t.Fatalf("Holders = %v, want 2 nodes, with node 1 at epoch %d", h, epochOfPeers)
 	}
 	c.EvictUntil(1, epochOfPeers-1)
 	if err := lock(other); err != syscall.EAGAIN {
-		t.Fatalf("%v: the node was evicted for an epoch that is over", err)
+		t.Fatalf("taking the lock after an eviction for an earlier epoch = %v, want EAGAIN", err)
 	}
 	c.EvictUntil(1, epochOfPeers)
 	if err := lock(other); err != 0 {
-		t.Fatalf("%v, and the node that held the lock was evicted", err)
+		t.Fatalf("taking the lock after its holder was evicted = %v, want success", err)
 	}
 	if h := c.Status().Holders; len(h) != 1 {
 		t.Fatalf("Holders after the eviction = %v, want 1 node", h)

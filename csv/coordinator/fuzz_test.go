@@ -73,7 +73,7 @@ func FuzzConnection(f *testing.F) {
 		found, err := c.Check(background, false)
 		must(t, err)
 		for _, x := range found.Findings {
-			t.Errorf("a check finds: %s", x.What)
+			t.Errorf("Check found %q, want no findings", x.What)
 		}
 		must(t, c.Relinquish(background))
 	})
@@ -93,7 +93,7 @@ func checkServesOtherNode(t *testing.T, c *coordinator.Coordinator) {
 	must(t, csvpb.Write(here, request(1, &csvpb.Request{Op: &csvpb.Request_StatFs{StatFs: &csvpb.StatFS{}}})))
 	must(t, csvpb.Read(here, &f))
 	if r := f.GetResponse(); r == nil || r.Errno != 0 {
-		t.Errorf("another node is answered %v", &f)
+		t.Errorf("response to another node's StatFS = %v, want success", &f)
 	}
 	must(t, here.Close())
 	<-served

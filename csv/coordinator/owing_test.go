@@ -139,11 +139,11 @@ func TestOwing(t *testing.T) {
 	other.ask(&csvpb.Request{Op: &csvpb.Request_Map{Map: &csvpb.Map{Ino: ino, Write: true, To: 1}}})
 	first := looks(c, 1)
 	if again := looks(c, 1); first[1] == 0 || again[1] != first[1] {
-		t.Fatalf("%v, then %v", first, again)
+		t.Fatalf("two polls of Owing = %v and %v, want the same nonzero number for node 1", first, again)
 	}
 	connect(t, c, 1, &csvpb.Claim{Ino: ino, Mode: uint32(csv.Exclusive)})
 	if again := looks(c, 1); again[1] != first[1] {
-		t.Fatalf("%v, and %v since it has come back", first, again)
+		t.Fatalf("Owing = %v before and %v after node 1 reconnected, want the same number", first, again)
 	}
 	c.Evict(1)
 	looks(c, 0)
@@ -152,6 +152,6 @@ func TestOwing(t *testing.T) {
 	}
 	c.Abandon()
 	if owing := looks(startCoordinator(t, mem, 2), 1); owing[2] != 0 {
-		t.Fatalf("after a takeover: %v", owing)
+		t.Fatalf("Owing after a takeover = %v, want 0 for node 2", owing)
 	}
 }

@@ -72,7 +72,7 @@ func runDirectoryTest(t *testing.T, a, b *Directory) error {
 		t.Errorf("End() = %v, want nil", end)
 	}
 	if left, err := filepath.Glob(filepath.Join(a.path, ".quorate*")); err != nil || len(left) > 0 {
-		t.Errorf("left behind: %v, %v", left, err)
+		t.Errorf("files after the directory test = %v, %v; want none", left, err)
 	}
 	return err
 }
@@ -88,11 +88,11 @@ func TestDirectoryIsSameOnAllNodes(t *testing.T) {
 	}
 	other, _ := mount(t, t.TempDir(), true)
 	if err := runDirectoryTest(t, New(a), New(other)); err == nil || !strings.Contains(err.Error(), "a different directory") {
-		t.Errorf("another directory: %v", err)
+		t.Errorf("test of two different directories = %v, want \"a different directory\"", err)
 	}
 	loose, _ := mount(t, server, false)
 	if err := runDirectoryTest(t, New(a), New(loose)); err == nil || !strings.Contains(err.Error(), "locks do not work") {
-		t.Errorf("without locks: %v", err)
+		t.Errorf("test of a mount without locks = %v, want \"locks do not work\"", err)
 	}
 }
 

@@ -24,7 +24,7 @@ func must(t *testing.T, err error) {
 func TestStateSurvivesReopen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "v")
 	if _, err := Open(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("nothing is there: %v", err)
+		t.Fatalf("Open of a missing file = %v, want ErrNotExist", err)
 	}
 	h, err := Create(path)
 	must(t, err)
@@ -54,7 +54,7 @@ func TestStateSurvivesReopen(t *testing.T) {
 			must(t, err)
 			if !reflect.DeepEqual(next.Handles(), h.Handles()) || !reflect.DeepEqual(next.Locks(), h.Locks()) ||
 				!reflect.DeepEqual(next.Unrecorded(), h.Unrecorded()) {
-				t.Fatalf("after %d changes the next process finds something else", n)
+				t.Fatalf("after %d changes, the reopened file has other handles, locks or unrecorded writes than were stored", n)
 			}
 			must(t, h.Close())
 			h = next
@@ -63,11 +63,11 @@ func TestStateSurvivesReopen(t *testing.T) {
 	st, err := os.Stat(path)
 	must(t, err)
 	if st.Size() > 2*maxObsolete*recordSize {
-		t.Fatalf("the file has %d bytes", st.Size())
+		t.Fatalf("file size = %d bytes, want at most %d", st.Size(), 2*maxObsolete*recordSize)
 	}
 	h.Remove()
 	if _, err := Open(path); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("after the end: %v", err)
+		t.Fatalf("Open after Remove = %v, want ErrNotExist", err)
 	}
 }
 

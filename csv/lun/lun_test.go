@@ -42,11 +42,11 @@ func TestAnyRange(t *testing.T) {
 		n, err := f.Read(fileIno, got, off)
 		must(t, err)
 		if n != min(len(got), int(size-off)) || !bytes.Equal(got[:n], want[off:off+int64(n)]) {
-			t.Fatalf("%d bytes at %d: read %d, and something else", len(got), off, n)
+			t.Fatalf("Read of %d bytes at %d returned %d bytes, want %d bytes that match the written data", len(got), off, n, min(len(got), int(size-off)))
 		}
 	}
 	if err := f.Write(fileIno, []byte("x"), size); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("behind the end: %v", err)
+		t.Errorf("Write beyond the end = %v, want ENOSPC", err)
 	}
 }
 
@@ -87,24 +87,24 @@ func TestIOWaitsForLostPath(t *testing.T) {
 		time.Sleep(time.Minute)
 		select {
 		case err := <-wrote:
-			t.Fatalf("answered without a path: %v", err)
+			t.Fatalf("Write without a path returned %v, want it to block", err)
 		default:
 		}
 		set(nil)
 		must(t, <-wrote)
 		set(&disk.SenseError{Key: 3, ASC: 0x11})
 		if _, err := f.Read(fileIno, make([]byte, 512), 0); !errors.Is(err, syscall.EIO) {
-			t.Errorf("unreadable: %v", err)
+			t.Errorf("Read of an unreadable block = %v, want EIO", err)
 		}
 		set(disk.ErrPathLost)
 		go write()
 		time.Sleep(time.Second)
 		f.Abort()
 		if err := <-wrote; !errors.Is(err, syscall.EIO) {
-			t.Errorf("after the abort: %v", err)
+			t.Errorf("blocked Write after Abort = %v, want EIO", err)
 		}
 		if err := f.Sync(fileIno, false); !errors.Is(err, syscall.EIO) {
-			t.Errorf("after the abort: %v", err)
+			t.Errorf("Sync after Abort = %v, want EIO", err)
 		}
 	})
 }
@@ -118,7 +118,7 @@ func TestGrown(t *testing.T) {
 		i, err := f.Lookup(rootIno, Name)
 		must(t, err)
 		if i.Size != size {
-			t.Errorf("%d bytes of %d", i.Size, size)
+			t.Errorf("file size = %d, want the LUN's size %d", i.Size, size)
 		}
 	}
 	must(t, f.Write(fileIno, []byte("x"), 3<<20-1))

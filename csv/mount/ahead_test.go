@@ -52,7 +52,7 @@ func TestFallocatedSpaceIsKept(t *testing.T) {
 	must(t, other.Release(j.Ino))
 	wait.For(t, "the other node sees the blocks", func() bool { return blocksOn(t, other, j.Ino) == volume.Blocks(2*mib) })
 	if got := blocksOn(t, other, i.Ino); got != volume.Blocks(8*mib) {
-		t.Errorf("%d blocks of %d are left", got, volume.Blocks(8*mib))
+		t.Errorf("the fallocated file has %d blocks, want %d", got, volume.Blocks(8*mib))
 	}
 }
 

@@ -91,7 +91,7 @@ func BenchmarkList(b *testing.B) {
 			b.Run(fmt.Sprintf("files=%d/attributes=%v", files, attributes), func(b *testing.B) {
 				for range b.N {
 					if got := list(b, n.dir, attributes); got != files {
-						b.Fatalf("%d files are listed", got)
+						b.Fatalf("listed %d files, want %d", got, files)
 					}
 				}
 				b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*files), "ns/file")

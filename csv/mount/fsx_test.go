@@ -32,7 +32,7 @@ func TestRandomOperations(t *testing.T) {
 					got, err := os.ReadFile(filepath.Join(m.dir, name))
 					must(t, err)
 					if !bytes.Equal(got, model) {
-						t.Fatalf("seed %d, operation %d, mount %d: the file differs", seed, n, i)
+						t.Fatalf("seed %d, operation %d, mount %d: the file differs from the model", seed, n, i)
 					}
 				}
 			}
@@ -83,7 +83,7 @@ func randomOperation(t *testing.T, rnd *rand.Rand, f *os.File, model []byte, n i
 		k, _ := f.ReadAt(got, off)
 		want := model[min(off, int64(len(model))):min(off+size, int64(len(model)))]
 		if !bytes.Equal(got[:k], want) {
-			t.Fatalf("operation %d: %d bytes at %d differ", n, size, off)
+			t.Fatalf("operation %d: ReadAt of %d bytes at %d differs from the model", n, size, off)
 		}
 	}
 	return model

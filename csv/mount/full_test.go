@@ -42,7 +42,7 @@ func TestThinLUNIsFull(t *testing.T) {
 	must(t, err)
 	full.Store(true)
 	if _, err := f.WriteAt(guest, 0); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("a write without space: %v", err)
+		t.Errorf("WriteAt on a full thin LUN = %v, want ENOSPC", err)
 	}
 	// The same holds for a node whose I/O is redirected through the coordinator.
 	r.supplanted = func(string) error { return nil }
@@ -55,10 +55,10 @@ func TestThinLUNIsFull(t *testing.T) {
 	select {
 	case err := <-redirected:
 		if !errors.Is(err, syscall.ENOSPC) {
-			t.Errorf("a redirected write without space: %v", err)
+			t.Errorf("redirected Write on a full thin LUN = %v, want ENOSPC", err)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("a redirected write without space is not answered")
+		t.Error("redirected Write on a full thin LUN has not returned after 10s, want ENOSPC")
 	}
 	full.Store(false)
 	_, err = f.WriteAt(guest, 0)

@@ -197,7 +197,7 @@ func (k *keyed) redirected() (*node, uint64) {
 	k.setPath(false)
 	must(k.t, c.Write(ino, bytes.Repeat([]byte{'b'}, 4096), 0))
 	if s := c.Status(); s.Access != csv.Redirected {
-		k.t.Fatalf("status %+v", s)
+		k.t.Fatalf("Status after the path was lost = %+v, want redirected access", s)
 	}
 	return c, ino
 }
@@ -216,7 +216,7 @@ func (k *keyed) restorePath(c *node, ino uint64, want byte) {
 		reads(k.test, c, ino, what)
 	}
 	if s, err := c.Status(), k.gates[name(1)].Fenced(); s.Access != csv.Direct || err != nil {
-		t.Fatalf("status %+v, fenced %v", s, err)
+		t.Fatalf("after the path was restored, Status = %+v and Fenced = %v; want direct access and nil", s, err)
 	}
 	r, err := k.mem.Nexus("look").Reservations(background)
 	for err != nil {

@@ -52,10 +52,10 @@ func TestListingNamesSkipsAttributes(t *testing.T) {
 	pollOnce(t, dir)
 	c.asked.Store(0)
 	if got := list(t, dir, false); got != files {
-		t.Fatalf("%d files are listed", got)
+		t.Fatalf("listed %d files, want %d", got, files)
 	}
 	if asked := c.asked.Load(); asked > files/10 {
-		t.Errorf("%d questions were asked for %d names", asked, files)
+		t.Errorf("%d Stat and Lookup calls were made to list %d names, want at most %d", asked, files, files/10)
 	}
 }
 
@@ -78,11 +78,11 @@ func TestPrefetchedNamesNeedNoCoordinator(t *testing.T) {
 		got, err := c.Lookup(1, name)
 		must(t, err)
 		if got.Ino != entries[i].Ino {
-			t.Fatalf("%s is %d, and was listed as %d", name, got.Ino, entries[i].Ino)
+			t.Fatalf("Lookup(%s) = inode %d, want %d as listed", name, got.Ino, entries[i].Ino)
 		}
 	}
 	if _, err := c.Lookup(1, "none"); err == nil {
-		t.Error("a name that there is not was found")
+		t.Error("Lookup of a missing name succeeded, want an error")
 	}
 	r.mu.Lock()
 	r.cut[2] = false

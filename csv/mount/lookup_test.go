@@ -98,7 +98,7 @@ func TestNamesAreCoherent(t *testing.T) {
 				t.Fatalf("step %d: %q in %d is %v, %v, and must be %d", step, name, dir, i, err, want)
 			}
 			if up, err := c.Lookup(dir, ".."); err != nil || up.Ino != m.up[dir] {
-				t.Fatalf("step %d: above %d is %v, %v, and must be %d", step, dir, up, err, m.up[dir])
+				t.Fatalf("step %d: Lookup(%d, \"..\") = %v, %v; want inode %d", step, dir, up, err, m.up[dir])
 			}
 		}
 		if step%500 == 499 {
@@ -137,13 +137,13 @@ func TestNamesAreCoherentUnderConcurrentLookups(t *testing.T) {
 		must(t, err)
 		for _, c := range []*node{a, b} {
 			if got, err := c.Lookup(1, "x"); err != nil || got.Ino != i.Ino {
-				t.Fatalf("made: %v, %v", got, err)
+				t.Fatalf("Lookup after Create = %v, %v; want inode %d", got, err, i.Ino)
 			}
 		}
 		must(t, a.Remove(1, "x", false))
 		for _, c := range []*node{a, b} {
 			if got, err := c.Lookup(1, "x"); !errors.Is(err, syscall.ENOENT) {
-				t.Fatalf("removed: %v, %v", got, err)
+				t.Fatalf("Lookup after Remove = %v, %v; want ENOENT", got, err)
 			}
 		}
 	}

@@ -126,7 +126,7 @@ func TestNothingLandsAfterForce(t *testing.T) {
 	landed := dev.landed.Load()
 	_ = w.Wait()
 	if after := dev.landed.Load() - landed; after != 0 || dev.began.Load() != landed {
-		t.Errorf("%d writes landed after Force had returned", after)
+		t.Errorf("%d writes landed after Force returned, want none landed and none in progress", after)
 	}
 }
 

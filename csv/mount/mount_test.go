@@ -48,7 +48,7 @@ func TestTwoMounts(t *testing.T) {
 	got, err := os.ReadFile(filepath.Join(b.dir, "vm/one/x"))
 	must(t, err)
 	if string(got) != "hello" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("the other node read %q, want \"hello\"", got)
 	}
 	f, err := os.OpenFile(filepath.Join(b.dir, "vm/one/x"), os.O_RDWR|os.O_APPEND, 0)
 	must(t, err)
@@ -59,23 +59,23 @@ func TestTwoMounts(t *testing.T) {
 	got, err = os.ReadFile(filepath.Join(a.dir, "vm/one/x"))
 	must(t, err)
 	if string(got) != "hello, world" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("after the other node's write, the file has %q, want \"hello, world\"", got)
 	}
 	must(t, os.Rename(filepath.Join(a.dir, "vm/one"), filepath.Join(a.dir, "vm/two")))
 	if _, err := os.Stat(filepath.Join(b.dir, "vm/one")); !errors.Is(err, os.ErrNotExist) {
-		t.Fatalf("the old name: %v", err)
+		t.Fatalf("Stat of the old name after Rename = %v, want ErrNotExist", err)
 	}
 	es, err := os.ReadDir(filepath.Join(b.dir, "vm/two"))
 	must(t, err)
 	if len(es) != 1 || es[0].Name() != "x" {
-		t.Fatalf("entries %v", es)
+		t.Fatalf("entries of the renamed directory = %v, want only x", es)
 	}
 	must(t, os.Truncate(filepath.Join(b.dir, "vm/two/x"), 3))
 	must(t, os.Truncate(filepath.Join(a.dir, "vm/two/x"), 8))
 	got, err = os.ReadFile(filepath.Join(b.dir, "vm/two/x"))
 	must(t, err)
 	if string(got) != "hel\x00\x00\x00\x00\x00" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("after truncating to 3 and then 8 bytes, the file has %q, want \"hel\" and 5 zero bytes", got)
 	}
 	must(t, os.RemoveAll(filepath.Join(b.dir, "vm")))
 	if _, err := os.Stat(filepath.Join(a.dir, "vm")); !errors.Is(err, os.ErrNotExist) {
@@ -171,7 +171,7 @@ func TestUnlinkOpen(t *testing.T) {
 	_, err = f.ReadAt(got, 399992)
 	must(t, err)
 	if string(got) != "abcdabcd" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("ReadAt of the unlinked file = %q, want \"abcdabcd\"", got)
 	}
 	must(t, f.Close())
 }
@@ -232,7 +232,7 @@ func TestTimesAndGroups(t *testing.T) {
 			s, err := os.Stat(filepath.Join(n.dir, "x"))
 			must(t, err)
 			if !s.ModTime().Equal(c.want) {
-				t.Errorf("%v was set, and is %v", c.set, s.ModTime())
+				t.Errorf("ModTime after setting %v = %v, want %v", c.set, s.ModTime(), c.want)
 			}
 		}
 	}
@@ -246,7 +246,7 @@ func TestTimesAndGroups(t *testing.T) {
 		s, err := os.Stat(filepath.Join(dir, name))
 		must(t, err)
 		if gid := s.Sys().(*syscall.Stat_t).Gid; gid != 7 || s.IsDir() != (s.Mode()&os.ModeSetgid != 0) {
-			t.Errorf("%s: group %d, mode %v", name, gid, s.Mode())
+			t.Errorf("%s has group %d and mode %v, want group 7, and setgid on directories and only there", name, gid, s.Mode())
 		}
 	}
 }
@@ -266,7 +266,7 @@ func TestLocks(t *testing.T) {
 	must(t, syscall.FcntlFlock(fa.Fd(), setOFD, &lk))
 	over := syscall.Flock_t{Type: syscall.F_RDLCK, Whence: io.SeekStart, Start: 105, Len: 1}
 	if err := syscall.FcntlFlock(fb.Fd(), setOFD, &over); !errors.Is(err, syscall.EAGAIN) {
-		t.Fatalf("a lock that is held: %v", err)
+		t.Fatalf("locking a range that the other node holds = %v, want EAGAIN", err)
 	}
 	got := make(chan error)
 	go func() { got <- syscall.FcntlFlock(fb.Fd(), setOFDWait, &over) }()
@@ -277,7 +277,7 @@ func TestLocks(t *testing.T) {
 	must(t, err)
 	defer fa.Close()
 	if err := syscall.Flock(int(fa.Fd()), syscall.LOCK_SH|syscall.LOCK_NB); !errors.Is(err, syscall.EAGAIN) {
-		t.Fatalf("a whole file that is locked: %v", err)
+		t.Fatalf("Flock of a file that the other node has locked = %v, want EAGAIN", err)
 	}
 	img := filepath.Join(a.dir, "i.raw")
 	run(t, "qemu-img", "create", "-f", "raw", img, "16M")
@@ -323,6 +323,6 @@ func TestWaitForALockEndsWithASignal(t *testing.T) {
 	// flock(1) interrupts its wait with a timer signal.
 	waiter := exec.Command("flock", "--timeout", "0.2", "--conflict-exit-code", "7", filepath.Join(b.dir, "x"), "true")
 	if out, err := waiter.CombinedOutput(); waiter.ProcessState.ExitCode() != 7 {
-		t.Errorf("flock: %v: %s", err, out)
+		t.Errorf("flock --timeout on a locked file = %v, want exit status 7; output: %s", err, out)
 	}
 }

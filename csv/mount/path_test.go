@@ -133,10 +133,10 @@ func TestRedirected(t *testing.T) {
 	<-done
 	w.underway.Wait()
 	if s := c.Status(); s.Access != csv.Redirected || s.Reason != csv.ReasonPathLost {
-		t.Fatalf("status %+v", s)
+		t.Fatalf("Status = %+v, want redirected access because of a lost path", s)
 	}
 	if len(supplanted) != 1 || supplanted[0] != "node1" {
-		t.Fatalf("supplanted %v", supplanted)
+		t.Fatalf("supplanted sessions = %v, want only node1", supplanted)
 	}
 	reads(t, c, ino, 'c')
 	reads(t, other, ino, 'c')
@@ -158,7 +158,7 @@ func TestRedirected(t *testing.T) {
 	r.lose(1, false)
 	must(t, c.Write(ino, bytes.Repeat([]byte{'g'}, 4096), 0))
 	if s := c.Status(); s.Access != csv.Direct {
-		t.Fatalf("status %+v", s)
+		t.Fatalf("Status after the path was restored = %+v, want direct access", s)
 	}
 	reads(t, other, ino, 'g')
 	if d := c.Redirected(); d <= 0 || d != c.Redirected() {
@@ -255,7 +255,7 @@ func TestBlockedReadIsRedirected(t *testing.T) {
 		t.Fatal("the client retried the lost path")
 	}
 	if s := c.Status(); s.Access != csv.Redirected {
-		t.Fatalf("status %+v", s)
+		t.Fatalf("Status after the path was lost = %+v, want redirected access", s)
 	}
 }
 

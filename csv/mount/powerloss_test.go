@@ -296,7 +296,7 @@ func (h *history) checkVolume() {
 	found, err := h.coord.Check(background, false)
 	must(h.t, err)
 	for _, f := range found.Findings {
-		h.t.Errorf("a check finds: %s", f.What)
+		h.t.Errorf("Check found %q, want no findings", f.What)
 	}
 	if h.t.Failed() {
 		h.t.FailNow()

@@ -46,7 +46,7 @@ func TestRecallDuringAWrite(t *testing.T) {
 		must(t, <-done)
 		must(t, <-done)
 		if waited := time.Since(began); waited > 0 {
-			t.Errorf("the other node waited %v", waited)
+			t.Errorf("the other node's Stat waited %v, want no wait", waited)
 		}
 		g.want = append(g.want, p...)
 		g.checkContents(g.b)

@@ -81,23 +81,23 @@ func testResentRequests(t *testing.T, next func(*rig)) {
 	next(r)
 	b := r.life(1, map[uint64]int{ino: 1}, []csv.Lock{held})
 	if again := do(b); again != ino {
-		t.Fatalf("inode %d the first time, %d the second", ino, again)
+		t.Fatalf("the requests returned inode %d, and %d when resent; want the same inode", ino, again)
 	}
 	i, err := b.Stat(ino)
 	must(t, err)
 	if i.Size != 4 || i.Nlink != 1 {
-		t.Fatalf("the file: %v", i)
+		t.Fatalf("Stat after the resent requests = %v, want size 4 and 1 link", i)
 	}
 	if _, err := b.Lookup(1, "x"); !errors.Is(err, syscall.ENOENT) {
-		t.Errorf("x: %v", err)
+		t.Errorf("Lookup(x) after the resent requests = %v, want ENOENT", err)
 	}
 	// A new request, as opposed to a resent one, is executed normally.
 	if err := b.From(22).Remove(1, "x", false); !errors.Is(err, syscall.ENOENT) {
-		t.Errorf("remove x: %v", err)
+		t.Errorf("Remove(x) as a new request = %v, want ENOENT", err)
 	}
 	if err := other.SetLock(csv.Lock{Ino: ino, Type: csv.ReadLock, End: 0, Owner: csv.Owner{Owner: 6}}, false, nil); !errors.Is(err,
 		syscall.EAGAIN) {
-		t.Errorf("the lock is not held any more: %v", err)
+		t.Errorf("SetLock against the resumed lock = %v, want EAGAIN", err)
 	}
 	must(t, other.ReleaseLocks(ino, 6))
 	must(t, other.SetLock(csv.Lock{Ino: ino, Type: csv.WriteLock, Start: 10, End: 19, Owner: csv.Owner{Owner: 8}}, false, nil))
@@ -108,6 +108,6 @@ func testResentRequests(t *testing.T, next func(*rig)) {
 	n, err := b.Read(ino, got, 0)
 	must(t, err)
 	if string(got[:n]) != "once" {
-		t.Errorf("read %q", got[:n])
+		t.Errorf("Read of the unlinked file = %q, want \"once\"", got[:n])
 	}
 }

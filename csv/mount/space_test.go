@@ -44,7 +44,7 @@ func TestAppend(t *testing.T) {
 	for n := range 2 {
 		for i := range lines {
 			if c := seen[fmt.Sprintf("node %d line %d ", n, i)]; c != 1 {
-				t.Fatalf("node %d line %d is there %d times", n, i, c)
+				t.Fatalf("the file has node %d's line %d %d times, want once", n, i, c)
 			}
 		}
 	}
@@ -68,7 +68,7 @@ func TestFull(t *testing.T) {
 		_, err = big.Write(bytes.Repeat([]byte{1}, 1<<20))
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("filling up: %v", err)
+		t.Fatalf("writing until the volume is full = %v, want ENOSPC", err)
 	}
 	must(t, big.Sync())
 	must(t, big.Close())
@@ -77,14 +77,14 @@ func TestFull(t *testing.T) {
 		err = os.WriteFile(filepath.Join(a.dir, fmt.Sprintf("small%05d", n)), []byte("x"), 0o600)
 	}
 	if !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("filling up with small files: %v", err)
+		t.Fatalf("creating small files until the volume is full = %v, want ENOSPC", err)
 	}
 	must(t, r.coord.Relinquish(background)) // there is still space for a checkpoint
 	r.coordinate()
 	got, err := os.ReadFile(filepath.Join(a.dir, "precious"))
 	must(t, err)
 	if string(got) != "keep me" {
-		t.Fatalf("read %q", got)
+		t.Fatalf("the earlier file on the full volume has %q, want \"keep me\"", got)
 	}
 	es, err := os.ReadDir(a.dir)
 	must(t, err)
@@ -92,7 +92,7 @@ func TestFull(t *testing.T) {
 		must(t, os.Remove(filepath.Join(a.dir, e.Name())))
 	}
 	if !wait.True(wait.Limit, func() bool { return free()+(1<<20) >= before }) {
-		t.Fatalf("%d bytes free, %d before", free(), before)
+		t.Fatalf("%d bytes are free after removing all files, want at most 1 MiB less than %d", free(), before)
 	}
 	must(t, os.WriteFile(filepath.Join(a.dir, "again"), bytes.Repeat([]byte{1}, 1<<20), 0o600))
 }

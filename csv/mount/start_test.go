@@ -75,20 +75,20 @@ func TestOnlyPlainTransfersAreStarted(t *testing.T) {
 		copy(want[c.off:], data)
 		_, err := f.WriteAt(data, int64(c.off))
 		if must(t, err); s.started.Load()-before != c.started {
-			t.Errorf("%s: %d were started", c.what, s.started.Load()-before)
+			t.Errorf("%s: the write started %d transfers, want %d", c.what, s.started.Load()-before, c.started)
 		}
 	}
 	before, got := s.started.Load(), make([]byte, 4096)
 	_, err := f.ReadAt(got, 0)
 	if must(t, err); !bytes.Equal(got, want[:4096]) || s.started.Load() != before+1 {
-		t.Errorf("a read got other data, or was not started")
+		t.Errorf("ReadAt started %d transfers, want 1 that returns the written data", s.started.Load()-before)
 	}
 	got, err = os.ReadFile(filepath.Join(r.mount(2).dir, "disk"))
 	if must(t, err); !bytes.Equal(got, want) {
-		t.Error("another node reads other data")
+		t.Error("another node read other data than was written")
 	}
 	if traffic := r.nodes[1].m.Traffic(); traffic.Reads.Bytes != 4096 || traffic.Writes.Bytes != 8192+4096+512+50+8192 {
-		t.Errorf("counted: %+v", traffic)
+		t.Errorf("Traffic = %+v, want 4096 bytes read and %d written", traffic, 8192+4096+512+50+8192)
 	}
 }
 
@@ -124,7 +124,7 @@ func TestWriteWithoutPrivilegesIsStartedUnlessItDropsSetID(t *testing.T) {
 		must(t, dd.Run())
 		info, err := f.Stat()
 		if must(t, err); info.Mode() != 0o777 || s.started.Load()-before != started {
-			t.Errorf("%v became %v, and %d writes were started", mode, info.Mode(), s.started.Load()-before)
+			t.Errorf("mode %v: after the writes, mode = %v with %d started transfers; want 0777 with %d", mode, info.Mode(), s.started.Load()-before, started)
 		}
 	}
 }

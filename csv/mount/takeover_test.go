@@ -102,7 +102,7 @@ func verify(t testing.TB, nodes []*node, ino uint64, results []map[int64][]byte,
 			total += len(ns)
 			for _, n := range ns {
 				if !have[n] {
-					t.Fatalf("%s is missing", n)
+					t.Fatalf("file %s is missing from the directory after the takeovers", n)
 				}
 			}
 		}
@@ -136,11 +136,11 @@ func TestGrace(t *testing.T) {
 	must(t, a.Write(i.Ino, make([]byte, 512), 4096)) // overwriting whole blocks needs no coordinator
 	wait.For(t, "one node has reconnected", func() bool { return len(r.coord.Status().Sessions) == 1 })
 	if got := r.coord.Status().Awaited; len(got) != 1 || got[0] != 2 {
-		t.Fatalf("awaited: %v", got)
+		t.Fatalf("Awaited = %v, want only node 2", got)
 	}
 	select {
 	case err := <-done:
-		t.Fatalf("created during the grace period: %v", err)
+		t.Fatalf("Create returned %v during the grace period, want it to block", err)
 	default:
 	}
 	r.mu.Lock()
@@ -148,7 +148,7 @@ func TestGrace(t *testing.T) {
 	r.mu.Unlock()
 	must(t, <-done)
 	if err := a.SetLock(csv.Lock{Ino: i.Ino, Type: csv.ReadLock, End: 1, Owner: csv.Owner{Owner: 9}}, false, nil); err == nil {
-		t.Fatal("the lock of node 2 was not claimed again")
+		t.Fatal("SetLock against the lock of node 2 succeeded after the takeover, want a conflict")
 	}
 	// If the node is evicted instead, its lock is released, and it may not reconnect with its claims.
 	r.mu.Lock()

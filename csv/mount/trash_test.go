@@ -55,7 +55,7 @@ func TestWriteDoesNotWaitForATrashWithoutContent(t *testing.T) {
 			t.Errorf("a write to the full volume: %v, want ENOSPC", err)
 		}
 	case <-time.After(15 * time.Second):
-		t.Error("the write waits for a trash that has nothing to free")
+		t.Error("a write to the full volume has not returned after 15s although the trash has nothing to free, want ENOSPC")
 		<-written
 	}
 }

@@ -92,6 +92,6 @@ func TestNothingIsTrimmedAfterForce(t *testing.T) {
 	before := d.began.Load()
 	time.Sleep(time.Second)
 	if after := d.began.Load() - before; after != 0 {
-		t.Errorf("%d times space was given back after Force had returned", after)
+		t.Errorf("%d discards began after Force returned, want none", after)
 	}
 }

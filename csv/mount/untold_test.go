@@ -161,7 +161,7 @@ func TestNextProcessRecordsPendingWrites(t *testing.T) {
 			must(t, err)
 			select {
 			case err := <-seen:
-				t.Fatalf("seen while nobody knew how long it is: %v", err)
+				t.Fatalf("Stat on the other node returned %v before the pending writes were recorded, want it to block", err)
 			default:
 			}
 			g.mu.Lock()
@@ -174,7 +174,7 @@ func TestNextProcessRecordsPendingWrites(t *testing.T) {
 			must(t, <-seen)
 			g.checkContents(g.a)
 			if left := keep.Unrecorded(); len(left) > 0 {
-				t.Errorf("still not recorded: %+v", left)
+				t.Errorf("Unrecorded() after the next process resumed = %+v, want none", left)
 			}
 		})
 	}
@@ -193,7 +193,7 @@ func TestSetTimeSurvivesPendingWrites(t *testing.T) {
 		i, err := n.Stat(g.ino)
 		must(t, err)
 		if i.Mtime != at {
-			t.Errorf("the time is %v", time.Unix(0, i.Mtime))
+			t.Errorf("Mtime = %v, want %v as set", time.Unix(0, i.Mtime), time.Unix(0, at))
 		}
 	}
 }
@@ -211,7 +211,7 @@ func TestManyNewBlocks(t *testing.T) {
 	for k := range int64(n) {
 		got, off := make([]byte, 4096), (2*k+1)*volume.BlockSize
 		if _, err := g.b.Read(g.ino, got, off); err != nil || !bytes.Equal(got, bytes.Repeat([]byte{byte(k)}, 4096)) {
-			t.Fatalf("block %d begins with %x: %v", k, got[:4], err)
+			t.Fatalf("Read of block %d = %x..., %v; want all bytes %#x", k, got[:4], err, byte(k))
 		}
 	}
 }

@@ -130,7 +130,7 @@ func (w *writer) run(t testing.TB, c *node, stop <-chan struct{}) {
 		w.count++
 	}
 	if !errors.Is(err, syscall.EIO) || c.Status().Access.String() != "fenced" {
-		t.Errorf("writer %d: %v", w.n, err)
+		t.Errorf("writer %d stopped with %v, want EIO on a fenced node", w.n, err)
 	}
 }
 

@@ -49,22 +49,22 @@ func TestXattrs(t *testing.T) {
 		}
 	}
 	if got := attributes(t, here); len(got) != 0 {
-		t.Errorf("a new file has attributes %q", got)
+		t.Errorf("attributes of a new file = %q, want none", got)
 	}
 	large := strings.Repeat("v", 16<<10)
 	for name, value := range map[string]string{"user.a": "one", "user.empty": "", "trusted.b": large, "user.\xff": "not UTF-8"} {
 		must(t, unix.Lsetxattr(there, name, []byte(value), 0))
 		if got, err := attribute(t, here, name); err != nil || got != value {
-			t.Errorf("%s: %d bytes, %v", name, len(got), err)
+			t.Errorf("reading attribute %s = %d bytes, %v; want the %d bytes that the other node set", name, len(got), err, len(value))
 		}
 	}
 	must(t, unix.Lsetxattr(here, "user.a", []byte("two"), unix.XATTR_REPLACE))
 	if got, err := attribute(t, there, "user.a"); err != nil || got != "two" {
-		t.Errorf("user.a after the other node set it: %q, %v", got, err)
+		t.Errorf("user.a after the other node set it = %q, %v; want \"two\"", got, err)
 	}
 	must(t, unix.Lremovexattr(here, "user.empty"))
 	if n, err := unix.Lgetxattr(there, "trusted.b", nil); n != len(large) || err != nil {
-		t.Errorf("the length of an attribute: %d, %v", n, err)
+		t.Errorf("length of trusted.b = %d, %v; want %d", n, err, len(large))
 	}
 	if _, err := unix.Lgetxattr(there, "trusted.b", make([]byte, 10)); !errors.Is(err, unix.ERANGE) {
 		t.Errorf("Lgetxattr with a short buffer = %v, want ERANGE", err)
@@ -90,7 +90,7 @@ func TestXattrs(t *testing.T) {
 	}
 	run(t, "cp", "--preserve=all", there, filepath.Join(b.dir, "copy"))
 	if got, err := attribute(t, filepath.Join(a.dir, "copy"), "user.a"); err != nil || got != "two" {
-		t.Errorf("user.a of a copy: %q, %v", got, err)
+		t.Errorf("user.a of a copy = %q, %v; want \"two\"", got, err)
 	}
 }
 
@@ -108,7 +108,7 @@ func TestNamesAreBytes(t *testing.T) {
 	es, err := os.ReadDir(a.dir)
 	must(t, err)
 	if len(es) != 2 || es[0].Name() != to {
-		t.Errorf("entries %v", es)
+		t.Errorf("ReadDir = %v, want 2 entries, the first named %q", es, to)
 	}
 	must(t, os.Remove(filepath.Join(a.dir, to)))
 }
@@ -129,7 +129,7 @@ func TestWriteClearsSetID(t *testing.T) {
 		sh.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 		writes := c.mode&0o2 != 0
 		if err := sh.Run(); (err == nil) != writes {
-			t.Fatalf("mode %o: %v", c.mode, err)
+			t.Fatalf("mode %o: append by another user = %v, want success = %v", c.mode, err, writes)
 		}
 		var st unix.Stat_t
 		must(t, unix.Stat(filepath.Join(b.dir, "x"), &st))

@@ -37,7 +37,7 @@ func TestCrashWhileAdopting(t *testing.T) {
 				t.Fatal(err)
 			}
 			if _, _, err := Adopt(background, dev, AdoptOptions{Name: "Archive", Cluster: "d"}); !errors.Is(err, ErrForeign) {
-				t.Fatalf("another cluster's: %v", err)
+				t.Fatalf("Adopt of another cluster's volume = %v, want ErrForeign", err)
 			}
 			_, _, err = Adopt(background, &fuse{Device: dev, left: left}, to)
 			if done = err == nil; !done && !errors.Is(err, errPower) {
@@ -58,7 +58,7 @@ func adopted(t *testing.T, dev disk.Device, m model, to AdoptOptions) {
 		t.Fatal(err)
 	}
 	if l.Name != to.Name || l.Cluster != to.Cluster || epoch < 8 {
-		t.Fatalf("%+v, epoch %d", l, epoch)
+		t.Fatalf("Adopt = %+v, epoch %d; want name %s, cluster %s and an epoch of at least 8", l, epoch, to.Name, to.Cluster)
 	}
 	seen, err := Inspect(background, dev)
 	if err != nil {
@@ -70,7 +70,7 @@ func adopted(t *testing.T, dev disk.Device, m model, to AdoptOptions) {
 		t.Fatal(err)
 	}
 	if s := v.Sessions(); len(s) > 0 || v.Label() != l {
-		t.Fatalf("sessions %v, label %+v", s, v.Label())
+		t.Fatalf("the adopted volume has sessions %v and label %+v, want no sessions and label %+v", s, v.Label(), l)
 	}
 	got, err := (&rig{t: t, dev: dev, v: v}).tree()
 	if err != nil {

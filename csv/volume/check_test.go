@@ -17,7 +17,7 @@ func checkClean(t *testing.T, v *Volume) {
 		t.Fatal(err)
 	}
 	for _, f := range c.Findings {
-		t.Errorf("the check finds: %s", f.What)
+		t.Errorf("Check found %q, want no findings", f.What)
 	}
 	if t.Failed() {
 		t.FailNow()
@@ -137,17 +137,17 @@ func TestCheck(t *testing.T) {
 			}
 			about := func(f Finding) bool { return strings.Contains(f.What, c.want) }
 			if got := says(false); !slices.ContainsFunc(got, about) || slices.ContainsFunc(got, func(f Finding) bool { return f.Mended }) {
-				t.Fatalf("without repair: %+v", got)
+				t.Fatalf("Check without repair = %+v, want a finding with %q and nothing mended", got, c.want)
 			}
 			got := says(true)
 			if i := slices.IndexFunc(got, about); i < 0 || got[i].Mended != c.mended {
-				t.Fatalf("with repair: %+v", got)
+				t.Fatalf("Check with repair = %+v, want a finding with %q and Mended = %v", got, c.want, c.mended)
 			}
 			if err := v.Sync(background); err != nil {
 				t.Fatal(err)
 			}
 			if left := says(false); slices.ContainsFunc(left, about) == c.mended {
-				t.Fatalf("after it: %+v", left)
+				t.Fatalf("Check after the repair = %+v, want finding %q present = %v", left, c.want, !c.mended)
 			}
 			if !c.mended {
 				return

@@ -91,7 +91,7 @@ func TestModel(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !same(got, m) {
-					t.Fatalf("epoch %d: %s", epoch, differ(got, m))
+					t.Fatalf("epoch %d: the volume differs from the model: %s", epoch, differ(got, m))
 				}
 				checkClean(t, r.v)
 				if epoch%2 == 1 {
@@ -143,13 +143,13 @@ func TestClosedVolumeSkipsReplay(t *testing.T) {
 		return dev.read
 	}
 	if n := opened(3); n > 1<<20 {
-		t.Errorf("%d bytes were read to open a closed volume", n)
+		t.Errorf("Open of a closed volume read %d bytes, want at most 1 MiB", n)
 	}
 	if err := mem.WriteAt(background, make([]byte, metaAlign), l.rootOffsets(0)[0]); err != nil {
 		t.Fatal(err)
 	}
 	if n := opened(4); n < l.Journal/4 {
-		t.Errorf("%d bytes were read though a root is damaged: the journal was not looked at", n)
+		t.Errorf("Open with a damaged root read %d bytes, want at least %d for the journal", n, l.Journal/4)
 	}
 }
 
@@ -174,7 +174,7 @@ func crashRun(t *testing.T, seed uint64) int {
 		f := &fuse{Device: dev, left: 20 + rnd.IntN(200)}
 		v, err := Open(background, f, epoch+1)
 		if err != nil && !errors.Is(err, errPower) {
-			t.Fatalf("seed %d epoch %d: %v", seed, epoch, err)
+			t.Fatalf("seed %d epoch %d: Open = %v, want nil or errPower", seed, epoch, err)
 		}
 		states := []model{m.clone()}
 		w := &rig{t: t, dev: f, v: v, now: int64(epoch) << 20, exact: true}

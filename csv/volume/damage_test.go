@@ -122,7 +122,7 @@ func TestDamageAnywhereInMetadata(t *testing.T) {
 		}
 	}
 	if opened == 0 || refused == 0 {
-		t.Errorf("%d opened, %d refused: one of both was not tried", opened, refused)
+		t.Errorf("%d damaged volumes were opened and %d refused, want at least one of each", opened, refused)
 	}
 	t.Logf("%d opened, %d refused", opened, refused)
 }
@@ -186,10 +186,10 @@ func TestForeign(t *testing.T) {
 		}
 		what, err := Foreign(background, mem)
 		if err != nil || what != s.Name {
-			t.Errorf("%s: found %q, %v", s.Name, what, err)
+			t.Errorf("Foreign with the signature of %s = %q, %v; want that name", s.Name, what, err)
 		}
 		if _, err := Format(background, mem, FormatOptions{UUID: UUID{1}, Name: "V"}); err == nil {
-			t.Errorf("formatted over %s", s.Name)
+			t.Errorf("Format over %s succeeded, want an error", s.Name)
 		}
 	}
 }

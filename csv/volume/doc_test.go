@@ -43,6 +43,6 @@ func TestFormatIsAsDocumented(t *testing.T) {
 		}
 	}
 	if !strings.Contains(doc, "`"+magic+"`") {
-		t.Error("the magic is not named")
+		t.Errorf("the documentation lacks the magic %q", magic)
 	}
 }

@@ -29,11 +29,11 @@ func TestExtend(t *testing.T) {
 		}
 	}
 	if _, err := v.Larger(background); !errors.Is(err, ErrNotGrown) {
-		t.Fatalf("a LUN that has not grown: %v", err)
+		t.Fatalf("Larger on a LUN that has not grown = %v, want ErrNotGrown", err)
 	}
 	other := mem.Nexus("other")
 	if n := other.Info().Size; n != MinSize {
-		t.Fatalf("the other node knows %d bytes", n)
+		t.Fatalf("LUN size on the other node = %d, want still %d", n, MinSize)
 	}
 	before := v.Usage()
 	mem.Resize(grownSize + 4096)
@@ -46,10 +46,10 @@ func TestExtend(t *testing.T) {
 	}
 	after := v.Usage()
 	if after.Size-before.Size != grownSize-MinSize || after.Used != before.Used {
-		t.Errorf("%+v, then %+v", before, after)
+		t.Errorf("Usage = %+v before and %+v after Extend, want Size larger by %d and Used unchanged", before, after, grownSize-MinSize)
 	}
 	if _, err := v.Larger(background); !errors.Is(err, ErrNotGrown) {
-		t.Errorf("once more: %v", err)
+		t.Errorf("Larger after Extend = %v, want ErrNotGrown", err)
 	}
 	checkClean(t, v)
 	fill(t, v)
@@ -67,7 +67,7 @@ func TestExtend(t *testing.T) {
 		t.Fatal(err)
 	}
 	if next.Label().Size != grownSize || next.Usage().Size != after.Size {
-		t.Errorf("the other node sees %+v", next.Usage())
+		t.Errorf("Usage on the other node = %+v, want Size %d and a label with the grown size", next.Usage(), after.Size)
 	}
 	checkClean(t, next)
 }
@@ -129,7 +129,7 @@ func TestCrashWhileExtending(t *testing.T) {
 		}
 	}
 	if grown < 7 { // each seed ends with the new size
-		t.Error("no crash left the new size")
+		t.Errorf("%d runs left the new size, want at least 7", grown)
 	}
 }
 
@@ -154,7 +154,7 @@ func extended(t *testing.T, dev disk.Device, m model, done bool) int {
 	}
 	was := v.Label().Size
 	if was != grownSize && (was != MinSize || done) {
-		t.Fatalf("%d bytes, extended: %v", was, done)
+		t.Fatalf("size after the crash = %d with Extend complete = %v; want the grown size, or the old size if incomplete", was, done)
 	}
 	for range 2 {
 		if err := v.Checkpoint(background); err != nil {

@@ -71,7 +71,7 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 					t.Fatal(err)
 				}
 				if next.Label().Size != grownSize || !same(tree, m) {
-					t.Fatalf("with the label at %d alone: %d bytes; %s", at, next.Label().Size, differ(tree, m))
+					t.Fatalf("with only the label at %d: size = %d, want %d and the model's contents; difference: %s", at, next.Label().Size, grownSize, differ(tree, m))
 				}
 			}
 		})
@@ -91,6 +91,6 @@ func TestNoLabelIsLeft(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := ReadLabel(background, mem); !errors.Is(err, ErrNotVolume) {
-		t.Errorf("after it was wiped: %v", err)
+		t.Errorf("ReadLabel after wipe = %v, want ErrNotVolume", err)
 	}
 }

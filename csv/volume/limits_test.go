@@ -55,7 +55,7 @@ func longestFile(t *testing.T, v *Volume, last uint64) Inode {
 		t.Fatal(err)
 	}
 	if _, err := v.Grow(long.Ino, MaxFileSize+1, 1); err == nil {
-		t.Error("a file is longer than it can be")
+		t.Error("Grow beyond MaxFileSize succeeded, want an error")
 	}
 	return long
 }
@@ -129,7 +129,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("Lookup of the longest file = %+v, %v; want the maximum file size", i, err)
 	}
 	if es, err := v.Map(long.Ino, last, last+1); err != nil || len(es) != 1 || es[0].Hole() {
-		t.Errorf("the last block of the longest file: %v %v", es, err)
+		t.Errorf("Map of the longest file's last block = %v, %v; want one allocated extent", es, err)
 	}
 	t.Logf("%d files made in %v, opened again in %v, and %d MiB of memory", files, made, opened, (after.HeapAlloc-before.HeapAlloc)>>20)
 }

@@ -204,25 +204,25 @@ func TestNamesOfOneInode(t *testing.T) {
 	v = reopened(t, v, mem)
 	if i, err := v.Lookup(RootIno, "l"); err != nil || i.Ino != file.Ino || i.Mode != syscall.S_IFREG|0o600 || i.UID != 7 || i.GID != 7 ||
 		i.Mtime != 99 || i.Ctime != 6 {
-		t.Errorf("the file: %+v, %v", i, err)
+		t.Errorf("Lookup of the file = %+v, %v; want inode %d, mode 0600, owner 7:7, Mtime 99 and Ctime 6", i, err, file.Ino)
 	}
 	if i, err := v.Lookup(dir.Ino, "g"); err != nil || i.Target != "d/g" {
-		t.Errorf("the link: %+v, %v", i, err)
+		t.Errorf("Lookup of the symbolic link = %+v, %v; want target d/g", i, err)
 	}
 	if i, err := v.Lookup(sub.Ino, ".."); err != nil || i.Ino != RootIno {
-		t.Errorf("above the moved directory: %+v, %v", i, err)
+		t.Errorf("Lookup of .. in the moved directory = %+v, %v; want the root", i, err)
 	}
 	if i, err := v.Lookup(sub.Ino, "."); err != nil || i.Ino != sub.Ino {
-		t.Errorf("the moved directory: %+v, %v", i, err)
+		t.Errorf("Lookup of . in the moved directory = %+v, %v; want inode %d", i, err, sub.Ino)
 	}
 	if d, err := v.Stat(dir.Ino); err != nil || d.Nlink != 2 {
-		t.Errorf("the directory it left: %+v, %v", d, err)
+		t.Errorf("Stat of the previous parent directory = %+v, %v; want 2 links", d, err)
 	}
 	if _, err := v.Unlink(RootIno, "l", 7); err != nil || !slices.Equal(v.Orphans(10), []uint64{file.Ino}) {
-		t.Errorf("orphans %v, %v", v.Orphans(10), err)
+		t.Errorf("after Unlink of the last name, Orphans = %v, error = %v; want only inode %d", v.Orphans(10), err, file.Ino)
 	}
 	if done, err := v.Reap(file.Ino); !done || err != nil {
-		t.Errorf("reap: %v, %v", done, err)
+		t.Errorf("Reap = %v, %v; want true, nil", done, err)
 	}
 }
 
@@ -280,13 +280,13 @@ func TestManyNames(t *testing.T) {
 	}
 	v = reopened(t, v, mem)
 	if es, err := v.ReadDir(RootIno, "", 10); err != nil || len(es) != 0 {
-		t.Errorf("left: %v, %v", es, err)
+		t.Errorf("ReadDir after removing all names = %v, %v; want none", es, err)
 	}
 	if len(v.tree.leaves) > 4 || grown < 10 {
-		t.Errorf("%d leaves, of %d", len(v.tree.leaves), grown)
+		t.Errorf("the tree has %d leaves after it grew to %d, want at most 4 after at least 10", len(v.tree.leaves), grown)
 	}
 	if u := v.Usage(); u.Used > 64*BlockSize {
-		t.Errorf("an empty volume uses %d bytes", u.Used)
+		t.Errorf("the emptied volume uses %d bytes, want at most 64 blocks", u.Used)
 	}
 }
 
@@ -302,25 +302,25 @@ func TestSessionsAndResultsOutliveTheirCoordinator(t *testing.T) {
 	v.Record(10, 5, 77)
 	v = reopened(t, v, mem)
 	if got := v.Sessions(); !slices.Equal(got, []Session{{1, 10}, {2, 20}}) {
-		t.Errorf("sessions %v", got)
+		t.Errorf("Sessions after reopening = %v, want [{1 10} {2 20}]", got)
 	}
 	if ino, ok := v.Result(20, 5); !ok || ino != i.Ino {
-		t.Errorf("result %d, %v", ino, ok)
+		t.Errorf("Result(20, 5) after reopening = %d, %v; want %d, true", ino, ok, i.Ino)
 	}
 	v.Forget(20, 6)
 	if _, ok := v.Result(20, 5); ok {
-		t.Error("a result that nobody will ask for is kept")
+		t.Error("Result(20, 5) is still present after Forget(20, 6)")
 	}
 	if _, ok := v.Result(20, 6); !ok {
-		t.Error("a result that may be asked for is gone")
+		t.Error("Result(20, 6) is missing after Forget(20, 6), want it kept")
 	}
 	v.DropSession(Session{Node: 2, Incarnation: 20})
 	v = reopened(t, v, mem)
 	if _, ok := v.Result(20, 6); ok || len(v.Sessions()) != 1 {
-		t.Errorf("state remains of a node that left: %v", v.Sessions())
+		t.Errorf("Sessions after DropSession = %v, want one, and no result of the dropped session", v.Sessions())
 	}
 	if ino, ok := v.Result(10, 5); !ok || ino != 77 {
-		t.Errorf("another node's result: %d, %v", ino, ok)
+		t.Errorf("Result(10, 5) after another node's DropSession = %d, %v; want 77, true", ino, ok)
 	}
 }
 
@@ -333,11 +333,11 @@ func TestFormatRefusesNonsense(t *testing.T) {
 		"too long cluster": {UUID: UUID{1}, Name: "v", Cluster: strings.Repeat("n", maxText+1)},
 	} {
 		if _, err := Format(background, mem, o); err == nil {
-			t.Errorf("%s: formatted", name)
+			t.Errorf("%s: Format succeeded, want an error", name)
 		}
 	}
 	if _, err := Format(background, disk.NewMemory(1<<20, 4096), FormatOptions{UUID: UUID{1}, Name: "v"}); err == nil {
-		t.Error("formatted a LUN that is too small")
+		t.Error("Format of a LUN that is too small succeeded, want an error")
 	}
 	formatted(t, mem)
 	v, err := Open(background, mem, 1)

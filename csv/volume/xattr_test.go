@@ -40,7 +40,7 @@ func TestXattrs(t *testing.T) {
 		t.Errorf("Xattr(user.a) = %q, %v; want an empty value", val, err)
 	}
 	if !v.HasXattrs(f.Ino) || v.HasXattrs(RootIno) {
-		t.Error("who has attributes is not known")
+		t.Errorf("HasXattrs = %v for the file and %v for the root, want true and false", v.HasXattrs(f.Ino), v.HasXattrs(RootIno))
 	}
 	if _, err := v.Unlink(RootIno, "f", 9); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestXattrs(t *testing.T) {
 	}
 	checkClean(t, v)
 	if v.HasXattrs(f.Ino) || !v.HasXattrs(g.Ino) {
-		t.Error("an inode took another's attributes with it, or left its own")
+		t.Errorf("HasXattrs = %v for the reaped inode and %v for the other, want false and true", v.HasXattrs(f.Ino), v.HasXattrs(g.Ino))
 	}
 }
 
@@ -90,7 +90,7 @@ func TestXattrsAreRefused(t *testing.T) {
 	}
 	v = reopened(t, v, mem)
 	if names, err := v.Xattrs(f.Ino); err != nil || !slices.Equal(names, []string{"user.a"}) {
-		t.Errorf("a refused change altered the attributes: %q, %v", names, err)
+		t.Errorf("Xattrs after the refused changes = %q, %v; want only user.a", names, err)
 	}
 }
 
@@ -110,7 +110,7 @@ func TestManyXattrs(t *testing.T) {
 			_, err = v.SetXattr(i.Ino, fmt.Sprintf("user.%d", count), bytes.Repeat([]byte{byte(n)}, size), 0, 2)
 		}
 		if !errors.Is(err, syscall.ENOSPC) || large != (count < 6) {
-			t.Fatalf("inode %d: attribute %d: %v", i.Ino, count, err)
+			t.Fatalf("inode %d: SetXattr number %d = %v, want ENOSPC, before number 6 for large values and only for those", i.Ino, count, err)
 		}
 		if err := v.Sync(background); err != nil {
 			t.Fatal(err)
@@ -132,7 +132,7 @@ func TestManyXattrs(t *testing.T) {
 		}
 		for _, name := range names {
 			if val, err := v.Xattr(i.Ino, name); err != nil || bytes.Count(val, []byte{byte(n)}) != len(val) {
-				t.Fatalf("inode %d, %s: %d bytes, %v", i.Ino, name, len(val), err)
+				t.Fatalf("Xattr(%d, %s) = %d bytes, %v; want all bytes %#x", i.Ino, name, len(val), err, byte(n))
 			}
 		}
 	}
