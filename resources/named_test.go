@@ -22,11 +22,11 @@ func TestNamesDifferInMoreThanCase(t *testing.T) {
 	for r := range rune(unicode.MaxRune) {
 		counts := within(casedBlocks, r)
 		if counts && !unicode.In(r, unicode.L, unicode.M, unicode.N, unicode.P, unicode.S, unicode.Z, unicode.C) {
-			t.Fatalf("%U may become any letter", r)
+			t.Fatalf("%U is in casedBlocks but unassigned, so a later Unicode version may give it a case", r)
 		}
 		if other := unicode.SimpleFold(r); unicode.Version == "15.0.0" &&
 			SameLabel(string(r), string(other)) != strings.EqualFold(string(r), string(other)) {
-			t.Fatalf("%c and %c", r, other)
+			t.Fatalf("SameLabel(%c, %c) disagrees with strings.EqualFold", r, other)
 		}
 	}
 }

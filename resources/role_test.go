@@ -318,11 +318,11 @@ func playRole(t *testing.T, rnd *rand.Rand) {
 		p.step()
 	}
 	if s := p.role.State(p.now); s.Any || !s.Settled {
-		t.Fatalf("the group does not settle: %+v %+v", s, p.role.Statuses(p.now))
+		t.Fatalf("state of the unwanted group = %+v, want settled with nothing running; statuses: %+v", s, p.role.Statuses(p.now))
 	}
 	for name, runs := range p.serves {
 		if runs {
-			t.Fatalf("%s still runs", name)
+			t.Fatalf("resource %s still runs after the group was stopped", name)
 		}
 	}
 	p.wants = true
@@ -331,7 +331,7 @@ func playRole(t *testing.T, rnd *rand.Rand) {
 		p.step()
 	}
 	if s := p.role.State(p.now); !s.Settled || len(s.Lacks) > 0 || s.Failed != "" {
-		t.Fatalf("the group does not run: %+v %+v", s, p.role.Statuses(p.now))
+		t.Fatalf("state of the wanted group = %+v, want settled with nothing lacking or failed; statuses: %+v", s, p.role.Statuses(p.now))
 	}
 }
 
@@ -438,7 +438,7 @@ func (p *rolePlay) begin(s Step) {
 		return
 	}
 	if p.busy[s.Resource] != "" {
-		p.t.Fatalf("%s: %s during %s", s.Resource, s.Op, p.busy[s.Resource])
+		p.t.Fatalf("resource %s: step %s began while step %s was in progress", s.Resource, s.Op, p.busy[s.Resource])
 	}
 	if s.Op == Start && !p.served(s.Resource) {
 		p.t.Fatalf("%s starts while its dependencies do not run: %v", s.Resource, p.serves)

@@ -71,6 +71,6 @@ func TestSmoothed(t *testing.T) {
 		t.Errorf("after a minute of 100 the average is %v, or %v measured each second; want 63.2", once, often)
 	}
 	if got := Smooth(7, 50, 0, time.Minute); got != 50 {
-		t.Errorf("Smooth changed the first measurement to %v", got)
+		t.Errorf("Smooth of the first measurement = %v, want 50", got)
 	}
 }

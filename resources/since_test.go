@@ -28,6 +28,6 @@ func TestSettingsAsOfAFormat(t *testing.T) {
 		}
 	}
 	if all.Disks[0].Bus != "nvme" {
-		t.Error("the settings themselves were changed")
+		t.Error("AsOf modified its argument")
 	}
 }

@@ -111,12 +111,12 @@ func TestValueOfFindsSettingByUse(t *testing.T) {
 		used := map[Use]string{}
 		for _, s := range typ.Settings {
 			if other := used[s.Use]; s.Use != NoUse && other != "" {
-				t.Errorf("%s: %s and %s are used for the same", typ.Name, other, s.Name)
+				t.Errorf("type %s: the settings %s and %s have the same Use", typ.Name, other, s.Name)
 			}
 			used[s.Use] = s.Name
 		}
 		if typ.Places && used[UseMount]+used[UsePath] == "" {
-			t.Errorf("%s: nothing says which directory decides who may add one", typ.Name)
+			t.Errorf("type %s has Places, but no setting with UseMount or UsePath", typ.Name)
 		}
 		if typ.Needs != "" {
 			if _, err := TypeNamed(typ.Needs); err != nil {

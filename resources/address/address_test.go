@@ -166,7 +166,7 @@ func TestAnnouncementMovesTheNeighbours(t *testing.T) {
 				}
 			}
 			if time.Now().After(end) {
-				t.Fatalf("the neighbours have %v", list)
+				t.Fatalf("neighbour cache after the announcement = %v, want %v at %v", list, c.addr, i.MAC)
 			}
 		}
 	})
@@ -213,7 +213,7 @@ func TestAddressesOfTheClusterDoNotChangePlaces(t *testing.T) {
 				t.Fatal(err)
 			}
 			if now := order(); !slices.Equal(now, before) {
-				t.Fatalf("%v became %v", before, now)
+				t.Fatalf("Ensure changed the addresses from %v to %v, want the same order", before, now)
 			}
 		}
 	}

@@ -58,7 +58,7 @@ func must(t *testing.T, err error) {
 func runs(t *testing.T, f Filesystem, want bool) {
 	t.Helper()
 	if got, err := f.Check(t.Context(), true); got != want || err != nil {
-		t.Fatalf("Check returned the wrong mount state: %v, %v", got, err)
+		t.Fatalf("Check = %v, %v; want %v, nil", got, err, want)
 	}
 }
 
@@ -75,7 +75,7 @@ func isThereAtTheNextMount(t *testing.T, kind string) {
 	runs(t, f, true)
 	must(t, os.WriteFile(filepath.Join(f.Mount, "x"), []byte("kept"), 0o600))
 	if err := f.Start(ctx); err == nil || !strings.Contains(err.Error(), "mounted at") {
-		t.Errorf("mounted twice: %v", err)
+		t.Errorf("second Start = %v, want \"mounted at\"", err)
 	}
 	must(t, f.Stop(ctx))
 	runs(t, f, false)
@@ -107,17 +107,17 @@ func nothingAfterForce(t *testing.T, kind string) {
 	}
 	volume := filepath.Dir(filepath.Dir(f.Image))
 	if got := Mounted(volume); !slices.Equal(got, []string{f.Mount}) {
-		t.Errorf("mounted are %q", got)
+		t.Errorf("Mounted after the failed Stop = %q, want only %q", got, f.Mount)
 	}
 	must(t, f.Force(ctx))
 	runs(t, f, false)
 	if got := Mounted(volume); got != nil {
-		t.Errorf("still mounted are %q", got)
+		t.Errorf("Mounted after Force = %q, want none", got)
 	}
 	if _, err := open.WriteString("late"); err == nil {
 		err = open.Sync()
 		if !errors.Is(err, unix.EIO) {
-			t.Errorf("a late write was taken: %v", err)
+			t.Errorf("Sync of a write after Force = %v, want EIO", err)
 		}
 	}
 	must(t, f.Start(ctx)) // as another node would
@@ -161,7 +161,7 @@ func TestSyncedIsThereAfterForce(t *testing.T) {
 			must(t, os.Truncate(f.Image, 0))
 			must(t, os.Truncate(f.Image, 1<<20))
 			if err := f.Start(ctx); err == nil || !strings.Contains(err.Error(), "it contains nothing") {
-				t.Errorf("mounted nothing: %v", err)
+				t.Errorf("Start of an empty image = %v, want \"it contains nothing\"", err)
 			}
 		})
 	}
@@ -208,7 +208,7 @@ func TestFreedSpaceIsTrimmed(t *testing.T) {
 			_, err := f.Check(ctx, true)
 			must(t, err)
 			if trimming.Load() {
-				t.Error("a quick check trims")
+				t.Error("a quick Check started a trim")
 			}
 			for runs(t, f, true); allocated() > full-size/2; time.Sleep(time.Millisecond) {
 				must(t, ctx.Err())
@@ -237,7 +237,7 @@ func TestImageIsNotWorldReadable(t *testing.T) {
 			must(t, f.Stop(ctx))
 		}
 		if info, err := os.Stat(f.Image); err != nil || info.Mode().Perm()&0o007 != 0 {
-			t.Errorf("after %v: %v, %v", before, info.Mode(), err)
+			t.Errorf("image with previous mode %v has mode %v, %v; want no access for others", before, info.Mode(), err)
 		}
 	}
 }

@@ -28,11 +28,11 @@ func TestOnlyClientsWithOpenFilesAreExpired(t *testing.T) {
 	must(t, os.WriteFile(flush, []byte("1799999999\n"), 0o600))
 	s.releaseClients(m, now)
 	if b, err := os.ReadFile(flush); err != nil || string(b) != "1799999999\n" {
-		t.Errorf("the caches were emptied twice within a second: %q, %v", b, err)
+		t.Errorf("flush file after releaseClients = %q, %v; want 1799999999, without a second flush within a second", b, err)
 	}
 	s.forgetExports(now.Add(time.Second))
 	if b, err := os.ReadFile(flush); err != nil || string(b) != "1800000001\n" {
-		t.Errorf("the caches were not emptied again: %q, %v", b, err)
+		t.Errorf("flush file after forgetExports = %q, %v; want 1800000001", b, err)
 	}
 	for name, want := range map[string]string{
 		"unlock_filesystem": "/srv/files\n", "clients/3/ctl": "expire\n", "clients/4/ctl": "", "clients/5/ctl": "",

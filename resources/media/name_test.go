@@ -60,18 +60,18 @@ func TestNameStaysInItsDirectory(t *testing.T) {
 		name, err := NameOf(given)
 		if err != nil {
 			if CheckName(given) == nil {
-				t.Fatalf("%q is a name, and none after it was read", given)
+				t.Fatalf("CheckName accepts %q, but NameOf = %v", given, err)
 			}
 			return
 		}
 		if filepath.Dir(filepath.Join(dir, name)) != dir || !filepath.IsLocal(name) || strings.HasPrefix(name, ".") {
-			t.Fatalf("%q leads to %q", given, name)
+			t.Fatalf("NameOf(%q) = %q, want a visible file name within the directory", given, name)
 		}
 		if strings.ContainsFunc(name, unicode.IsControl) || len(name) > 255 {
-			t.Fatalf("%q is named %q", given, name)
+			t.Fatalf("NameOf(%q) = %q, want at most 255 bytes and no control characters", given, name)
 		}
 		if again, err := NameOf(name); again != name || err != nil {
-			t.Fatalf("%q becomes %q, %v", name, again, err)
+			t.Fatalf("NameOf(%q) = %q, %v; want it unchanged", name, again, err)
 		}
 		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
 			t.Fatalf("%q cannot be a file: %v", name, err)

@@ -63,7 +63,7 @@ func TestUploadIsStoredIntact(t *testing.T) {
 		}
 		got, err := os.ReadFile(filepath.Join(s.Folder, "a.iso"))
 		if err != nil || !bytes.Equal(got, data) {
-			t.Fatalf("%d bytes of %d are there, or others: %v", len(got), len(data), err)
+			t.Fatalf("stored file = %d bytes, %v; want the %d uploaded bytes", len(got), err, len(data))
 		}
 	})
 	if got := entries(t, s); len(got) != 1 {
@@ -93,10 +93,10 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := begin().Commit(5, sum[:]); err == nil || !strings.Contains(err.Error(), "4 bytes after the transfer, instead of 5") {
-		t.Errorf("cut short: %v", err)
+		t.Errorf("Commit of a truncated upload = %v, want an error with both lengths", err)
 	}
 	if err := begin().Commit(4, make([]byte, 32)); err == nil || !strings.Contains(err.Error(), "SHA-256") {
-		t.Errorf("damaged: %v", err)
+		t.Errorf("Commit with a wrong checksum = %v, want an error about SHA-256", err)
 	}
 	if got := entries(t, s); len(got) != 0 {
 		t.Fatalf("the directory contains %q, want nothing", got)
@@ -109,7 +109,7 @@ func TestUnfinishedUploadIsNotSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := entries(t, s); len(got) != 1 || got[0] != goesOn.tmp {
-		t.Fatalf("after a crash: %q", got)
+		t.Fatalf("files after Clean = %q, want only the running upload %q", got, goesOn.tmp)
 	}
 	if err := goesOn.Commit(4, sum[:]); err != nil {
 		t.Fatal(err)
@@ -138,10 +138,10 @@ func TestOpenImageIsKept(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := add(s, "a.iso", []byte("second"), true, 10); !errors.Is(err, ErrInUse) {
-		t.Errorf("replaced: %v", err)
+		t.Errorf("replacing an open ISO image = %v, want ErrInUse", err)
 	}
 	if err := s.Remove("a.iso"); !errors.Is(err, ErrInUse) {
-		t.Errorf("removed: %v", err)
+		t.Errorf("Remove of an open ISO image = %v, want ErrInUse", err)
 	}
 	drive.Close()
 	if err := add(s, "a.iso", []byte("second"), true, 10); err != nil {
@@ -151,7 +151,7 @@ func TestOpenImageIsKept(t *testing.T) {
 		t.Error(err)
 	}
 	if err := s.Remove("a.iso"); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("removed twice: %v", err)
+		t.Errorf("second Remove = %v, want ErrNotExist", err)
 	}
 }
 
@@ -180,10 +180,10 @@ func TestLinksLeadNowhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	if list, err := s.List(); len(list) != 0 || err != nil {
-		t.Errorf("listed: %v, %v", list, err)
+		t.Errorf("List of a directory with a link and a pipe = %v, %v; want none", list, err)
 	}
 	if err := add(s, "a.iso", []byte("other"), true, 10); !errors.Is(err, ErrExists) {
-		t.Errorf("replaced: %v", err)
+		t.Errorf("replacing a link = %v, want ErrExists", err)
 	}
 	if err := s.Remove("a.iso"); err == nil {
 		t.Error("Remove of a symlink succeeded, want an error")
@@ -193,10 +193,10 @@ func TestLinksLeadNowhere(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := add(linked, "b.iso", []byte("other"), false, 10); err == nil {
-		t.Error("an upload went to where a link leads")
+		t.Error("an upload into a directory that is a link succeeded, want an error")
 	}
 	if got, err := os.ReadFile(secret); string(got) != "key" || err != nil {
-		t.Errorf("the other file has %q, %v", got, err)
+		t.Errorf("the link's target has %q, %v; want \"key\"", got, err)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	is := func(want bool) {
 		t.Helper()
 		if got, err := n.Check(ctx, true); got != want || err != nil {
-			t.Fatalf("Check returned the wrong registration state: %v, %v", got, err)
+			t.Fatalf("Check = %v, %v; want %v, nil", got, err, want)
 		}
 	}
 	must := func(err error) {
@@ -95,7 +95,7 @@ func TestNameIsRegisteredAndTakenBack(t *testing.T) {
 	n.Addresses = n.Addresses[1:]
 	must(n.Start(ctx))
 	if z.mu.Lock(); len(z.have) != 1 {
-		t.Errorf("a previous address is left: %v", z.have)
+		t.Errorf("records after Start with one address = %v, want 1", z.have)
 	}
 	z.mu.Unlock()
 	must(n.Stop(ctx))
@@ -118,6 +118,6 @@ func TestServerThatRefusesIsQuoted(t *testing.T) {
 	}
 	away := Name{Host: "shop.example.com", Server: "127.0.0.1:1"}
 	if there, err := away.Check(ctx, true); !there || err != nil {
-		t.Errorf("Check with an unresponsive server reports the name as missing: %v", err)
+		t.Errorf("Check with an unresponsive server = %v, %v; want true, nil", there, err)
 	}
 }

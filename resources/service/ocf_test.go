@@ -30,7 +30,7 @@ func TestAgentsRunByTheOCFInterface(t *testing.T) {
 		t.Helper()
 		for _, quick := range []bool{true, false} {
 			if got, err := a.Check(ctx, quick); got != want || err != nil {
-				t.Fatalf("Check returned the wrong running state: %v, %v", got, err)
+				t.Fatalf("Check(quick = %v) = %v, %v; want %v, nil", quick, got, err, want)
 			}
 		}
 	}
@@ -96,7 +96,7 @@ func TestAgentsGetCheckIntervalAndLevel(t *testing.T) {
 			t.Fatalf("Check = %v, %v; want true, nil", runs, err)
 		}
 		if told, err := os.ReadFile(filepath.Join(dir, "told")); strings.TrimSpace(string(told)) != c.want {
-			t.Errorf("%+v: the agent got %q, %v", c, told, err)
+			t.Errorf("%+v: the agent got %q, %v; want %q", c, told, err, c.want)
 		}
 	}
 	must(t, a.Stop(ctx))
@@ -123,6 +123,6 @@ func TestDegradedResourceRuns(t *testing.T) {
 	}
 	a.Parameters["monitor_hook"] = "exit 191"
 	if runs, err := a.Check(ctx, true); !runs || err == nil || !strings.Contains(err.Error(), "promoted") {
-		t.Errorf("a promoted one: %v, %v", runs, err)
+		t.Errorf("Check with exit status 191 = %v, %v; want true and an error with \"promoted\"", runs, err)
 	}
 }

@@ -50,7 +50,7 @@ func TestPostgreSQLRunsAsDocumented(t *testing.T) {
 		}
 	}
 	if len(a.Parameters) == 0 {
-		t.Fatal("the manual names no resource for it")
+		t.Fatal("found no parameters of a PostgreSQL resource in docs/groups.md")
 	}
 	a.Parameters["pgport"], a.Parameters["start_opt"] = port, "-p "+port
 	must(t, a.Validate(ctx))

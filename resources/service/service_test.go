@@ -64,7 +64,7 @@ func TestCommandStartsIsWatchedAndStops(t *testing.T) {
 		t.Helper()
 		got, err := c.Check(ctx, quick)
 		if got != want {
-			t.Fatalf("Check returned the wrong running state: %v, %v", got, err)
+			t.Fatalf("Check(quick = %v) = %v, %v; want %v", quick, got, err, want)
 		}
 		return err
 	}
@@ -121,7 +121,7 @@ func TestStopThatFailsIsForced(t *testing.T) {
 	}
 	must(t, c.Force(ctx))
 	if c.cell().populated() {
-		t.Error("the service still has processes")
+		t.Error("the service still has processes after Force")
 	}
 }
 
@@ -133,12 +133,12 @@ func TestNothingRunsAfterShut(t *testing.T) {
 	c := Command{Host: h, Group: "shop", Resource: "web", StartWith: "sleep 1000 &"}
 	must(t, c.Start(ctx))
 	if n := h.Processes(); n == 0 {
-		t.Error("something runs, and no process is counted")
+		t.Error("Processes() = 0 while a service runs, want at least 1")
 	}
 	n, err := h.Shut()
 	must(t, err)
 	if n != 1 {
-		t.Errorf("%d processes were there", n)
+		t.Errorf("Shut = %d processes, want 1", n)
 	}
 	must(t, c.cell().empty(ctx))
 	sign := filepath.Join(t.TempDir(), "ran")

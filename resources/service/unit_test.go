@@ -159,13 +159,13 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	refused := func(when string) {
 		t.Helper()
 		if runs, err := u.Check(ctx, true); runs || err != nil {
-			t.Errorf("%s: it runs: %v, %v", when, runs, err)
+			t.Errorf("%s: Check = %v, %v; want false, nil", when, runs, err)
 		}
 		if err := s.byHand("start", u.Name); err == nil || !strings.Contains(err.Error(), "Assertion failed") {
-			t.Errorf("%s: started by hand: %v", when, err)
+			t.Errorf("%s: manual start = %v, want \"Assertion failed\"", when, err)
 		}
 		if h.unitCell(u.Name).populated() {
-			t.Errorf("%s: it runs", when)
+			t.Errorf("%s: the unit has processes, want none", when)
 		}
 	}
 	refused("before the group starts")
@@ -173,7 +173,7 @@ func TestUnitStartsByAPermitAlone(t *testing.T) {
 	for quick, want := range map[bool]string{true: "", false: "returned 3: broken"} {
 		runs, err := u.Check(ctx, quick)
 		if !runs || want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("Check returned an unexpected result: %v, %v", runs, err)
+			t.Errorf("Check(quick = %v) = %v, %v; want true and error text %q", quick, runs, err, want)
 		}
 	}
 	if names, err := h.Populated(); err != nil || !slices.Equal(names, []string{"shop"}) {
@@ -204,11 +204,11 @@ func TestUnitEndsWithTheLease(t *testing.T) {
 	u := Unit{Host: h, Group: "shop", Resource: "web", Name: "nginx.service"}
 	must(t, u.Start(ctx))
 	if n, err := h.Shut(); n != 1 || err != nil {
-		t.Fatalf("%d processes, %v", n, err)
+		t.Fatalf("Shut = %d, %v; want 1, nil", n, err)
 	}
 	must(t, h.unitCell(u.Name).empty(ctx))
 	if err := s.byHand("restart", u.Name); err == nil {
-		t.Error("Restart=always started it")
+		t.Error("a restart of the unit after Shut succeeded, want an error")
 	}
 	if err := u.Start(ctx); err == nil || !strings.Contains(err.Error(), "no lease") {
 		t.Errorf("Start after the lease expired = %v, want a refusal", err)
@@ -242,7 +242,7 @@ func TestSystemdHangs(t *testing.T) {
 	}
 	must(t, u.Force(ctx))
 	if h.unitCell(u.Name).populated() {
-		t.Error("the unit still has processes")
+		t.Error("the unit still has processes after Force")
 	}
 	close(s.hangs)
 	must(t, s.spawn(u.Name)) // systemd had checked the permit before it hung
@@ -294,7 +294,7 @@ func TestUnitsThatGroupsCannotHave(t *testing.T) {
 	h.Systemd = localSystemd()
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		if err := (Unit{Host: h, Name: "x.service"}).Validate(ctx); !errors.Is(err, ErrNoSystemd) {
-			t.Errorf("a node without systemd: %v", err)
+			t.Errorf("Validate on a node without systemd = %v, want ErrNoSystemd", err)
 		}
 	}
 }

@@ -79,14 +79,14 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	is := func(want bool) {
 		t.Helper()
 		if got, err := s.Check(ctx, true); got != want || err != nil {
-			t.Fatalf("Check returned the wrong export state: %v, %v", got, err)
+			t.Fatalf("Check = %v, %v; want %v, nil", got, err, want)
 		}
 	}
 	is(false)
 	must(t, s.Start(ctx))
 	is(true)
 	if all := exported(t, dir); !strings.Contains(all, s.Path+"  2001:db8::/64(sync,rw,fsid="+s.fsid()+")") {
-		t.Errorf("exported is\n%s", all)
+		t.Errorf("exports after Start:\n%s\nwant %s for 2001:db8::/64 with sync, rw and its fsid", all, s.Path)
 	}
 	answer <- true
 	if runs, err := s.Check(ctx, false); !runs || err != nil {
@@ -102,7 +102,7 @@ func TestShareIsExportedAndTakenBack(t *testing.T) {
 	must(t, s.Start(ctx))
 	must(t, srv.EndAll(ctx))
 	if all := exported(t, dir); all != others {
-		t.Errorf("exports that are not the cluster's were changed:\n%s", all)
+		t.Errorf("exports after EndAll:\n%s\nwant only those that are not the cluster's:\n%s", all, others)
 	}
 }
 
@@ -119,7 +119,7 @@ func TestShareThatCannotBeServed(t *testing.T) {
 	s := Share{Server: srv, Path: filepath.Join(dir, "pub"), Clients: []string{"192.0.2.1", "bad"}, Options: "rw"}
 	refused(s, "no such client")
 	if runs, err := s.Check(ctx, true); !runs || err == nil || !strings.Contains(err.Error(), "1 of 2 clients") {
-		t.Errorf("half an export: %v, %v", runs, err)
+		t.Errorf("Check of a partial export = %v, %v; want true and \"1 of 2 clients\"", runs, err)
 	}
 	must(t, s.Stop(ctx))
 	s.Clients = []string{"192.0.2.1", "192.0.2.1"}
@@ -128,13 +128,13 @@ func TestShareThatCannotBeServed(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(dir, "threads"), []byte("0\n"), 0o600))
 	refused(s, "is not running")
 	if runs, err := s.Check(ctx, true); !runs || err == nil {
-		t.Errorf("a server that was stopped: %v, %v", runs, err)
+		t.Errorf("Check with the NFS server stopped = %v, %v; want true and an error", runs, err)
 	}
 	must(t, os.WriteFile(filepath.Join(dir, "threads"), []byte("8\n"), 0o600))
 	s.Server.Exportfs = "no-such-exportfs"
 	refused(s, "install nfs-kernel-server")
 	must(t, s.Stop(ctx)) // otherwise the group could not leave this node
 	if runs, err := s.Check(ctx, true); runs || err != nil {
-		t.Errorf("without exportfs: %v, %v", runs, err)
+		t.Errorf("Check without exportfs = %v, %v; want false, nil", runs, err)
 	}
 }

@@ -37,7 +37,7 @@ func TestCloneHasAnIdentityOfItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := vm.Load(from); err != nil || !errors.Is(s.Startable(), vm.ErrTemplate) {
-		t.Errorf("a template starts: %v", err)
+		t.Errorf("Load of a template = %v, want nil and settings whose Startable returns ErrTemplate", err)
 	}
 	var done, total int64
 	s, err := vm.Clone{From: from, To: to, Copied: func(d, t int64) { done, total = d, t }}.Make(t.Context())
@@ -45,7 +45,7 @@ func TestCloneHasAnIdentityOfItsOwn(t *testing.T) {
 		t.Fatal(err)
 	}
 	if done != total || total != int64(len(content)) {
-		t.Errorf("%d of %d bytes were copied", done, total)
+		t.Errorf("final progress = %d of %d bytes, want %d for both", done, total, len(content))
 	}
 	back, err := vm.Load(to)
 	if d := cmp.Diff(s, back); d != "" || err != nil {
@@ -59,13 +59,13 @@ func TestCloneHasAnIdentityOfItsOwn(t *testing.T) {
 		t.Errorf("the clone's directory has %v, %v; want 2 files", files, err)
 	}
 	if got, err := os.ReadFile(filepath.Join(to, "disk0.raw")); err != nil || !bytes.Equal(got, content) {
-		t.Errorf("the disk differs: %v", err)
+		t.Errorf("the clone's disk differs from the original (ReadFile: %v)", err)
 	}
 	if text, err := vm.ReadSettings(to); err != nil || !strings.Contains(string(text), "# mine") {
 		t.Errorf("the clone's settings = %s, %v; want the comment kept", text, err)
 	}
 	if _, err := (vm.Clone{From: from, To: to}).Make(t.Context()); !errors.Is(err, vm.ErrExists) {
-		t.Errorf("the name is taken: %v", err)
+		t.Errorf("Make with a name in use = %v, want ErrExists", err)
 	}
 }
 

@@ -57,13 +57,13 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 			got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw"))
 			if err != nil || len(got) < len(content) || !bytes.Equal(got[:len(content)], content) ||
 				len(bytes.Trim(got[len(content):], "\x00")) > 0 {
-				t.Fatalf("%d bytes, or others, %v", len(got), err)
+				t.Fatalf("converted disk = %d bytes, %v; want the image's %d bytes followed only by zeros", len(got), err, len(content))
 			}
 			if size := int64(len(got)); size%4096 != 0 || s.Disks[0].Size != size || size > int64(len(content))+1<<20 {
-				t.Errorf("the disk has %d bytes, its settings say %d", size, s.Disks[0].Size)
+				t.Errorf("disk size = %d, and %d in the settings; want the same multiple of 4096, at most 1 MiB above the image's size", size, s.Disks[0].Size)
 			}
 			if total != s.Disks[0].Size || done < total-4096 {
-				t.Errorf("the final progress is %d of %d bytes", done, total)
+				t.Errorf("final progress = %d of %d bytes, want all of %d, to within 4096", done, total, s.Disks[0].Size)
 			}
 		})
 	}
@@ -90,12 +90,12 @@ func TestTruncatedImageIsRejected(t *testing.T) {
 		root, sp := t.TempDir(), spec("a")
 		sp.Image, sp.DiskSize = path, 0
 		if _, err := Create(t.Context(), root, sp); err == nil {
-			t.Errorf("a disk was made of a part of a %s", format)
+			t.Errorf("Create from a truncated %s image succeeded, want an error", format)
 		} else if strings.Count(err.Error(), "\n") > 1 {
 			t.Errorf("%s: the error has too many lines: %v", format, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
-			t.Errorf("%s left %q", format, left)
+			t.Errorf("files after the failed Create from %s = %q, want none", format, left)
 		}
 	}
 }
@@ -118,7 +118,7 @@ func TestGrowingImageIsRejected(t *testing.T) {
 		t.Errorf("Create from a growing image = %+v, %v; want \"changed during the copy\"", s.Disks, err)
 	}
 	if left := entries(t, root); len(left) != 0 {
-		t.Errorf("the failed import left %q", left)
+		t.Errorf("files after the failed import = %q, want none", left)
 	}
 }
 
@@ -172,7 +172,7 @@ func TestImageLeadsToNoOtherFile(t *testing.T) {
 			t.Errorf("Create from %s = %v, want ErrUnfit with a remedy", name, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
-			t.Errorf("%s left %q", name, left)
+			t.Errorf("files after the failed Create from %s = %q, want none", name, left)
 		}
 	}
 }

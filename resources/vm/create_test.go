@@ -49,10 +49,10 @@ func TestCreateBlank(t *testing.T) {
 		t.Errorf("loaded settings (-want +got):\n%s", d)
 	}
 	if info, err := os.Stat(filepath.Join(folder, "disk0.raw")); err != nil || info.Size() != 1<<20 {
-		t.Errorf("disk: %v, %v", info, err)
+		t.Errorf("Stat of the disk = %v, %v; want a size of 1 MiB", info, err)
 	}
 	if _, err := Create(t.Context(), root, spec("sql01")); !errors.Is(err, ErrExists) {
-		t.Errorf("twice: %v", err)
+		t.Errorf("second Create = %v, want ErrExists", err)
 	}
 	if d := cmp.Diff([]string{"sql01"}, entries(t, root)); d != "" {
 		t.Errorf("entries of the volume (-want +got):\n%s", d)
@@ -79,15 +79,15 @@ func TestCreateFromImages(t *testing.T) {
 		got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw"))
 		if err != nil || !bytes.HasPrefix(got, content) || int64(len(got)) != DiskSize(int64(len(content))) ||
 			s.Disks[0].Size != int64(len(got)) {
-			t.Errorf("%d bytes, settings say %d, %v", len(got), s.Disks[0].Size, err)
+			t.Errorf("disk = %d bytes, %d in the settings, %v; want the image's content and %d for both sizes", len(got), s.Disks[0].Size, err, DiskSize(int64(len(content))))
 		}
 		sp.Name, sp.DiskSize = "b", 8<<20
 		if s, err := Create(t.Context(), root, sp); err != nil || s.Disks[0].Size != 8<<20 {
-			t.Errorf("larger: %v", err)
+			t.Errorf("Create with a disk larger than its image = %+v, %v; want a disk of 8 MiB", s.Disks, err)
 		}
 		sp.Name, sp.DiskSize = "c", 1<<20
 		if _, err := Create(t.Context(), root, sp); err == nil {
-			t.Error("a disk smaller than its image was made")
+			t.Error("Create with a disk smaller than its image succeeded, want an error")
 		}
 		if d := cmp.Diff([]string{"a", "b"}, entries(t, root)); d != "" {
 			t.Errorf("entries of the volume (-want +got):\n%s", d)
@@ -110,7 +110,7 @@ func TestCreateFromImages(t *testing.T) {
 		sp := spec("x")
 		sp.Image = backed
 		if _, err := Create(t.Context(), t.TempDir(), sp); err == nil {
-			t.Error("an image that shows the host's files was taken")
+			t.Error("Create from an image backed by a host file succeeded, want an error")
 		}
 	})
 }
@@ -137,7 +137,7 @@ func TestImageIsTheOneThatWasOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw")); err != nil || !bytes.HasPrefix(got, []byte("judged")) {
-		t.Errorf("the disk has %.20q, %v", got, err)
+		t.Errorf("the disk begins with %.20q, %v; want \"judged\" from the opened image", got, err)
 	}
 }
 
@@ -162,10 +162,10 @@ func TestCreateRefused(t *testing.T) {
 		sp := spec("a")
 		c.edit(&sp)
 		if _, err := Create(c.ctx, root, sp); err == nil {
-			t.Errorf("%s was taken", what)
+			t.Errorf("%s: Create succeeded, want an error", what)
 		}
 		if left := entries(t, root); len(left) != 0 {
-			t.Errorf("%s left %q", what, left)
+			t.Errorf("%s: files after the failed Create = %q, want none", what, left)
 		}
 	}
 }
@@ -250,7 +250,7 @@ func TestFullVolumeKeepsNothing(t *testing.T) {
 			t.Errorf("Create from %s on a full volume = %v, want ENOSPC", path, err)
 		}
 		if left := entries(t, root); len(left) != 0 {
-			t.Errorf("%s left %q", path, left)
+			t.Errorf("files after the failed Create from %s = %q, want none", path, left)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestInterruptedDeleteIsCompleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _, err := os.Stat(left); !os.IsNotExist(err) {
-			t.Errorf("%s is still there: %v", left, err)
+			t.Errorf("Stat of the partly deleted %s = %v, want not exist", left, err)
 		}
 	}
 	if d := cmp.Diff([]string{".sql.deleted-by-me", "sql.deleted-abcdef27"}, entries(t, root)); d != "" {
@@ -75,6 +75,6 @@ func TestInterruptedDeleteIsCompleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := Delete(link); err == nil {
-		t.Error("a link was deleted")
+		t.Error("Delete of a link succeeded, want an error")
 	}
 }

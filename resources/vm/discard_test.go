@@ -53,7 +53,7 @@ func discards(t *testing.T, m *vm.Machine, node, image string) {
 		return allocated(t, image)
 	}
 	if written, left := do("write"), do("discard"); left > written-size {
-		t.Errorf("%s: the image takes up %d bytes, and %d before the trim", node, left, written)
+		t.Errorf("%s: the image allocates %d bytes after the trim and %d before, want at least %d fewer", node, left, written, size)
 	}
 }
 

@@ -61,7 +61,7 @@ func (d *drive) has(what, want string) {
 	}
 	for _, path := range []string{d.first, d.second} {
 		if opened(d.t, d.m, path) != (path == want) {
-			d.t.Errorf("%s: that %s is open is not so", what, path)
+			d.t.Errorf("%s: QEMU has %s open = %v, want %v", what, path, path != want, path == want)
 		}
 	}
 }
@@ -95,7 +95,7 @@ func TestISOIsChangedWhileTheVMRuns(t *testing.T) {
 	d.has("inserted", d.second)
 	if err := d.m.ChangeMedium(t.Context(), filepath.Join(t.TempDir(), "none.iso"), false); err == nil ||
 		!strings.Contains(err.Error(), "none.iso") {
-		t.Errorf("a file that is not there: %v", err)
+		t.Errorf("ChangeMedium to a missing file = %v, want an error that names none.iso", err)
 	}
 	d.has("after one that is not there", d.second)
 	d.goesOn()
@@ -154,7 +154,7 @@ func TestEmptyCDDrive(t *testing.T) {
 	l, h, iso := newLab(t), newHost(t, runDir(t)), medium(t, "drivers.iso")
 	m := start(t, h, l)
 	if err := m.ChangeMedium(t.Context(), iso, false); err == nil || !strings.Contains(err.Error(), vm.ErrNoDrive.Error()) {
-		t.Errorf("without a drive: %v", err)
+		t.Errorf("ChangeMedium without a drive = %v, want ErrNoDrive", err)
 	}
 	if err := m.ChangeMedium(t.Context(), "", false); err != nil {
 		t.Errorf("there is nothing to eject: %v", err)
@@ -165,6 +165,6 @@ func TestEmptyCDDrive(t *testing.T) {
 	l.settings.CDDrive = true
 	m = start(t, h, l)
 	if err := m.ChangeMedium(t.Context(), iso, false); err != nil || !opened(t, m, iso) {
-		t.Errorf("into an empty drive: %v", err)
+		t.Errorf("ChangeMedium on an empty drive = %v, want nil and the ISO image open", err)
 	}
 }

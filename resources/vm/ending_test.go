@@ -60,7 +60,7 @@ func TestExitingProcessIsNotGone(t *testing.T) {
 	}
 	for end := time.Now().Add(20 * time.Second); !busy(); {
 		if time.Now().After(end) {
-			t.Fatal("a process whose threads are there counts as gone")
+			t.Fatal("a process with a remaining thread was not reported as busy within 20s")
 		}
 		runtime.Gosched()
 	}

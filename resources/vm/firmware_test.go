@@ -22,16 +22,16 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 	}
 	if s.Firmware != UEFI || !s.SecureBoot || !s.TPM || !s.HyperV || s.Clock != LocalClock || s.Disks[0].Bus != SATA ||
 		s.Networks[0].Model != E1000E || s.Disks[1].Bus != Flash {
-		t.Errorf("Windows gets %+v", s)
+		t.Errorf("settings for Windows = %+v, want UEFI with its flash, Secure Boot, TPM, Hyper-V, a local clock, SATA and e1000e", s)
 	}
 	spec.Hardware.Firmware, spec.Hardware.TPM, spec.Hardware.DiskBus, spec.Hardware.CardModel = BIOS, new(false), SCSI, VirtIO
 	if s = spec.settings(); s.Firmware != "" || s.SecureBoot || s.TPM || s.Disks[0].Bus != SCSI || s.Networks[0].Model != VirtIO ||
 		s.Validate() != nil {
-		t.Errorf("other hardware: %+v, %v", s, s.Validate())
+		t.Errorf("settings with explicit hardware = %+v, Validate() = %v; want valid settings with BIOS, SCSI and virtio, without Secure Boot or TPM", s, s.Validate())
 	}
 	spec.Hardware = Hardware{Legacy: true}
 	if s = spec.settings(); s.slotted() || s.Validate() != nil {
-		t.Errorf("for an earlier version: %+v", s)
+		t.Errorf("settings with legacy hardware = %+v, want valid settings without slots", s)
 	}
 }
 
@@ -76,7 +76,7 @@ func TestBootOrder(t *testing.T) {
 			}
 		}
 		if !strings.Contains(first, want) {
-			t.Errorf("boot: %q begins with %s", boot, first)
+			t.Errorf("boot %q: first boot device = %s, want %s", boot, first, want)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestGuestAgentIsReached(t *testing.T) {
 		}
 	}
 	if _, err := c.Start(t.Context(), "/nowhere"); err == nil {
-		t.Error("a program that is not there was started")
+		t.Error("Start of a missing program succeeded, want an error")
 	}
 	if err := c.Ping(t.Context()); err != nil {
 		t.Fatalf("after a refusal: %v", err)

@@ -58,7 +58,7 @@ func TestStoppedQEMUHangs(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !hangs(500*time.Millisecond) || h.Ending("web") {
-		t.Error("a stopped QEMU is not considered hung")
+		t.Error("a stopped QEMU is not considered hung, or is considered exiting")
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Error(err)

@@ -50,7 +50,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 	}
 	wait.For(t, "the TPM keeps a text", func() bool { return strings.Contains(said(m), "tpm: quorate1 3\n") })
 	if text := said(m); !strings.Contains(text, "efi: /sys/firmware/efi secure boot: 0 disks: sda vda cards: \n") {
-		t.Errorf("the guest finds other hardware:\n%s", text)
+		t.Errorf("console:\n%s\nwant EFI without Secure Boot, the disks sda and vda, and no NICs", text)
 	}
 
 	path := vm.StatePath(folder, 7)
@@ -83,7 +83,7 @@ func TestHardwareOfAMachine(t *testing.T) {
 	left, err := filepath.Glob(filepath.Join(folder, "tpm", "*"))
 	if want := fmt.Sprint([]string{filepath.Join(folder, "tpm", "2"), filepath.Join(folder, "tpm", "current")}); err != nil ||
 		fmt.Sprint(left) != want {
-		t.Errorf("left of the TPM: %v, %v", left, err)
+		t.Errorf("TPM files after Kill = %v, %v; want %s", left, err, want)
 	}
 }
 

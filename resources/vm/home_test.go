@@ -54,33 +54,33 @@ func TestHomeHasAllOfTheFormerOne(t *testing.T) {
 	}
 	got, err := Load(to)
 	if err != nil || fmt.Sprint(got) != fmt.Sprint(s) {
-		t.Errorf("the copy has the wrong settings: %v, %v", got, err)
+		t.Errorf("Load of the copy = %v, %v; want %v", got, err, s)
 	}
 	if b, err := os.ReadFile(filepath.Join(to, "link")); err != nil || string(b) != "hello" {
-		t.Errorf("behind the link is %q, %v", b, err)
+		t.Errorf("ReadFile through the copied link = %q, %v; want \"hello\"", b, err)
 	}
 	var st, disk unix.Stat_t
 	if err := unix.Stat(filepath.Join(to, "notes", "old", "a"), &st); err != nil || st.Uid != 7 || st.Gid != 8 || st.Mode&0o777 != 0o604 {
-		t.Errorf("a file is of %d:%d, %o: %v", st.Uid, st.Gid, st.Mode, err)
+		t.Errorf("the copied file has owner %d:%d and mode %o, %v; want 7:8 and 0604", st.Uid, st.Gid, st.Mode, err)
 	}
 	if err := unix.Lstat(filepath.Join(to, "link"), &st); err != nil || st.Uid != 7 {
-		t.Errorf("a link of somebody else's is of %d: %v", st.Uid, err)
+		t.Errorf("owner of the copied link = %d, %v; want 7", st.Uid, err)
 	}
 	b, err := os.ReadFile(filepath.Join(to, s.Disks[0].Path))
 	if err != nil || int64(len(b)) != s.Disks[0].Size || string(b[s.Disks[0].Size/2:][:11]) != "in the disk" {
-		t.Errorf("the disk of %d bytes is another: %v", len(b), err)
+		t.Errorf("copied disk = %d bytes, %v; want %d bytes with \"in the disk\" in the middle", len(b), err, s.Disks[0].Size)
 	}
 	if err := unix.Stat(filepath.Join(to, s.Disks[0].Path), &disk); err != nil || disk.Blocks*512 > 2<<20 {
 		t.Errorf("the copy of a sparse disk allocates %d bytes (%v), want at most 2 MiB", disk.Blocks*512, err)
 	}
 	if copied < s.Disks[0].Size {
-		t.Errorf("the progress reports only %d bytes copied", copied)
+		t.Errorf("progress = %d bytes copied, want at least %d", copied, s.Disks[0].Size)
 	}
 	if err := RemoveHome(from, 3); err != nil {
 		t.Fatal(err)
 	}
 	if left := entries(t, filepath.Dir(from)); len(left) != 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("files after RemoveHome = %v, want none", left)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestHalfMadeHomeIsRemoved(t *testing.T) {
 		t.Fatal(err)
 	}
 	if left := entries(t, filepath.Dir(to)); len(left) != 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("files after RemoveHome = %v, want none", left)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestHomeRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := h.Make(t.Context(), false); err == nil || !strings.Contains(err.Error(), "pipe is not a file") {
-		t.Errorf("a pipe: %v", err)
+		t.Errorf("Make with a pipe in the directory = %v, want \"pipe is not a file\"", err)
 	}
 	if err := os.Remove(filepath.Join(from, "pipe")); err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func TestHomeRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := h.Make(t.Context(), false); !errors.Is(err, ErrExists) {
-		t.Errorf("the name is in use: %v", err)
+		t.Errorf("Make with a name in use = %v, want ErrExists", err)
 	}
 	if err := RemoveHome(to, 2); err != nil {
 		t.Fatal(err)

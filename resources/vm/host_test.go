@@ -120,10 +120,10 @@ func TestProcessIsKnownByItsDisks(t *testing.T) {
 	other := l
 	other.folder = filepath.Join(t.TempDir(), "sql01")
 	if _, err := h.Start(t.Context(), other.settings, other.folder); err == nil || !strings.Contains(err.Error(), l.folder) {
-		t.Fatalf("the process is mistaken for the VM in %s: %v", other.folder, err)
+		t.Fatalf("Start of a VM of the same name in %s = %v, want an error that names %s", other.folder, err, l.folder)
 	}
 	if again := start(t, h, l); again.PID() != m.PID() {
-		t.Fatalf("process %d runs, and %d was found", m.PID(), again.PID())
+		t.Fatalf("process %d runs, but a second Start returned process %d", m.PID(), again.PID())
 	}
 }
 
@@ -155,7 +155,7 @@ func nothingLost(t *testing.T, c guest.Console, disk string) {
 		t.Fatal(err)
 	}
 	if lost := guest.Lost(c, r); len(lost) != 0 {
-		t.Errorf("lost: %q", lost)
+		t.Errorf("lost writes = %q, want none", lost)
 	}
 }
 
@@ -167,13 +167,13 @@ func TestVMLifecycle(t *testing.T) {
 
 	again, err := h.Start(t.Context(), l.settings, l.folder)
 	if err != nil || again.PID() != m.PID() {
-		t.Fatalf("a second start: %v", err)
+		t.Fatalf("second Start = %v, want nil and the running process", err)
 	}
 	if _, err := h.StartIncoming(t.Context(), l.settings, l.folder); !errors.Is(err, vm.ErrRunning) {
-		t.Fatalf("incoming where it runs: %v", err)
+		t.Fatalf("StartIncoming of a running VM = %v, want ErrRunning", err)
 	}
 	if _, err := newHost(t, runDir(t)).Start(t.Context(), l.settings, l.folder); !errors.Is(err, vm.ErrLocked) {
-		t.Fatalf("the same disk on another node: %v", err)
+		t.Fatalf("Start with the same disk on another node = %v, want ErrLocked", err)
 	}
 
 	// A clusterd that was restarted: nothing but the run directory is known.
@@ -182,7 +182,7 @@ func TestVMLifecycle(t *testing.T) {
 	}
 	found, _, err := newHost(t, dir).Find(nil)
 	if err != nil || len(found) != 1 || found[0].PID() != m.PID() || found[0].Folder() != l.folder || found[0].Name() != "sql01" {
-		t.Fatalf("found %v, %v", found, err)
+		t.Fatalf("Find = %v, %v; want only the running sql01, with its PID and directory", found, err)
 	}
 	m = found[0]
 	defer m.Close()
@@ -202,11 +202,11 @@ func TestVMLifecycle(t *testing.T) {
 
 	forced, err := m.Stop(t.Context(), time.Minute)
 	if err != nil || forced {
-		t.Fatalf("stop: forced %v, %v", forced, err)
+		t.Fatalf("Stop = forced %v, %v; want false, nil", forced, err)
 	}
 	nothingLost(t, console(t, m), l.disk())
 	if left, _, err := h.Find(nil); err != nil || len(left) != 0 {
-		t.Errorf("afterwards there is %v, %v", left, err)
+		t.Errorf("Find after Stop = %v, %v; want none", left, err)
 	}
 }
 
@@ -216,14 +216,14 @@ func TestPowerCut(t *testing.T) {
 	m := start(t, h, l)
 	ticks(t, m, 20)
 	if err := m.Kill(t.Context()); err != nil || !m.Gone() {
-		t.Fatalf("kill: %v", err)
+		t.Fatalf("Kill = %v, want nil and the process gone", err)
 	}
 	before := console(t, m)
 	nothingLost(t, before, l.disk())
 	m = start(t, h, l)
 	wait.For(t, "the guest boots again", func() bool { return len(console(t, m).Boots) == 2 && console(t, m).Boots[1].Verified != "" })
 	if b := console(t, m).Boots[1]; b.Last < before.Last() || !strings.HasPrefix(b.Verified, "ok") {
-		t.Errorf("after %d the guest found %+v", before.Last(), b)
+		t.Errorf("boot after a kill at write %d = %+v, want a verified disk with at least that write", before.Last(), b)
 	}
 	if err := m.Quit(t.Context()); err != nil {
 		t.Error(err)
@@ -239,16 +239,16 @@ func TestHungQEMU(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := m.Status(t.Context()); !errors.Is(err, qmp.ErrTimeout) {
-		t.Errorf("status: %v", err)
+		t.Errorf("Status of a hung QEMU = %v, want ErrTimeout", err)
 	}
 	if found, _, err := newHost(t, dir).Find(nil); err != nil || len(found) != 1 {
-		t.Errorf("found %v, %v", found, err)
+		t.Errorf("Find with a hung QEMU = %v, %v; want one VM", found, err)
 	}
 	if again, err := h.Start(t.Context(), l.settings, l.folder); err != nil || again.PID() != m.PID() {
-		t.Errorf("started twice: %v", err)
+		t.Errorf("Start with a hung QEMU = %v, want nil and the existing process", err)
 	}
 	if forced, err := m.Stop(t.Context(), time.Minute); err != nil || !forced || !m.Gone() {
-		t.Errorf("stop: forced %v, %v", forced, err)
+		t.Errorf("Stop of a hung QEMU = forced %v, %v; want true, nil and the process gone", forced, err)
 	}
 }
 
@@ -267,7 +267,7 @@ func TestMachineSurvivesItsParent(t *testing.T) {
 	var pid int
 	line, err := bufio.NewReader(out).ReadString('\n')
 	if _, scanErr := fmt.Sscanf(line, "started %d", &pid); err != nil || scanErr != nil {
-		t.Fatalf("the starter printed %q, %v", line, err)
+		t.Fatalf("the starter printed %q, %v; want \"started\" and a PID", line, err)
 	}
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -275,12 +275,12 @@ func TestMachineSurvivesItsParent(t *testing.T) {
 	_ = cmd.Wait() // killed
 	m := start(t, newHost(t, dir), l)
 	if m.PID() != pid {
-		t.Fatalf("process %d was started beside %d", m.PID(), pid)
+		t.Fatalf("Start returned process %d, want the surviving process %d", m.PID(), pid)
 	}
 	ticks(t, m, 10)
 	names, err := vm.KillAll(t.Context(), dir)
 	if err != nil || len(names) != 1 || !m.Gone() {
-		t.Errorf("killed %q, %v", names, err)
+		t.Errorf("KillAll = %q, %v; want one VM, and its process gone", names, err)
 	}
 	nothingLost(t, console(t, m), l.disk())
 }
@@ -290,10 +290,10 @@ func TestStartThatFailsLeavesNothing(t *testing.T) {
 	h := newHost(t, dir)
 	l.settings.MachineType = "pc-q35-99"
 	if _, err := h.Start(t.Context(), l.settings, l.folder); err == nil || !strings.Contains(err.Error(), "unsupported machine type") {
-		t.Errorf("got %v", err)
+		t.Errorf("Start with an unknown machine type = %v, want \"unsupported machine type\"", err)
 	}
 	if found, _, err := h.Find(nil); err != nil || len(found) != 0 {
-		t.Errorf("left %v, %v", found, err)
+		t.Errorf("Find after the failed Start = %v, %v; want none", found, err)
 	}
 	files, err := os.ReadDir(filepath.Join(dir, "sql01"))
 	if err != nil {
@@ -301,7 +301,7 @@ func TestStartThatFailsLeavesNothing(t *testing.T) {
 	}
 	for _, f := range files {
 		if n := f.Name(); n != "lock" && n != "qemu.log" && n != "console.log" {
-			t.Errorf("left %s", n)
+			t.Errorf("the failed Start left the file %s, want only the logs and the lock", n)
 		}
 	}
 }

@@ -96,7 +96,7 @@ func TestDiskHotplug(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw disk2.raw" {
-		t.Errorf("the VM resumed with the wrong disks: %s", got)
+		t.Errorf("disks of the resumed VM = %s, want disk0.raw disk1.raw disk2.raw", got)
 	}
 	guest = agentOf(t, m)
 	sees(t, guest, "the guest writes to the disk", "echo kept >/dev/vdb && sync")
@@ -105,10 +105,10 @@ func TestDiskHotplug(t *testing.T) {
 	now(t, changed(t, h, l, m, changes.RemoveDisk{Disk: "disk2.raw", Delete: true}))
 	if text, err := os.ReadFile(filepath.Join(l.folder, "disk1.raw")); err != nil || !strings.HasPrefix(string(text), "kept\n") ||
 		opened(t, m, filepath.Join(l.folder, "disk1.raw")) {
-		t.Errorf("the disk that was removed: %v", err)
+		t.Errorf("ReadFile of the removed disk = %v, want nil, the guest's data, and the file closed by QEMU", err)
 	}
 	if _, err := os.Stat(filepath.Join(l.folder, "disk2.raw")); !os.IsNotExist(err) {
-		t.Errorf("the disk that was deleted: %v", err)
+		t.Errorf("Stat of the deleted disk = %v, want not exist", err)
 	}
 	ticks(t, m, 5)
 }
@@ -153,7 +153,7 @@ func TestChangeThatFailsChangesNothing(t *testing.T) {
 			t.Errorf("%s: %v, want %q", what, err, part)
 		}
 		if after := settingsText(t, l); after != before {
-			t.Errorf("%s: the settings are\n%s\nthey were\n%s", what, after, before)
+			t.Errorf("%s: settings after the failed change:\n%s\nwant\n%s", what, after, before)
 		}
 		if got := strings.Join(entriesOf(t, l.folder), " "); got != files {
 			t.Errorf("%s: the directory contains %s, want %s", what, got, files)
@@ -196,7 +196,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	ticks(t, m, 5)
 	now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}))
 	if out := changed(t, h, l, m, changes.AddDisk{Size: 1 << 20, Bus: vm.SATA}); len(out.Waits) != 1 || !strings.Contains(out.Why, "sata") {
-		t.Errorf("a sata disk: %+v", out)
+		t.Errorf("AddDisk on SATA = %+v, want one pending change with a reason that names sata", out)
 	}
 
 	if err := m.Pause(t.Context()); err != nil { // so that the guest does not release the disk
@@ -206,10 +206,10 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	defer cancel()
 	out, err := changes.Run(ctx, h, l.folder, m, changes.RemoveDisk{Disk: "disk1", Delete: true}, anything)
 	if err != nil || len(out.Waits) != 1 || !strings.Contains(out.Why, "has not released") || !strings.Contains(out.Why, "kept") {
-		t.Errorf("a guest that does not release it: %+v, %v", out, err)
+		t.Errorf("RemoveDisk on a paused guest = %+v, %v; want one pending change with \"has not released\" and \"kept\"", out, err)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw" {
-		t.Errorf("the VM has the wrong disks: %s", got)
+		t.Errorf("disks of the VM = %s, want disk0.raw disk1.raw", got)
 	}
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatal(err)
@@ -223,7 +223,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	defer cancel()
 	if out, err = changes.Run(ctx, h, l.folder, m, changes.AddDisk{Size: 1 << 20}, anything); err != nil || len(out.Waits) != 1 ||
 		!strings.Contains(out.Why, "does not respond") {
-		t.Errorf("a QEMU that hangs: %+v, %v", out, err)
+		t.Errorf("AddDisk on a hung QEMU = %+v, %v; want one pending change with \"does not respond\"", out, err)
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)
@@ -233,7 +233,7 @@ func TestChangeWaitsForTheNextStart(t *testing.T) {
 	}
 	m = start(t, h, l)
 	if got := disksOf(t, m); got != fmt.Sprintf("disk0.raw disk2.raw %s", out.Device) {
-		t.Errorf("the VM started with the wrong disks: %s", got)
+		t.Errorf("disks after the next start = %s, want disk0.raw disk2.raw %s", got, out.Device)
 	}
 }
 
@@ -263,10 +263,10 @@ func TestMachineOfAnEarlierVersionIsChanged(t *testing.T) {
 	m = start(t, h, l)
 	now(t, changed(t, h, l, m, changes.AddDisk{Size: 1 << 20}))
 	if out := changed(t, h, l, m, changes.SetDisk{Disk: "disk2", Bus: vm.SATA}); len(out.Waits) != 1 {
-		t.Errorf("another bus: %+v", out)
+		t.Errorf("SetDisk to another bus = %+v, want one pending change", out)
 	}
 	if got := disksOf(t, m); got != "disk0.raw disk1.raw disk2.raw" {
-		t.Errorf("the VM has the wrong disks: %s", got)
+		t.Errorf("disks of the VM = %s, want disk0.raw disk1.raw disk2.raw", got)
 	}
 }
 
@@ -319,7 +319,7 @@ func TestInterruptedChangeIsRetried(t *testing.T) {
 	}
 	found, _, err := newHost(t, dir).Find(nil)
 	if err != nil || len(found) != 1 {
-		t.Fatalf("found %v, %v", found, err)
+		t.Fatalf("Find = %v, %v; want one VM", found, err)
 	}
 	m = found[0]
 	defer m.Close()
@@ -328,7 +328,7 @@ func TestInterruptedChangeIsRetried(t *testing.T) {
 	}
 	now(t, changed(t, h, l, m, changes.AddDisk{Path: "data.raw"}))
 	if got := disksOf(t, m); got != "disk0.raw data.raw" {
-		t.Errorf("the VM has the wrong disks: %s", got)
+		t.Errorf("disks after the retry = %s, want disk0.raw data.raw", got)
 	}
 }
 
@@ -380,11 +380,11 @@ func TestDiskFullWhileAMachineIsChanged(t *testing.T) {
 		if err == nil {
 			complete = strings.Contains(settingsText(t, l), out.Device)
 		} else if got := entriesOf(t, l.folder); settingsText(t, l) != text || len(got) != 1 {
-			t.Errorf("with space for %d files: %v, and the directory contains %s", inodes, err, got)
+			t.Errorf("with space for %d files, AddDisk = %v and the directory contains %s; want only the unchanged settings", inodes, err, got)
 		}
 	}
 	if !complete {
-		t.Error("the change never succeeds")
+		t.Error("AddDisk did not complete with any number of free inodes")
 	}
 }
 
@@ -417,7 +417,7 @@ func TestNICHotplug(t *testing.T) {
 	mac := now(t, changed(t, h, l, m, changes.AddCard{Network: "lan"})).Device
 	sees(t, guest, "the guest has the card", "cat /sys/class/net/*/address | grep -q "+mac)
 	if n, at := taps(t), bridgeOfTap(t); n != 1 || at != "lan" {
-		t.Errorf("%d taps, on %s", n, at)
+		t.Errorf("after AddCard there are %d taps on bridge %s, want 1 on lan", n, at)
 	}
 	backup, gone := "backup", "gone"
 	now(t, changed(t, h, l, m, changes.SetCard{Card: strings.ToUpper(mac), Network: &backup}))
@@ -433,17 +433,17 @@ func TestNICHotplug(t *testing.T) {
 		changes.AddCard{Network: "lan", MAC: mac},
 	} {
 		if _, err := changes.Run(t.Context(), h, l.folder, m, c, anything); err == nil {
-			t.Errorf("%+v succeeds", c)
+			t.Errorf("Run(%+v) succeeded, want an error", c)
 		}
 		if n, at := taps(t), bridgeOfTap(t); n != 1 || at != "backup" || settingsText(t, l) != before || len(m.Settings().Networks) != 1 ||
 			m.Settings().Networks[0].Name != "backup" {
-			t.Errorf("%+v leaves %d taps on %s, and %+v", c, n, at, m.Settings().Networks)
+			t.Errorf("the failed change %+v left %d taps on %s and NICs %+v, want one of each on backup and unchanged settings", c, n, at, m.Settings().Networks)
 		}
 	}
 	now(t, changed(t, h, l, m, changes.RemoveCard{Card: "backup"}))
 	sees(t, guest, "the guest does not have the card", "! cat /sys/class/net/*/address | grep -q "+mac)
 	if n := taps(t); n != 0 {
-		t.Errorf("%d taps are left", n)
+		t.Errorf("%d taps are left after RemoveCard, want none", n)
 	}
 }
 

@@ -41,7 +41,7 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 			t.Fatal(err)
 		}
 		if c.Name != "web1-copy" {
-			t.Fatalf("the copy is called %s", c.Name)
+			t.Fatalf("name of the copy = %s, want web1-copy", c.Name)
 		}
 		return Place{c, folder}
 	}
@@ -63,7 +63,7 @@ func TestCopyIsAnotherMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	if got := load().Shares(original); got != "" {
-		t.Errorf("the copy still shares %s", got)
+		t.Errorf("Shares after RenewIdentity = %q, want nothing shared", got)
 	}
 	text, err := os.ReadFile(SettingsPath(folder))
 	if err != nil || !strings.Contains(string(text), "# a copy") || !strings.Contains(string(text), "name: web1-copy") {

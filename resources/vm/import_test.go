@@ -109,11 +109,11 @@ func TestSeveralImagesBecomeOneMachine(t *testing.T) {
 			want = make([]byte, 1<<20)
 		}
 		if err != nil || !bytes.Equal(got, want) || d.Size != int64(len(want)) {
-			t.Errorf("%s: %d bytes, or others; settings say %d, %v", images[i].Name, len(got), d.Size, err)
+			t.Errorf("%s: disk = %d bytes, %d in the settings, %v; want the image's %d bytes", images[i].Name, len(got), d.Size, err, len(want))
 		}
 	}
 	if total != int64(6*len(content)) || done < total-6*4096 {
-		t.Errorf("the final progress is %d of %d bytes", done, total)
+		t.Errorf("final progress = %d of %d bytes, want all of %d, to within 4096 per disk", done, total, 6*len(content))
 	}
 	if back, err := Load(filepath.Join(root, "a")); err != nil || cmp.Diff(s, back) != "" {
 		t.Errorf("Load = %+v, %v; want the imported settings", back, err)
@@ -149,12 +149,12 @@ func TestPartsAreBesideTheirDescription(t *testing.T) {
 			t.Errorf("%s: %v, want %q", part, err, want)
 		}
 		if left := entries(t, root); len(left) != 0 {
-			t.Errorf("%s left %q", part, left)
+			t.Errorf("%s: files after the failed Import = %q, want none", part, left)
 		}
 	}
 	archive := Image{Name: "cut off", File: opened(t, at("d-flat.vmdk")), Offset: 512, Size: 5 << 20}
 	if _, err := archive.Measure(t.Context()); !errors.Is(err, image.ErrUnfit) || !strings.Contains(err.Error(), "transfer it again") {
-		t.Errorf("cut off: %v", err)
+		t.Errorf("Measure of a truncated archive = %v, want ErrUnfit with \"transfer it again\"", err)
 	}
 }
 

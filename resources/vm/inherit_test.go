@@ -73,7 +73,7 @@ func TestVMInheritsNeitherEnvironmentNorOOMAdjustment(t *testing.T) {
 			t.Errorf("process %d has NOTIFY_SOCKET or lacks TZ: %v", pid, err)
 		}
 		if score, err := os.ReadFile(fmt.Sprintf("/proc/%d/oom_score_adj", pid)); string(score) != "0\n" {
-			t.Errorf("process %d has the OOM adjustment %q: %v", pid, score, err)
+			t.Errorf("OOM adjustment of process %d = %q, %v; want 0", pid, score, err)
 		}
 	}
 }

@@ -36,11 +36,11 @@ func TestDiskThatIsBasedOnOthers(t *testing.T) {
 	h := newHost(t, open)
 	m := start(t, h, l)
 	if !opened(t, m, template) {
-		t.Error("the template is not open")
+		t.Error("QEMU does not have the disk's base image open")
 	}
 	l = goOver(t, m, l, filepath.Join(open, "volume", "moved", "web"), 5)
 	if opened(t, m, template) {
-		t.Error("the template is open, and not used any more")
+		t.Error("QEMU still has the base image open after the storage move")
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Fatal(err)

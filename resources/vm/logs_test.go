@@ -57,7 +57,7 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 		}
 		if text, err := os.ReadFile(filepath.Join(own, "console.log.1")); err != nil || len(text) > 2<<20 ||
 			!bytes.HasSuffix(text, []byte("old line\n")) {
-			t.Errorf("%d bytes of the old log are left, %v", len(text), err)
+			t.Errorf("rotated log = %d bytes, %v; want at most 2 MiB that end with \"old line\"", len(text), err)
 		}
 		if err := os.WriteFile(h.ConsoleLog("web"), []byte("of today\n"), 0); err != nil {
 			t.Fatal(err)
@@ -66,7 +66,7 @@ func TestLogsHaveMemoryOfTheirOwn(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text, err := os.ReadFile(h.ConsoleLog("web")); err != nil || string(text) != "of today\n" {
-			t.Errorf("%q is left of the log, %v", text, err)
+			t.Errorf("console log after Kill = %q, %v; want \"of today\"", text, err)
 		}
 	}
 }

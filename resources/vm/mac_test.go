@@ -32,7 +32,7 @@ func TestMACAddressNotations(t *testing.T) {
 	} {
 		if s, err := Parse([]byte(strings.Replace(string(text), mac, `"`+typed+`"`, 1))); err == nil ||
 			!strings.Contains(err.Error(), "52:54:00:12:34:56") {
-			t.Errorf("%q is %+v, %v", typed, s.Networks, err)
+			t.Errorf("Parse with the MAC address %q = %+v, %v; want an error with an example address", typed, s.Networks, err)
 		}
 	}
 	// Unquoted numbers are still parsed as text.

@@ -75,13 +75,13 @@ func TestISOIsSetInTheSettings(t *testing.T) {
 	}
 	after, err := os.ReadFile(SettingsPath(folder))
 	if err != nil || string(after) != string(before) {
-		t.Errorf("%v: before\n%s\nafter\n%s", err, before, after)
+		t.Errorf("settings after the SetMedium calls (ReadFile: %v):\n%s\nwant\n%s", err, after, before)
 	}
 	if info, err := os.Stat(SettingsPath(folder)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("mode of the settings = %v, %v; want 0600", info.Mode(), err)
 	}
 	if left := entries(t, folder); len(left) != 2 {
-		t.Errorf("left: %q", left)
+		t.Errorf("files after SetMedium = %q, want 2", left)
 	}
 }
 

@@ -80,7 +80,7 @@ func TestStorageMoveAndBack(t *testing.T) {
 		t.Errorf("Stat of the old directory = %v, want not exist", err)
 	}
 	if found, _, err := newHost(t, dir).Find(nil); err != nil || len(found) != 1 || found[0].Folder() != l.folder || m.Folder() != l.folder {
-		t.Errorf("found %v, %v", found, err)
+		t.Errorf("Find after the storage move = %v, %v; want one VM in %s", found, err, l.folder)
 	}
 	second := l.folder
 	for move := range uint64(6) { // often enough to overlap with a write in every phase
@@ -156,7 +156,7 @@ func TestMirrorSurvivesItsCaller(t *testing.T) {
 		}
 		found, _, err := newHost(t, dir).Find(nil)
 		if err != nil || len(found) != 1 {
-			t.Fatalf("found %v, %v", found, err)
+			t.Fatalf("Find = %v, %v; want one VM", found, err)
 		}
 		m = found[0]
 	}
@@ -261,6 +261,6 @@ func TestSnapshotsAreNotLost(t *testing.T) {
 	l.settings.Disks[0].Path, l.settings.Disks[0].Format = "disk0.qcow2", "qcow2"
 	m := start(t, newHost(t, runDir(t)), l)
 	if _, err := m.Mirrorable(t.Context()); err == nil || !strings.Contains(err.Error(), "before-update") {
-		t.Fatalf("the snapshots would be lost: %v", err)
+		t.Fatalf("Mirrorable with an internal snapshot = %v, want an error that names before-update", err)
 	}
 }

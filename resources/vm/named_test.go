@@ -24,7 +24,7 @@ type namedFiles struct {
 
 func (n *namedFiles) open(in, path string) (*os.File, error) {
 	if in != n.folder {
-		n.t.Errorf("Open got the wrong VM directory: %s", in)
+		n.t.Errorf("Open got the VM directory %s, want %s", in, n.folder)
 	}
 	n.asked = append(n.asked, strings.TrimPrefix(path, n.folder+"/"))
 	if path == n.refused {
@@ -86,7 +86,7 @@ func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 	for _, files.refused = range []string{iso, filepath.Join(folder, "base")} {
 		if _, err := host.StartIncoming(t.Context(), s, folder); err == nil || !strings.Contains(err.Error(), files.refused+" is not for it") ||
 			running(t, host) != 0 {
-			t.Errorf("refused %s: %v, and %d run", files.refused, err, running(t, host))
+			t.Errorf("StartIncoming with %s forbidden = %v, with %d VMs running; want a refusal and none", files.refused, err, running(t, host))
 		}
 	}
 	files.refused, files.asked = "", nil
@@ -114,13 +114,13 @@ func TestVMOpensOnlyPermittedFiles(t *testing.T) {
 	other := medium(t, "other.iso")
 	files.swapped = other
 	if err := m.ChangeMedium(t.Context(), other, false); err != nil || opened(t, m, other) || !opened(t, m, other+".was") {
-		t.Errorf("the ISO image was swapped after the check: %v", err)
+		t.Errorf("ChangeMedium with a file swapped after the check = %v, want nil and only the checked file open", err)
 	}
 	files.swapped, files.refused = "", other
 	if err := m.ChangeMedium(t.Context(), other, false); err == nil || !strings.Contains(err.Error(), "is not for it") {
 		t.Errorf("inserting a forbidden ISO image = %v, want a refusal", err)
 	}
 	if now, err := m.Now(t.Context()); err != nil || now.ISO != other {
-		t.Errorf("%q is in its drive, %v", now.ISO, err)
+		t.Errorf("ISO image in the drive = %q, %v; want %q", now.ISO, err, other)
 	}
 }

@@ -58,7 +58,7 @@ func identity(t *testing.T, pid int) (user, group uint32, further []string) {
 			further = fields[1:]
 		case "CapPrm:":
 			if user != 0 && strings.Trim(fields[1], "0") != "" {
-				t.Errorf("process %d has capabilities: %s", pid, fields[1])
+				t.Errorf("process %d has the capabilities %s, want none", pid, fields[1])
 			}
 		}
 		if err != nil {
@@ -66,7 +66,7 @@ func identity(t *testing.T, pid int) (user, group uint32, further []string) {
 		}
 	}
 	if user != effective {
-		t.Errorf("process %d is of user %d and acts as %d", pid, user, effective)
+		t.Errorf("process %d has real user %d and effective user %d, want the same", pid, user, effective)
 	}
 	return user, group, further
 }
@@ -111,7 +111,7 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	user, group, further := identity(t, web.PID())
 	other, _, _ := identity(t, sql.PID())
 	if user == 0 || user != group || len(further) > 0 || user == other {
-		t.Fatalf("one runs as user %d, group %d and %q, the other as user %d", user, group, further, other)
+		t.Fatalf("one VM runs as user %d, group %d and groups %q, the other as user %d; want distinct non-root users, each with only its own group", user, group, further, other)
 	}
 
 	if cards, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", web.PID())); err != nil || strings.Count(string(cards), ":") != 1 {
@@ -220,7 +220,7 @@ func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s, err := m.Now(t.Context()); err != nil || s.ISO != iso {
-		t.Errorf("%q is in its drive, %v", s.ISO, err)
+		t.Errorf("ISO image in the drive = %q, %v; want %q", s.ISO, err, iso)
 	}
 	l = goOver(t, m, l, filepath.Join(open, "volume", "moved", "web"), 5)
 	path := vm.StatePath(l.folder, 7)
@@ -243,7 +243,7 @@ func TestVMOfAnEarlierVersionKeepsWorking(t *testing.T) {
 		t.Error("the VM resumed as root")
 	}
 	if s, err := again.Now(t.Context()); err != nil || s.ISO != iso {
-		t.Errorf("%q is in its drive, %v", s.ISO, err)
+		t.Errorf("ISO image in the drive after Restore = %q, %v; want %q", s.ISO, err, iso)
 	}
 	if err := again.Cont(t.Context()); err != nil {
 		t.Error(err)

@@ -70,7 +70,7 @@ func TestRestoredMachineHasOnlyTheFilesThatItHad(t *testing.T) {
 	}
 	for file, want := range map[string]string{s.Disks[0].Path: "data", s.Kernel: "kernel", swtpm.StateFile: "keys"} {
 		if got, err := os.ReadFile(filepath.Join(p.Folder, file)); string(got) != want {
-			t.Errorf("%s has %q: %v", file, got, err)
+			t.Errorf("restored %s = %q, %v; want %q", file, got, err, want)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 		_, made := c.restore.Make()
 		s, err := vm.Load(p.Folder)
 		if left, _ := os.ReadDir(root); err != nil || s.Disks[0].Format != c.format || s.UUID != was.UUID || len(left) != 1 {
-			t.Errorf("after %v: %+v, %v; the volume has %v", made, s, err, left)
+			t.Errorf("after Make returned %v, Load = %+v, %v and the volume has %v; want a %s disk, the same UUID and one directory", made, s, err, left, c.format)
 		}
 	}
 }

@@ -32,14 +32,14 @@ func TestProbeAgainFindsKVMThatWorksLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	if a, err := h.Probe(t.Context()); err != nil || a.KVM {
-		t.Fatalf("the first probe: %+v, %v", a, err)
+		t.Fatalf("Probe = %+v, %v; want no KVM", a, err)
 	}
 	if err := os.WriteFile(works, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("TMPDIR", "/proc") // a temporary directory that takes no files must not be mistaken for a lack of KVM
 	if a, err := h.ProbeAgain(t.Context()); err != nil || !a.KVM {
-		t.Fatalf("the second probe: %+v, %v", a, err)
+		t.Fatalf("ProbeAgain = %+v, %v; want KVM", a, err)
 	}
 	if a, err := h.Probe(t.Context()); err != nil || !a.KVM {
 		t.Errorf("Probe = %+v, %v; want KVM", a, err)

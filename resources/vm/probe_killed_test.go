@@ -67,7 +67,7 @@ func awaitProcess(t *testing.T, argument string, want bool) {
 		case runs == want:
 			return
 		case time.Now().After(end):
-			t.Fatalf("sleep %s runs: %v", argument, runs)
+			t.Fatalf("process \"sleep %s\" is running = %v, want %v", argument, runs, want)
 		}
 	}
 }

@@ -36,14 +36,14 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := forced.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "auto") {
-		t.Errorf("KVM demanded: %v", err)
+		t.Errorf("Probe with KVM required but unavailable = %v, want an error that suggests auto", err)
 	}
 }
 
 func TestOptionsValidate(t *testing.T) {
 	_, err := NewHost(Options{RunDir: "x", Accel: "y", QMPTimeout: -1, StartTimeout: -1})
 	if err == nil || strings.Count(err.Error(), "vm: Options.") != 4 {
-		t.Errorf("got %v", err)
+		t.Errorf("NewHost with invalid options = %v, want 4 errors", err)
 	}
 }
 

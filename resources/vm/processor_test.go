@@ -24,14 +24,14 @@ func TestRealCPUModels(t *testing.T) {
 	}
 	for _, model := range []string{"qemu64", "x86-64-v2", "Nehalem"} {
 		if missing, known := p.Models[model]; !known || len(missing) > 0 {
-			t.Errorf("%s: known %v, lacks %v", model, known, missing)
+			t.Errorf("model %s: known = %v, lacks %v; want known and lacking nothing", model, known, missing)
 		}
 	}
 	if missing, known := p.Models["Skylake-Server-noTSX-IBRS"]; !known || !slices.Contains(missing, "avx512f") {
-		t.Errorf("an emulated processor with avx512f: known %v, lacks %v", known, missing)
+		t.Errorf("emulated Skylake-Server: known = %v, lacks %v; want known and lacking avx512f", known, missing)
 	}
 	if !slices.Contains(p.Features, "aes") || slices.Contains(p.Features, "check") {
-		t.Errorf("features %v", p.Features)
+		t.Errorf("Features = %v, want aes and not check", p.Features)
 	}
 }
 
@@ -77,12 +77,12 @@ func TestRedHatsMachineTypesDoNotTakeTheHostsAddressBits(t *testing.T) {
 	} {
 		s := Settings{MachineType: tc.machineType, CPUModel: tc.model, MemoryMiB: tc.memoryMiB}.ForBoot()
 		if got := (invocation{settings: s, accel: AccelKVM}).cpu(); got != tc.want {
-			t.Errorf("%+v: got %s", tc, got)
+			t.Errorf("%+v: cpu() = %s, want %s", tc, got, tc.want)
 		}
 	}
 	running := Settings{MachineType: rhel, CPUModel: "EPYC", MemoryMiB: 1024, VHost: true}
 	if got := (invocation{settings: running, accel: AccelKVM}).cpu(); got != "EPYC" {
-		t.Errorf("a VM that an earlier version started gets %s", got)
+		t.Errorf("cpu() of a VM that an earlier version started = %s, want EPYC", got)
 	}
 }
 
@@ -114,7 +114,7 @@ func TestNICsUseVhostIfAvailable(t *testing.T) {
 		args, files := v.args()
 		if !slices.Contains(args, tc.netdev) || !slices.Contains(args, "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01"+tc.device) ||
 			len(files.open) != tc.files {
-			t.Errorf("%s: %d files, %q", tc.name, len(files.open), args)
+			t.Errorf("%s: args() = %d files, %q; want %d files, %q and a NIC with %q", tc.name, len(files.open), args, tc.files, tc.netdev, tc.device)
 		}
 	}
 }

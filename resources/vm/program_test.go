@@ -38,7 +38,7 @@ func TestQEMUMayHaveAnyName(t *testing.T) {
 		t.Error("Owned does not match the VM, so it would survive the node's lease")
 	}
 	if found, _, err := newHost(t, run).Find(nil); err != nil || len(found) != 1 || found[0].PID() != m.PID() {
-		t.Errorf("found %v, %v", found, err)
+		t.Errorf("Find = %v, %v; want only the started VM", found, err)
 	}
 	if err := m.Kill(t.Context()); err != nil {
 		t.Error(err)

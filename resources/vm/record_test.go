@@ -25,7 +25,7 @@ func TestRecordOfALaterVersionIsRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Contains(text, []byte("of_a_later_version")) {
-		t.Fatalf("nothing is new in\n%s", text)
+		t.Fatalf("the test failed to add an unknown field to the record:\n%s", text)
 	}
 	got, err := loadRecord(p)
 	if err != nil {

@@ -51,7 +51,7 @@ func TestRevivalWarnsOfItsBase(t *testing.T) {
 	base := filepath.Join(root, "golden.raw")
 	r := setAside(t, root, base)
 	if err := r.Do(); err != nil || len(r.Warnings(discarded)) > 0 {
-		t.Fatalf("with an unchanged base: %v, and the warnings %q", err, r.Warnings(discarded))
+		t.Fatalf("Do with an unchanged base = %v with warnings %q, want nil and none", err, r.Warnings(discarded))
 	}
 	warnsOf := func(what string, err error) {
 		t.Helper()
@@ -89,6 +89,6 @@ func TestCopiedDiskAppearsWhenItIsComplete(t *testing.T) {
 	}
 	got, err := os.ReadFile(filepath.Join(folder, "d.raw"))
 	if left := entries(t, root); string(got) != "data" || !observed || !slices.Equal(left, []string{"web"}) {
-		t.Errorf("the copy has %q (%v), was observed: %v, and the volume has %v", got, err, observed, left)
+		t.Errorf("copy = %q (%v), observed = %v, volume = %v; want \"data\", true and [web]", got, err, observed, left)
 	}
 }

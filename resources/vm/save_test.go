@@ -55,7 +55,7 @@ func TestSavedVMResumes(t *testing.T) {
 	ticks(t, m, 20)
 
 	if err := m.SaveTo(t.Context(), &fullDisk{left: 8 << 20}); !errors.Is(err, syscall.ENOSPC) {
-		t.Fatalf("on a full disk: %v", err)
+		t.Fatalf("SaveTo on a full disk = %v, want ENOSPC", err)
 	}
 	if err := m.Cont(t.Context()); err != nil {
 		t.Fatalf("Cont after the failed save = %v, want nil", err)
@@ -78,7 +78,7 @@ func TestSavedVMResumes(t *testing.T) {
 	there := newHost(t, runDir(t))
 	refusesDamage(t, there, l.folder, path, info)
 	if found, _, err := there.Find(nil); err != nil || len(found) != 0 {
-		t.Fatalf("left: %v, %v", found, err)
+		t.Fatalf("Find after the refused restores = %v, %v; want none", found, err)
 	}
 
 	m, err = there.Restore(t.Context(), l.folder, path, info)
@@ -108,7 +108,7 @@ func TestSavedVMResumes(t *testing.T) {
 		t.Errorf("the guest booted again instead of resuming")
 	}
 	if first := after.Ticks[0]; first.Seq > last+1 {
-		t.Errorf("the guest resumed with tick %+v after %d", first, last)
+		t.Errorf("the guest resumed with tick %+v after tick %d, want no gap", first, last)
 	}
 	nothingLost(t, before, l.disk())
 	nothingLost(t, after, l.disk())

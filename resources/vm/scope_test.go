@@ -58,7 +58,7 @@ func serveScope(t *testing.T, l net.Listener, pids []int) {
 	}
 	if unit != fmt.Sprintf("quorate-vm-web_1-%d.scope", pids[0]) || got["Slice"] != "machine.slice" ||
 		fmt.Sprint(got["PIDs"]) != fmt.Sprint(pids) || !slices.Contains(got["Before"].([]string), "noded.service") {
-		t.Errorf("%s has %v; the processes are %v", unit, got, pids)
+		t.Errorf("scope %s has the properties %v, want it named after the VM, with PIDs %v, in machine.slice and before noded.service", unit, got, pids)
 	}
 	body := []any{uint32(1), dbus.ObjectPath("/job/1"), unit, "done"}
 	removed := dbus.Message{Type: dbus.TypeSignal, Body: body, Headers: map[dbus.HeaderField]dbus.Variant{
@@ -82,7 +82,7 @@ func TestVMStartsWhileSystemdHangsAndGetsItsScopeLater(t *testing.T) {
 	h.systemd = manager
 	m, pids := startWithTPM(t, h, "web 1")
 	if s, err := m.Status(t.Context()); err != nil || !s.Running {
-		t.Errorf("status %+v: %v", s, err)
+		t.Errorf("Status while systemd hangs = %+v, %v; want running", s, err)
 	}
 	serveScope(t, l, pids)
 }
@@ -94,7 +94,7 @@ func TestVMOfAnEarlierVersionGetsAScopeWhenItIsFound(t *testing.T) {
 	h.systemd = manager
 	found, _, err := h.Find(nil)
 	if err != nil || len(found) != 1 {
-		t.Fatalf("found %v: %v", found, err)
+		t.Fatalf("Find = %v, %v; want one VM", found, err)
 	}
 	defer found[0].Close()
 	serveScope(t, l, pids)

@@ -67,7 +67,7 @@ func TestSCSIDriveStaysWhenItsISOChanges(t *testing.T) {
 			return q.Execute(t.Context(), "qom-get", map[string]any{"path": d.ID, "property": "type"}, &device)
 		})
 		if err != nil || device != "scsi-cd" {
-			t.Errorf("the drive is %q: %v", device, err)
+			t.Errorf("device type of the drive = %q, %v; want scsi-cd", device, err)
 		}
 	}
 }

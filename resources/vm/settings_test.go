@@ -44,7 +44,7 @@ func TestParseIsStrict(t *testing.T) {
 		"nothing":       "",
 	} {
 		if _, err := Parse([]byte(bad)); err == nil {
-			t.Errorf("%s was taken", what)
+			t.Errorf("%s: Parse succeeded, want an error", what)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestValidateListsAllFaults(t *testing.T) {
 	}
 	err := s.Validate()
 	if err == nil {
-		t.Fatal("nonsense was taken")
+		t.Fatal("Validate of invalid settings succeeded, want an error")
 	}
 	for _, want := range []string{
 		"../x", "uuid", "machine_type", "memory_mib", "cpus", "cpu_model", "need a kernel", "stop_timeout", "disks[0].format", "disks[0].size",
@@ -68,14 +68,14 @@ func TestValidateListsAllFaults(t *testing.T) {
 		}
 	}
 	if err := (Settings{}).Validate(); err == nil || !strings.Contains(err.Error(), "boot from") {
-		t.Errorf("empty settings: %v", err)
+		t.Errorf("Validate of empty settings = %v, want \"boot from\"", err)
 	}
 }
 
 func TestNames(t *testing.T) {
 	for _, bad := range []string{"", ".x", "-x", "a/b", "a  b", "..", "a\x00", "a,b", strings.Repeat("a", 65)} {
 		if CheckName(bad) == nil {
-			t.Errorf("%q was taken", bad)
+			t.Errorf("CheckName(%q) succeeded, want an error", bad)
 		}
 	}
 	for _, good := range []string{"a", "vWS08-SQL01", "_x", "1.2", "Сервер 1", strings.Repeat("a", 64)} {
@@ -102,7 +102,7 @@ func TestArgsEscape(t *testing.T) {
 	}
 	if got := files.named(`Could not open '/dev/fdset/6': using the image [/dev/fdset/5]?`); got !=
 		`Could not open '/v/x,y/a,b.iso': using the image [/v/x,y/disk0.raw]?` {
-		t.Errorf("an error names %s", got)
+		t.Errorf("named() = %s, want the files' paths in place of /dev/fdset", got)
 	}
 }
 
@@ -158,7 +158,7 @@ func TestStopTimeout(t *testing.T) {
 			t.Errorf("StopTime with %q = %v, %v; want %v", more, s.StopTime(), err, want)
 		}
 		if again, err := s.Encode(); err != nil || want != time.Minute && !strings.Contains(string(again), "stop_timeout: 1h20m0s") {
-			t.Errorf("written as\n%s, %v", again, err)
+			t.Errorf("Encode = %s, %v; want success, with stop_timeout: 1h20m0s unless it is the default", again, err)
 		}
 	}
 }
@@ -188,15 +188,15 @@ func TestSizesAndTimesInSettings(t *testing.T) {
 	}
 	if got, err := Parse(bytes.Replace(bytes.Replace(plain, []byte(want.UUID), []byte(strings.ToUpper(want.UUID)), 1), []byte("format: raw"),
 		[]byte("format: RAW"), 1)); err != nil || got.UUID != want.UUID || got.Disks[0].Format != "raw" {
-		t.Errorf("in capitals: %+v, %v", got, err)
+		t.Errorf("Parse with the UUID and format in capitals = %+v, %v; want both in lower case", got, err)
 	}
 	for _, text := range [][]byte{set("2048", "42949672960", "20m0s"), set("2 GB", "40GiB", "20 min"), set("2Гб", "'40 ГиБ'", "20 мин")} {
 		got, err := Parse(text)
 		if err != nil || cmp.Diff(want, got) != "" {
-			t.Errorf("%s\nis %+v, %v", text, got, err)
+			t.Errorf("Parse of\n%s\n= %+v, %v; want %+v", text, got, err, want)
 		}
 	}
 	if _, err := Parse(set("much", "40GiB", "20m")); err == nil || !strings.Contains(err.Error(), "memory_mib") {
-		t.Errorf("an amount of memory that is none: %v", err)
+		t.Errorf("Parse with an invalid amount of memory = %v, want an error that names memory_mib", err)
 	}
 }

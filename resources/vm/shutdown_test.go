@@ -39,11 +39,11 @@ func TestGuestShutsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		if m.EndedByGuest() != (name == "off") {
-			t.Errorf("%s: ended by its guest: %v", name, m.EndedByGuest())
+			t.Errorf("%s: EndedByGuest() = %v, want %v", name, m.EndedByGuest(), name == "off")
 		}
 		_, _ = m.Status(t.Context()) // the monitor cannot reconnect, but the cause is remembered
 		if m.EndedByGuest() != (name == "off") {
-			t.Errorf("%s: it has forgotten", name)
+			t.Errorf("%s: EndedByGuest() changed after Status, want still %v", name, name == "off")
 		}
 	}
 }

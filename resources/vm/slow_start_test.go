@@ -83,6 +83,6 @@ func TestStartWaitsForAQEMUThatAcceptsNoConnection(t *testing.T) {
 	ctx, cancel := context.WithTimeoutCause(t.Context(), time.Second, limit)
 	defer cancel()
 	if err := m.awaitMonitor(ctx); !errors.Is(err, limit) {
-		t.Errorf("the start was abandoned before its limit: %v", err)
+		t.Errorf("awaitMonitor = %v, want the cause of the start's own timeout", err)
 	}
 }

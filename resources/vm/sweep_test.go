@@ -12,11 +12,11 @@ func TestSweepWaitsForTheEndOfACopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	if remains, err := SweepIncomplete(root); !remains || err != nil {
-		t.Error("a copy in progress was removed, or not reported")
+		t.Errorf("SweepIncomplete during a copy = %v, %v; want true, nil", remains, err)
 	}
 	end() // simulates the death of the process
 	remains, _ := SweepIncomplete(root)
 	if _, err := os.Stat(incomplete); remains || err == nil {
-		t.Errorf("an abandoned copy was kept: remains is %v, and Stat returns %v", remains, err)
+		t.Errorf("SweepIncomplete of an abandoned copy = %v, Stat = %v; want false and the copy removed", remains, err)
 	}
 }

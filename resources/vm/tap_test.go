@@ -96,7 +96,7 @@ func TestNICs(t *testing.T) {
 	}
 	offersNoReset(t, m)
 	if n := taps(t); n != 2 {
-		t.Errorf("%d taps for two NICs", n)
+		t.Errorf("a VM with two NICs has %d taps, want 2", n)
 	}
 	if err := m.Announce(t.Context()); err != nil {
 		t.Error(err)
@@ -113,14 +113,14 @@ func TestNICs(t *testing.T) {
 		t.Error(err)
 	}
 	if n := taps(t); n != 0 {
-		t.Errorf("%d taps are left", n)
+		t.Errorf("%d taps are left after Kill, want none", n)
 	}
 	s.Networks[1].Name = "Nowhere"
 	if _, err := h.Start(t.Context(), s, filepath.Join(root, "sql01")); !errors.Is(err, noNetwork) {
-		t.Errorf("a network that is not there: %v", err)
+		t.Errorf("Start with an unknown network = %v, want %v", err, noNetwork)
 	}
 	if n := taps(t); n != 0 {
-		t.Errorf("%d taps are left of a start that failed", n)
+		t.Errorf("%d taps are left after the failed Start, want none", n)
 	}
 }
 
@@ -175,7 +175,7 @@ func replugs(t *testing.T, h *vm.Host) {
 	}{{"clients", 0}, {"nowhere", 0}, {"other", 2}, {"other", 0}} {
 		done, err := h.Replug(t.Context(), map[string]string{"Clients": c.bridge})
 		if err != nil || len(done) != c.cards {
-			t.Errorf("to bridge %s: %q, %v", c.bridge, done, err)
+			t.Errorf("Replug to bridge %s = %q, %v; want %d NICs", c.bridge, done, err, c.cards)
 		}
 	}
 	links, err := netlink.LinkList()

@@ -61,7 +61,7 @@ func TestThinDiskStaysThin(t *testing.T) {
 	after := takes(t, to.disk())
 	t.Logf("%d KiB before, %d KiB after", before>>10, after>>10)
 	if after > before+1<<20 {
-		t.Errorf("the disk grew from %d KiB to %d KiB", before>>10, after>>10)
+		t.Errorf("the storage move grew the disk from %d KiB to %d KiB, want at most 1 MiB more", before>>10, after>>10)
 	}
 }
 
@@ -86,7 +86,7 @@ func TestDiskOfAnySizeStarts(t *testing.T) {
 		}
 		m = start(t, h, l)
 		if info, err := os.Stat(l.disk()); err != nil || info.Size() != vm.DiskSize(size) {
-			t.Errorf("%d bytes became %v, %v", size, info, err)
+			t.Errorf("Stat of a disk of %d bytes after Start = %v, %v; want size %d", size, info, err, vm.DiskSize(size))
 		}
 		to := goOver(t, m, l, filepath.Join(root, "other"), 7)
 		if err := m.Kill(t.Context()); err != nil {

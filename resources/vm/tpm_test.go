@@ -53,7 +53,7 @@ func TestFailedStartLeavesNoTPM(t *testing.T) {
 			break
 		}
 		if time.Now().After(until) {
-			t.Fatalf("process %d is left", left[account.TPM(user)])
+			t.Fatalf("TPM process %d is still running after the failed Start", left[account.TPM(user)])
 		}
 	}
 	m, err := h.Start(t.Context(), s, folder)
@@ -61,6 +61,6 @@ func TestFailedStartLeavesNoTPM(t *testing.T) {
 		t.Fatalf("the next start: %v", err)
 	}
 	if err := m.Kill(t.Context()); err != nil || m.user != user {
-		t.Errorf("user %d and not %d, %v", m.user, user, err)
+		t.Errorf("the next start ran as user %d, want %d (Kill: %v)", m.user, user, err)
 	}
 }

@@ -44,7 +44,7 @@ func TestNICInAVLAN(t *testing.T) {
 	s.Networks[0].VLAN = 42
 	if _, err := h.Start(t.Context(), s, filepath.Join(root, "sql01")); err == nil ||
 		!strings.Contains(err.Error(), "ip link set clients type bridge vlan_filtering 1") {
-		t.Fatalf("on a bridge without VLANs: %v", err)
+		t.Fatalf("Start on a bridge without VLAN filtering = %v, want an error with the command that enables it", err)
 	}
 	if err := netlink.BridgeSetVlanFiltering(bridge, true); errors.Is(err, syscall.EOPNOTSUPP) {
 		skip.NotApplicable(t, "this kernel has no VLANs on bridges (CONFIG_BRIDGE_VLAN_FILTERING)")

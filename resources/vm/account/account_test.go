@@ -13,17 +13,17 @@ func TestEachVMGetsItsOwnUser(t *testing.T) {
 	taken := map[uint32]bool{}
 	first, err := Pick("/run/quorate/machines/sql01", taken)
 	if again, _ := Pick("/run/quorate/machines/sql01", taken); err != nil || again != first || !IsMachine(first) {
-		t.Fatalf("%d, then %d, %v", first, again, err)
+		t.Fatalf("Pick = %d, then %d, %v; want the same VM user twice", first, again, err)
 	}
 	for i := range userCount {
 		user, err := Pick(fmt.Sprint("/run/quorate/machines/sql", i), taken)
 		if err != nil || taken[user] || !IsMachine(user) {
-			t.Fatalf("after %d VMs: user %d (taken: %v), %v", len(taken), user, taken[user], err)
+			t.Fatalf("Pick after %d VMs = user %d (taken: %v), %v; want a free VM user", len(taken), user, taken[user], err)
 		}
 		taken[user] = true
 	}
 	if user, err := Pick("/run/quorate/machines/sql01", taken); !errors.Is(err, errNoUser) {
-		t.Errorf("when all are taken: %d, %v", user, err)
+		t.Errorf("Pick when all users are taken = %d, %v; want errNoUser", user, err)
 	}
 	// 0x7FFE0000 is where those of systemd's foreign files begin.
 	if IsMachine(0) || IsMachine(65534) || IsMachine(Probe) || IsMachine(1879048191) || IsMachine(2000200000) || IsMachine(0x7FFE0000) {
@@ -54,7 +54,7 @@ func TestKVMIsOpenToMachines(t *testing.T) {
 		{0o640, 104, Probe, true},
 	} {
 		if gid, ours := KVMGroup(c.mode, c.group); gid != c.want || ours != c.ours {
-			t.Errorf("mode %o of group %d: %d, %v", c.mode, c.group, gid, ours)
+			t.Errorf("KVMGroup(%o, %d) = %d, %v; want %d, %v", c.mode, c.group, gid, ours, c.want, c.ours)
 		}
 	}
 }

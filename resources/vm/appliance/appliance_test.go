@@ -191,7 +191,7 @@ func TestVariantsOfAnAppliance(t *testing.T) {
 		t.Errorf("Parse: %v (-want +got):\n%s", err, d)
 	}
 	if m, err = Parse([]byte(strings.Replace(text, ` default="true"`, "", 1))); err != nil || m.CPUs != 1 {
-		t.Errorf("the first variant: %+v, %v", m, err)
+		t.Errorf("Parse without a default variant = %+v, %v; want the first variant's 1 CPU", m, err)
 	}
 }
 
@@ -216,7 +216,7 @@ func TestDescriptionsInOtherEncodings(t *testing.T) {
 	}
 	crlf := "\ufeff" + strings.ReplaceAll("config.version = \"8\"\ndisplayName = \"Сервер\"\nscsi0:0.fileName = \"a.vmdk\"\n", "\n", "\r\n")
 	if m, err := Parse([]byte(crlf)); err != nil || m.Name != "Сервер" || len(m.Disks) != 1 {
-		t.Errorf("VMX with CRLF: %+v, %v", m, err)
+		t.Errorf("Parse of a VMX file with CRLF = %+v, %v; want the name and 1 disk", m, err)
 	}
 }
 
@@ -261,7 +261,7 @@ func TestInvalidDescriptionsAreRefused(t *testing.T) {
 			t.Errorf("%.60q: %v, want %q", text, err, part)
 		}
 		if part == "it is not an OVF" && !errors.Is(err, ErrUnknown) {
-			t.Errorf("%.60q: %v is not ErrUnknown", text, err)
+			t.Errorf("Parse(%.60q) = %v, want ErrUnknown", text, err)
 		}
 	}
 }

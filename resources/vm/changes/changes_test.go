@@ -82,7 +82,7 @@ func TestChangePreservesOtherSettings(t *testing.T) {
 		"52-54-00-8F-89-C1", "stop_timeout: 20m0s", "- shop",
 	} {
 		if strings.Count(string(text), part) != 1 {
-			t.Errorf("%q is not there once:\n%s", part, text)
+			t.Errorf("want %q exactly once in the changed settings:\n%s", part, text)
 		}
 	}
 	if strings.Contains(string(text), "br1") || strings.Contains(string(text), "disk1.raw") {
@@ -141,7 +141,7 @@ func TestEveryChangeIsWritten(t *testing.T) {
 				t.Fatalf("%v\n%s\nto %+v", err, text, next)
 			}
 			if text = string(after); strings.Count(text, "# first") != 1 || strings.Count(text, "# second") != 1 {
-				t.Fatalf("a comment is lost:\n%s", text)
+				t.Fatalf("want each comment exactly once in the rewritten settings:\n%s", text)
 			}
 		}
 	})

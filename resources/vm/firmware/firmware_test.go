@@ -22,7 +22,7 @@ func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	}
 	dirs := []string{own, usual}
 	if _, err := Find(dirs, "pc-q35-7.2", false); !errors.Is(err, ErrMissing) || !strings.Contains(err.Error(), "ovmf") {
-		t.Errorf("without any: %v", err)
+		t.Errorf("Find without any firmware = %v, want ErrMissing that names ovmf", err)
 	}
 	write(usual, "40-enrolled.json", "/signed", `"secure-boot", "enrolled-keys", "requires-smm"`)
 	write(usual, "50-empty.json", "/unsigned", `"secure-boot", "requires-smm"`)
@@ -43,6 +43,6 @@ func TestFirmwareIsChosenByItsDescription(t *testing.T) {
 	}
 	write(own, "60-plain.json", "/own", "")
 	if f, err := Find(dirs, "pc-q35-7.2", false); err != nil || f.Mapping.Executable.Filename != "/own" {
-		t.Errorf("an administrator's own: %q, %v", f.Mapping.Executable.Filename, err)
+		t.Errorf("Find with an administrator's description = %q, %v; want /own", f.Mapping.Executable.Filename, err)
 	}
 }

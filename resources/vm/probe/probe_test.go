@@ -22,7 +22,7 @@ func TestSectorIsItsSource(t *testing.T) {
 	}
 	made, err := os.ReadFile(bin)
 	if err != nil || !bytes.Equal(made, Sector) {
-		t.Fatalf("probe.asm makes something else: %v", err)
+		t.Fatalf("the assembled probe.asm differs from Sector (ReadFile: %v)", err)
 	}
 }
 
@@ -38,6 +38,6 @@ func TestOutput(t *testing.T) {
 		}
 	}
 	if ended != 1 || !o.Failed || o.Last() != "KVM internal error. Suberror: 1" || len(o.text) > maxOutput {
-		t.Errorf("ended %d times, %q", ended, o.Last())
+		t.Errorf("the probe was stopped %d times with Last() = %q; want once, Failed set, the KVM error line and bounded output", ended, o.Last())
 	}
 }

@@ -35,7 +35,7 @@ func TestProcessIsAwaited(t *testing.T) {
 		t.Errorf("cancelled Wait = %v, want the context's cause", err)
 	}
 	if gone, err := p.Gone(0); gone || err != nil || !p.Lives() {
-		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.Lives())
+		t.Errorf("running process: Gone = %v, %v, Lives = %v; want false, nil, true", gone, err, p.Lives())
 	}
 	if err := p.Kill(t.Context()); err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestProcessIsAwaited(t *testing.T) {
 		}
 	}
 	if gone, err := p.Gone(0); !gone || err != nil || p.Lives() {
-		t.Errorf("gone: %v, %v; lives: %v", gone, err, p.Lives())
+		t.Errorf("exited process: Gone = %v, %v, Lives = %v; want true, nil, false", gone, err, p.Lives())
 	}
 	if err := p.Kill(t.Context()); err != nil {
 		t.Errorf("killed again: %v", err)

@@ -52,7 +52,7 @@ func refused(t *testing.T, path, driver string) {
 	}
 	src := &Source{file: f, name: path, driver: driver, size: 1 << 20}
 	if size, err := src.inspect(t.Context()); err == nil {
-		t.Errorf("%s has %d bytes for qemu-img", path, size)
+		t.Errorf("inspect of %s = %d bytes, want an error", path, size)
 	}
 	to, err := os.Create(filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
@@ -61,6 +61,6 @@ func refused(t *testing.T, path, driver string) {
 	defer to.Close()
 	err = src.convert(t.Context(), to, func(int64) {})
 	if got, readErr := os.ReadFile(to.Name()); err == nil || readErr != nil || bytes.Contains(got, []byte("secret")) {
-		t.Errorf("%s: what it names is on the disk, or %v, %v", path, err, readErr)
+		t.Errorf("convert of %s = %v (ReadFile: %v), want an error and none of the other file's data on the disk", path, err, readErr)
 	}
 }

@@ -22,6 +22,6 @@ func TestFormatThatTheBuildLacksIsRefusedWithARemedy(t *testing.T) {
 	defer f.Close()
 	_, err = (&Source{file: f, name: f.Name(), driver: "omitted"}).inspect(t.Context())
 	if !errors.Is(err, image.ErrUnfit) || !strings.Contains(err.Error(), "was built without its format") {
-		t.Errorf("error: %v", err)
+		t.Errorf("inspect with an unsupported format = %v, want ErrUnfit with \"was built without its format\"", err)
 	}
 }

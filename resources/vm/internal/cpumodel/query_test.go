@@ -22,7 +22,7 @@ func TestSupportOf(t *testing.T) {
 		}
 	}
 	if p := supportOf(nil, qmp.CPUModel{}); len(p.Models) != 0 {
-		t.Errorf("a QEMU without models has %v", p.Models)
+		t.Errorf("Models of a QEMU without models = %v, want none", p.Models)
 	}
 }
 
