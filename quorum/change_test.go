@@ -82,11 +82,11 @@ func TestNewMemberGetsNoVoteBeforeItHasCaughtUp(t *testing.T) {
 		Ready: map[uint64]bool{},
 	}
 	if c := Next(v); c != nil {
-		t.Fatalf("unexpected changes %+v", c)
+		t.Fatalf("Next with a learner that has not caught up = %+v, want no changes", c)
 	}
 	v.Ready[2] = true
 	if c := Next(v); !slices.Equal(c, []Change{{Promote, 2}}) {
-		t.Fatalf("unexpected changes %+v", c)
+		t.Fatalf("Next with a learner that has caught up = %+v, want the promotion of node 2", c)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestVoteIsNotTakenWhereItWouldStopTheCluster(t *testing.T) {
 		Ready: map[uint64]bool{3: true},
 	}
 	if c := Next(v); c != nil {
-		t.Fatalf("2 is not heard, yet 3 loses its vote: %+v", c)
+		t.Fatalf("Next while node 2 is not ready = %+v, want no changes, so that node 3 keeps its vote", c)
 	}
 }
 

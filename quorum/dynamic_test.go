@@ -162,7 +162,7 @@ func TestOfTwoNodesAndAWitnessTheLostOneKeepsItsVote(t *testing.T) {
 		t.Fatalf("%v vote, want %v", c.now.Voters, want)
 	}
 	if why := Assign(c.electorate()).Why[2]; why != VotesToReturn {
-		t.Fatalf("the reason is %q", why)
+		t.Fatalf("reason for the lost node's vote = %q, want %q", why, VotesToReturn)
 	}
 	// The failed node can start alone with the witness.
 	if alone := (Standing{Now: c.now, Here: map[uint64]bool{2: true, witness: true}}); !alone.Stands() {
@@ -203,7 +203,7 @@ func TestLeavingNodeHasNoVote(t *testing.T) {
 		}
 		got := Assign(e)
 		if !slices.Equal(got.Voters, c.want) || got.Why[c.leaves] != NotLeaving {
-			t.Errorf("%+v: voters = %v, and the leaving node has the reason %q", c, got.Voters, got.Why[c.leaves])
+			t.Errorf("%+v: voters = %v, reason of the leaving node = %q; want %v and %q", c, got.Voters, got.Why[c.leaves], c.want, NotLeaving)
 		}
 	}
 }
@@ -213,7 +213,7 @@ func TestOfTheLastTwoWithoutWitnessOneVotes(t *testing.T) {
 	c.lose(3)
 	c.settle()
 	if !slices.Equal(c.now.Voters, []uint64{1}) || !slices.Equal(c.standing().Fatal(), []uint64{1}) {
-		t.Fatalf("voters = %v, and the loss of %v is fatal", c.now.Voters, c.standing().Fatal())
+		t.Fatalf("voters = %v, Fatal() = %v; want [1] for both", c.now.Voters, c.standing().Fatal())
 	}
 	if why := Assign(c.electorate()).Why; why[2] != NotEven || why[3] != NotAway {
 		t.Fatalf("Assign reasons = %v, want NotEven for node 2 and NotAway for node 3", why)
@@ -223,7 +223,7 @@ func TestOfTheLastTwoWithoutWitnessOneVotes(t *testing.T) {
 func TestDiskOnlyGivesTheWitnessTheOnlyVote(t *testing.T) {
 	e := Electorate{Mode: DiskOnly, Nodes: []Node{{ID: 1, Here: true}, {ID: 2, Here: true}}, Witness: witness, WitnessHere: true, Leader: 1}
 	if got := Assign(e).Voters; !slices.Equal(got, []uint64{witness}) {
-		t.Fatalf("unexpected voters %v", got)
+		t.Fatalf("voters in DiskOnly mode = %v, want only the witness", got)
 	}
 }
 
@@ -296,11 +296,11 @@ func TestVotesAreSpreadOverSites(t *testing.T) {
 	e.Voting = Assign(e).Voters
 	for range 20 {
 		if len(e.Voting) != MaxNodeVotes || !slices.Contains(e.Voting, e.Leader) {
-			t.Fatalf("unexpected voters %v", e.Voting)
+			t.Fatalf("voters = %v, want %d, including the leader %d", e.Voting, MaxNodeVotes, e.Leader)
 		}
 		for site, n := range sites() {
 			if n != 3 {
-				t.Fatalf("%s has %d votes", site, n)
+				t.Fatalf("site %s has %d votes, want 3", site, n)
 			}
 		}
 		lost := e.Voting[0]
@@ -316,7 +316,7 @@ func TestVotesAreSpreadOverSites(t *testing.T) {
 			}
 		}
 		if changed != 1 || slices.Contains(next, lost) {
-			t.Fatalf("%d is lost, and %v becomes %v", lost, e.Voting, next)
+			t.Fatalf("after the loss of node %d, voters %v became %v; want only that node replaced", lost, e.Voting, next)
 		}
 		e.Voting = next
 	}

@@ -28,13 +28,13 @@ func TestChoose(t *testing.T) {
 		{ID: "bad", Name: "B", Size: 150 * mb, SeenBy: 2, Unsuitable: "holds an ext4 file system"},
 	}
 	if got := Choose(2, luns); got.Mode != NodeAndDiskMajority || got.Witness != "q" {
-		t.Errorf("two nodes: %+v", got)
+		t.Errorf("Choose for two nodes = %+v, want NodeAndDiskMajority with witness q", got)
 	}
 	if got := Choose(3, luns); got.Mode != NodeMajority || got.Witness != "" {
-		t.Errorf("three nodes: %+v", got)
+		t.Errorf("Choose for three nodes = %+v, want NodeMajority without a witness", got)
 	}
 	if got := Choose(2, luns[2:]); got.Mode != NodeMajority || got.Why == "" {
-		t.Errorf("nothing suitable: %+v", got)
+		t.Errorf("Choose without a suitable LUN = %+v, want NodeMajority with a reason", got)
 	}
 }
 
@@ -62,11 +62,11 @@ func TestWindowBeginsWhenTheFirstReadEnds(t *testing.T) {
 		a.SawUntil(at.Add(time.Millisecond))
 		d := a.Decide(Situation{Self: 1, Wanted: true})
 		if d.Take != at.Equal(a.WindowEnd()) || d.Take && !d.Since.Equal(ended) {
-			t.Fatalf("%v after the first read began: %+v", at.Sub(t0), d)
+			t.Fatalf("Decide %v after the first read began = %+v, want Take exactly at the window's end, with Since at the end of that read", at.Sub(t0), d)
 		}
 	}
 	if !a.WindowEnd().Equal(ended.Add(timing.Window)) {
-		t.Fatalf("the window ends after %v", a.WindowEnd().Sub(t0))
+		t.Fatalf("the window ends after %v, want %v", a.WindowEnd().Sub(t0), ended.Add(timing.Window).Sub(t0))
 	}
 }
 

@@ -51,7 +51,7 @@ func mountWith(fsType, options string) mountPoint {
 
 func TestLocalDirectoryIsRefused(t *testing.T) {
 	if err := Guarded(t.TempDir()); !errors.Is(err, ErrUnguarded) {
-		t.Errorf("a local directory: %v", err)
+		t.Errorf("Guarded of a local directory = %v, want ErrUnguarded", err)
 	}
 }
 
@@ -84,6 +84,6 @@ func TestSharedAcceptsOnlyClusterFileSystems(t *testing.T) {
 		}
 	}
 	if _, err := Shared(t.TempDir()); !errors.Is(err, ErrUnshared) {
-		t.Errorf("a local directory: %v", err)
+		t.Errorf("Shared of a local directory = %v, want ErrUnshared", err)
 	}
 }

@@ -89,16 +89,16 @@ func TestLeaderHostsAndIsFollowed(t *testing.T) {
 		first := <-r.voters
 		synctest.Wait() // the host reports that it is hosting only after the voter has started
 		if first.Generation != 1 || h1.Status().State != "hosting" {
-			t.Fatalf("generation %d, node 1 is %+v", first.Generation, h1.Status())
+			t.Fatalf("generation = %d, status of node 1 = %+v; want 1 and hosting", first.Generation, h1.Status())
 		}
 		// Leadership moves, and the witness follows without a challenge.
 		r.leader.Store(2)
 		second := <-r.voters
 		if second.Generation != 2 || second.Challenged || !first.stopped.Load() {
-			t.Fatalf("%+v, first stopped: %v", second.Hosted, first.stopped.Load())
+			t.Fatalf("after the leader changed, witness = %+v, first voter stopped = %v; want generation 2, unchallenged, and true", second.Hosted, first.stopped.Load())
 		}
 		if err := first.Confirm(context.Background()); err == nil {
-			t.Fatal("the former host's voter still speaks")
+			t.Fatal("Confirm of the previous host's voter succeeded, want an error")
 		}
 	})
 }
@@ -114,21 +114,21 @@ func TestSilentHostIsFencedAndCannotSend(t *testing.T) {
 		defer h2.Stop()
 		time.Sleep(2 * time.Second)
 		if len(r.voters) != 0 {
-			t.Fatal("taken from a host that lives")
+			t.Fatal("the witness was taken over from a healthy host")
 		}
 		r.broken[1].Store(true)
 		cut := time.Now()
 		r.leader.Store(0)
 		second := <-r.voters
 		if took := time.Since(cut); took < timing.Window-200*time.Millisecond || took > timing.Window+600*time.Millisecond {
-			t.Fatalf("taken over after %v", took)
+			t.Fatalf("the takeover took %v, want about the window of %v", took, timing.Window)
 		}
 		if !second.Challenged || second.Generation != 2 {
 			t.Fatalf("takeover = %+v, want a challenged takeover in generation 2", second.Hosted)
 		}
 		r.broken[1].Store(false)
 		if err := first.Confirm(context.Background()); err == nil {
-			t.Fatal("the fenced host's voter still speaks")
+			t.Fatal("Confirm of the fenced host's voter succeeded, want an error")
 		}
 		if err := second.Confirm(context.Background()); err != nil {
 			t.Fatal(err)
@@ -149,15 +149,15 @@ func TestForcedSideTakesTheWitnessFromALivingHost(t *testing.T) {
 		h2 := r.node(2)
 		second := <-r.voters
 		if err := first.Confirm(context.Background()); err == nil {
-			t.Fatal("the previous voter still sends messages")
+			t.Fatal("Confirm of the previous voter succeeded, want an error")
 		}
 		if second.Challenged {
-			t.Fatal("the witness is considered silent, but was not")
+			t.Fatal("Challenged = true after a takeover from a running host, want false")
 		}
 		h2.Stop() // the LUN is free, but the earlier incarnation still may not take it
 		time.Sleep(time.Minute)
 		if st := h1.Status(); st.State != "unreachable" || !strings.Contains(st.Reason, "quorum was forced") || len(r.voters) != 0 {
-			t.Fatalf("node 1 is %+v", st)
+			t.Fatalf("status of node 1 = %+v, want unreachable with \"quorum was forced\", and no new voter", st)
 		}
 	})
 }
@@ -174,13 +174,13 @@ func TestEarlierWitnessNeverTakesThePlace(t *testing.T) {
 		now := r.node(2)
 		second := <-r.voters
 		if second.Journal.Owner == first.Journal.Owner {
-			t.Fatal("they have one log")
+			t.Fatal("the earlier and the newer witness have the same journal owner")
 		}
 		now.Stop()
 		r.broken[1].Store(false)
 		time.Sleep(time.Minute)
 		if st := stale.Status(); st.State != "unreachable" || !strings.Contains(st.Reason, "newer witness") || len(r.voters) != 0 {
-			t.Fatalf("node 1 is %+v", st)
+			t.Fatalf("status of node 1 = %+v, want unreachable with \"newer witness\", and no new voter", st)
 		}
 		stale.Stop()
 		// If quorum was forced on a replica that did not know the later witness, the host proceeds.
@@ -205,7 +205,7 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 			defer h.Stop()
 			v := <-r.voters
 			if _, _, err := journal.Open(ctx, v.Device, v.Journal); !errors.Is(err, journal.ErrForeign) {
-				t.Fatalf("incarnation %d finds a log: %v", of, err)
+				t.Fatalf("journal.Open in the new incarnation %d = %v, want ErrForeign", of, err)
 			}
 			if _, err := journal.Create(ctx, v.Device, v.Journal, []byte{byte(of)}); err != nil {
 				t.Fatal(err)
@@ -217,7 +217,7 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 			defer h.Stop()
 			v := <-r.voters
 			if _, kept, err := journal.Open(ctx, v.Device, v.Journal); err != nil || !bytes.Equal(kept.Snapshot, []byte{byte(of)}) {
-				t.Fatalf("incarnation %d finds %v, %v", of, kept, err)
+				t.Fatalf("journal.Open in incarnation %d = %v, %v; want that incarnation's snapshot", of, kept, err)
 			}
 		}
 		begin(1)
@@ -247,7 +247,7 @@ func TestLogOfAnotherIncarnationIsLeft(t *testing.T) {
 			again(of)
 		}
 		if of < 5 {
-			t.Fatalf("a takeover has %d writes", of-2)
+			t.Fatalf("the takeover completed after %d writes, want at least 3", of-2)
 		}
 		// The same applies to a place that was formatted as the witness again, whatever it held before.
 		if err := Format(ctx, r.mem.Nexus("setup"), cluster, of, false); err != nil {
@@ -280,18 +280,18 @@ func TestHangingHostWakes(t *testing.T) {
 	for off := int64(0); off < int64(len(before)); off += 64 << 10 {
 		if err := retryOnAttention(func() error { return hung.log.Device.WriteAt(ctx, make([]byte, blockSize), off) }); !errors.Is(err,
 			disk.ErrConflict) {
-			t.Fatalf("a write at %d: %v", off, err)
+			t.Fatalf("WriteAt of the resumed host at %d = %v, want ErrConflict", off, err)
 		}
 	}
 	if err := hung.confirm(ctx, time.Second); err == nil {
-		t.Fatal("confirmed")
+		t.Fatal("confirm of the resumed host succeeded, want an error")
 	}
 	after := make([]byte, len(before))
 	if err := lun2.ReadAt(ctx, after, 0); err != nil {
 		t.Fatal(err)
 	}
 	if string(before) != string(after) {
-		t.Fatal("something was written")
+		t.Fatal("the resumed host changed the LUN after the takeover")
 	}
 	if err := now.confirm(ctx, time.Second); err != nil {
 		t.Fatal(err)
@@ -354,7 +354,7 @@ func TestTakeoverAbortsWritesInFlight(t *testing.T) {
 		h := r.node(1)
 		<-r.voters
 		if r.mem.Resets() != 1 {
-			t.Fatalf("a free LUN: %d resets", r.mem.Resets())
+			t.Fatalf("taking a free LUN caused %d resets, want 1", r.mem.Resets())
 		}
 		r.broken[1].Store(true) // so that the host does not release the reservation
 		h.Stop()
@@ -362,7 +362,7 @@ func TestTakeoverAbortsWritesInFlight(t *testing.T) {
 		h = r.node(1)
 		defer h.Stop()
 		if second := <-r.voters; second.Generation != 2 || r.mem.Resets() != 2 {
-			t.Fatalf("its own LUN: generation %d, %d resets", second.Generation, r.mem.Resets())
+			t.Fatalf("after the host retook its own LUN, generation = %d with %d resets; want 2 and 2", second.Generation, r.mem.Resets())
 		}
 	})
 }

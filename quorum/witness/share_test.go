@@ -270,13 +270,13 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	wait.For(t, "the lock is not broken yet", func() bool { return strings.Contains(hostB.Status().Reason, "has not broken it") })
 	select {
 	case <-onB:
-		t.Fatal("b hosts while a may write")
+		t.Fatal("node b took over the witness while node a still held the lock")
 	default:
 	}
 	a.expire()
 	second := <-onB
 	if second.Generation != 2 || len(second.kept) != 1 || second.kept[0] != "one" {
-		t.Fatalf("generation %d has %v", second.Generation, second.kept)
+		t.Fatalf("after the takeover, generation = %d with records %v; want 2 with [one]", second.Generation, second.kept)
 	}
 	if err := errors.Join(second.j.Append(ctxb, []byte("two")), second.Confirm(ctxb)); err != nil {
 		t.Fatal(err)
@@ -287,7 +287,7 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	a.heal()
 	<-late
 	if err := first.Confirm(ctxb); err == nil {
-		t.Fatal("a speaks, and its lock is broken")
+		t.Fatal("Confirm of node a succeeded after its lock was broken, want an error")
 	}
 	wait.For(t, "a has noticed", first.stopped.Load)
 	wait.For(t, "a watches", func() bool { return hostA.Status().State == "watching" })
@@ -301,11 +301,11 @@ func TestShareIsTakenWhenItsServerBreaksTheLock(t *testing.T) {
 	leader.Store(1)
 	third := <-onA
 	if third.Generation != 3 || strings.Join(third.kept, " ") != "one two" {
-		t.Fatalf("generation %d has %v", third.Generation, third.kept)
+		t.Fatalf("after the second takeover, generation = %d with records %v; want 3 with [one two]", third.Generation, third.kept)
 	}
 	logs, err := filepath.Glob(filepath.Join(e.dir, "*", logPrefix+"*"))
 	if err != nil || len(logs) > 2 {
-		t.Fatalf("logs of old pile up: %v, %v", logs, err)
+		t.Fatalf("log files = %v, %v; want at most 2", logs, err)
 	}
 }
 
@@ -318,7 +318,7 @@ func TestShareWhoseLocksDoNotHoldIsRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := a.share().Format(ctxb, 0); !errors.Is(err, os.ErrExist) {
-		t.Fatalf("a witness was overwritten: %v", err)
+		t.Fatalf("Format of an existing witness = %v, want ErrExist", err)
 	}
 	place, err := a.share().Open(ctxb)
 	if err != nil {
@@ -342,7 +342,7 @@ func TestShareWhoseLocksDoNotHoldIsRefused(t *testing.T) {
 		t.Fatalf("Probe of another cluster's share = %v, want ErrForeign", err)
 	}
 	if err := NewShare(ShareOptions{Folder: a.share().folder, ClusterID: cluster}).Probe(ctxb); !errors.Is(err, ErrUnguarded) {
-		t.Fatalf("a file system in user space: %v", err)
+		t.Fatalf("Probe on a FUSE file system = %v, want ErrUnguarded", err)
 	}
 }
 
@@ -392,7 +392,7 @@ func TestShareIsFoundAgainAfterATakeoverThatDidNotEnd(t *testing.T) {
 			}
 			_, err = journal.Create(ctxb, now.log.Device, now.log.Journal, []byte("whole"))
 		} else if string(kept.Snapshot) != "whole" {
-			t.Fatalf("the log has %q", kept.Snapshot)
+			t.Fatalf("snapshot of the log = %q, want \"whole\"", kept.Snapshot)
 		}
 		if err := errors.Join(err, now.release(time.Minute), place.Close()); err != nil {
 			t.Fatal(err)
@@ -432,7 +432,7 @@ func TestLogThatMayBeUsedIsNotRemoved(t *testing.T) {
 		names = append(names, filepath.Base(path))
 	}
 	if got := strings.Join(names, " "); got != "log.7.2 log.8.1 log.8.2" {
-		t.Errorf("left are %s", got)
+		t.Errorf("remaining logs = %s, want log.7.2 log.8.1 log.8.2", got)
 	}
 }
 
@@ -458,7 +458,7 @@ func TestHostDoesNotWaitForAFileServerThatIsAway(t *testing.T) {
 	select {
 	case <-ended:
 	case <-time.After(30 * time.Second):
-		t.Error("the host waits for the file server")
+		t.Error("Stop has not returned after 30s while the file server is unreachable")
 		a.heal()
 		<-ended
 	}
@@ -480,7 +480,7 @@ func TestFileServerThatHangsCostsBoundedThreads(t *testing.T) {
 			cancel()
 		}
 		if n := begun.Load(); n != maxHanging {
-			t.Fatalf("%d calls hang", n)
+			t.Fatalf("%d calls reached the hung server, want %d", n, maxHanging)
 		}
 		close(server)
 		synctest.Wait()

@@ -57,19 +57,19 @@ func TestWokenHostOnTgt(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := woken.confirm(ctx, time.Second); err == nil {
-		t.Fatal("the former host's voter may speak")
+		t.Fatal("confirm of the previous host succeeded, want an error")
 	}
 	for off := 0; off < size; off += 16 * blockSize {
 		if err := retryOnAttention(func() error { return one.WriteAt(ctx, make([]byte, blockSize), int64(off)) }); !errors.Is(err,
 			disk.ErrConflict) {
-			t.Fatalf("a write at %d: %v", off, err)
+			t.Fatalf("WriteAt of the resumed host at %d = %v, want ErrConflict", off, err)
 		}
 	}
 	if err := two.ReadAt(ctx, after, 0); err != nil {
 		t.Fatal(err)
 	}
 	if string(before) != string(after) {
-		t.Fatal("something was written")
+		t.Fatal("the resumed host changed the LUN after the takeover")
 	}
 	if err := now.confirm(context.Background(), time.Second); err != nil {
 		t.Fatal(err)
