@@ -52,7 +52,7 @@ func TestAutoUsesCommonFeatures(t *testing.T) {
 			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
 		}
 		if lacks := Lacking(got, tc.nodes); len(lacks) > 0 {
-			t.Errorf("%s: %s does not suit: %v", tc.name, got, lacks)
+			t.Errorf("%s: Lacking(%s) = %v, want none", tc.name, got, lacks)
 		}
 	}
 	// A VM that was started before the older node joined cannot go there.
@@ -72,7 +72,7 @@ func TestFitKeepsNonFeatureProperties(t *testing.T) {
 		"EPYC,host-phys-bits=on,host-phys-bits-limit=46", "EPYC,+invtsc", "EPYC,topoext=on", "EPYC,kvm-hint-dedicated=on",
 	} {
 		if got := p.Fit(model); got != model {
-			t.Errorf("%s is fitted to %s", model, got)
+			t.Errorf("Fit(%s) = %s, want it unchanged", model, got)
 		}
 	}
 	if got := p.Fit("EPYC,+avx2,+pmu"); got != "EPYC,+avx2,+pmu,-avx2" {

@@ -120,16 +120,16 @@ func TestBaselineSuitsAllAndNeverGrows(t *testing.T) {
 			}
 			found++
 			if lacking := Lacking(model, nodes); len(lacking) > 0 {
-				t.Fatalf("%s does not suit: %v", model, lacking)
+				t.Fatalf("Lacking for the baseline %s = %v, want none", model, lacking)
 			}
 			for _, higher := range baselineModels[now+1:] {
 				if (higher.vendor == "" || nodes[0].KVM && higher.vendor == nodes[0].Vendor) && len(Lacking(higher.model, nodes)) == 0 {
-					t.Fatalf("%s suits too, and %s was chosen: %+v", higher.model, model, nodes)
+					t.Fatalf("all nodes support the higher model %s, but Baseline = %s; nodes: %+v", higher.model, model, nodes)
 				}
 			}
 			slices.Reverse(nodes)
 			if again, err := Baseline(nodes); rank(again, err) != now {
-				t.Fatalf("%s, and in another order %s", model, again)
+				t.Fatalf("Baseline = %s, and %s with the nodes reversed; want the same model", model, again)
 			}
 		}
 	}
@@ -157,7 +157,7 @@ func TestModelIsFitted(t *testing.T) {
 			t.Errorf("%s is fitted to %s, want %s", model, got, want)
 		}
 		if missing, known := p.Lacks(got); known && len(missing) > 0 {
-			t.Errorf("%s still lacks %v", got, missing)
+			t.Errorf("Lacks of the fitted model %s = %v, want none", got, missing)
 		}
 	}
 	if got := Some(strings.Fields("a b c d e f g h i j")); got != "a, b, c, d, e, f, g, h and 2 more" {

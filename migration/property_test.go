@@ -37,7 +37,7 @@ func TestVMRunsOnExactlyOneNode(t *testing.T) {
 	})
 	for _, o := range []Outcome{Moved, MovedUnseen, Stayed, Superseded, Lost} {
 		if outcomes[o] == 0 {
-			t.Errorf("nothing ended as %v; the test does not reach it: %v", o, outcomes)
+			t.Errorf("no run ended with outcome %v, want every outcome reached; counts: %v", o, outcomes)
 		}
 	}
 	t.Logf("%v", outcomes)

@@ -140,7 +140,7 @@ func TestChoose(t *testing.T) {
 			t.Errorf("%s: %+v (%s), want %+v", c.name, got, why, c.expect)
 		}
 		if c.want == CompressAuto && !strings.Contains(why, "compressed") {
-			t.Errorf("%s: %q does not say why", c.name, why)
+			t.Errorf("%s: Choose gave the reason %q, want it to contain \"compressed\"", c.name, why)
 		}
 	}
 }
@@ -156,14 +156,14 @@ func TestParseMigrationSettings(t *testing.T) {
 		t.Errorf("ParseRemedies of an empty string = %v, %v, want the defaults", r, err)
 	}
 	if _, err := ParseCompression("maybe"); err == nil {
-		t.Error("the invalid value maybe was accepted")
+		t.Error("ParseCompression(maybe) succeeded, want an error")
 	}
 	if c, err := ParseCompression(""); c != CompressAuto || err != nil {
 		t.Errorf("ParseCompression of an empty string = %v, %v, want auto", c, err)
 	}
 	for _, c := range []Carriage{{-1, false}, {17, false}, {0, true}} {
 		if c.Validate() == nil {
-			t.Errorf("the invalid settings %v were accepted", c)
+			t.Errorf("Validate of %v succeeded, want an error", c)
 		}
 	}
 }

@@ -234,7 +234,7 @@ func TestPauseLimitIsRaised(t *testing.T) {
 		t.Errorf("effects = %q, want the pause limit raised twice, then two throttling steps", got)
 	}
 	if s.Phase() != PhaseCopy || s.limit != 100*time.Millisecond {
-		t.Errorf("phase %v, limit %v", s.Phase(), s.limit)
+		t.Errorf("phase = %v, pause limit = %v; want PhaseCopy and 100ms", s.Phase(), s.limit)
 	}
 	p := s.Progress(time.Unix(10, 0))
 	if p.Rate != 10<<20 || p.Expected != -1 || p.Rounds != 49 {
@@ -244,7 +244,7 @@ func TestPauseLimitIsRaised(t *testing.T) {
 		Run: Running, Transfer: TransferActive, Sample: Sample{Transferred: 51 << 20, Remaining: 1000, Total: 1 << 30, Rounds: 51},
 	})
 	if s.Phase() != PhaseSettle {
-		t.Errorf("phase %v", s.Phase())
+		t.Errorf("phase with 1000 bytes remaining = %v, want PhaseSettle", s.Phase())
 	}
 }
 
@@ -274,7 +274,7 @@ func TestOptionsValidate(t *testing.T) {
 	}
 	err := SourceOptions{PauseLimit: time.Second, MaxPause: time.Millisecond, Retry: -1, RaiseRounds: -1, AbortTimeout: 1}.Validate()
 	if err == nil || strings.Count(err.Error(), "migration: ") != 4 {
-		t.Errorf("unexpected result of Validate: %v", err)
+		t.Errorf("Validate of invalid options = %v, want 4 errors", err)
 	}
 	if err := (TargetOptions{Patience: -1}).Validate(); err == nil {
 		t.Error("a negative Patience was accepted")
@@ -340,7 +340,7 @@ func TestCheck(t *testing.T) {
 		MachineTypes: []string{"pc-q35-7.2"}, Volumes: []string{"Volume1"}, Networks: []string{"clients"},
 	}
 	if f := Check(m, good, good); len(f) != 0 {
-		t.Errorf("equal nodes: %+v", f)
+		t.Errorf("Check between equal nodes = %+v, want no findings", f)
 	}
 	bad := NodeFacts{Name: "s2", CPUVendor: "Intel", KVM: true, QEMU: [3]int{7, 1, 99}}
 	var got []string
@@ -348,20 +348,20 @@ func TestCheck(t *testing.T) {
 		got = append(got, fmt.Sprint(f.Severity, f.What))
 	}
 	if want := "[1processor 1memory 1volume 1network 1machine 0qemu]"; fmt.Sprint(got) != want {
-		t.Errorf("unexpected findings %v", got)
+		t.Errorf("Check of an unsuitable target = %v, want %s", got, want)
 	}
 	other := good
 	other.CPUFamily = 26
 	if f := Check(m, good, other); len(f) != 1 || f[0].Severity != Fault {
-		t.Errorf("host model on another family: %+v", f)
+		t.Errorf("Check of the host model on another CPU family = %+v, want one fault", f)
 	}
 	m.CPUModel = "x86-64-v2"
 	if f := Check(m, good, other); len(f) != 1 || f[0].Severity != Warning {
-		t.Errorf("common model on another family: %+v", f)
+		t.Errorf("Check of a common model on another CPU family = %+v, want one warning", f)
 	}
 	other.KVM = false
 	if f := Check(m, good, other); len(f) != 1 || f[0].Severity != Fault {
-		t.Errorf("KVM to TCG: %+v", f)
+		t.Errorf("Check from KVM to TCG = %+v, want one fault", f)
 	}
 }
 

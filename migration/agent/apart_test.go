@@ -127,7 +127,7 @@ func (a *apart) end(killed bool) (said []string) {
 		said = append(said, text)
 	}
 	if err := a.cmd.Wait(); err != nil && !killed {
-		a.t.Errorf("the agent apart: %v", err)
+		a.t.Errorf("the agent subprocess exited with %v, want success", err)
 	}
 	return said
 }
@@ -143,7 +143,7 @@ func (l *lab) sentApart(phase string) agent.Result {
 	a.end(false)
 	var r agent.Result
 	if _, err := fmt.Sscan(said, &r.Outcome); err != nil || !ok {
-		l.t.Fatalf("the agent of s1 said %q: %v", said, err)
+		l.t.Fatalf("the agent of s1 printed %q (%v), want an outcome", said, err)
 	}
 	r.Reason = said
 	return r

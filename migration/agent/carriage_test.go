@@ -33,7 +33,7 @@ func TestCarriages(t *testing.T) {
 			plain = r.Bytes
 		}
 		if c.Compress && r.Bytes > plain*2/3 {
-			t.Errorf("the compressed transfer took %d bytes, and the earlier one %d", r.Bytes, plain)
+			t.Errorf("the compressed transfer took %d bytes, want at most two thirds of the uncompressed %d", r.Bytes, plain)
 		}
 		l.gone(on)
 		on = l.other(on)
@@ -41,7 +41,7 @@ func TestCarriages(t *testing.T) {
 		l.runs(on, 5)
 	}
 	if c := l.nothingLost(on); len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 }
 
@@ -60,7 +60,7 @@ func TestBandwidthLimit(t *testing.T) {
 			if p.Elapsed > 2*time.Second && p.Sent > limit/2 {
 				once.Do(func() {
 					if p.Rate > 3*limit {
-						t.Errorf("%d bytes a second, limited to %d", p.Rate, limit)
+						t.Errorf("rate = %d bytes/s, want at most three times the limit of %d", p.Rate, limit)
 					}
 					go s.LimitBandwidth(0)
 				})
@@ -74,7 +74,7 @@ func TestBandwidthLimit(t *testing.T) {
 	}
 	t.Logf("total %v, %d KiB", r.Total, r.Bytes>>10)
 	if full := time.Duration(float64(r.Bytes) / limit * float64(time.Second)); r.Total < 2*time.Second || r.Total > full {
-		t.Errorf("the migration took %v; with the limit throughout it would have taken %v", r.Total, full)
+		t.Errorf("the migration took %v, want between 2s and the %v that it would take with the limit throughout", r.Total, full)
 	}
 }
 
@@ -102,6 +102,6 @@ func TestMeasure(t *testing.T) {
 		return d.DialContext(ctx, "tcp", hole.Addr().String())
 	})
 	if err == nil || !strings.Contains(err.Error(), "measure the path") || time.Since(began) > time.Minute {
-		t.Fatalf("%v after %v", err, time.Since(began))
+		t.Fatalf("Measure of a silent path = %v after %v, want \"measure the path\" within a minute", err, time.Since(began))
 	}
 }

@@ -112,7 +112,7 @@ func TestFaults(t *testing.T) {
 	}
 
 	if c := l.nothingLost(l.s2); len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 }
 
@@ -220,7 +220,7 @@ func faultCompleteTargetHangsThenWakes(t *testing.T, l *lab) {
 		t.Fatal(err)
 	}
 	if s, err := target.Status(ctx); err != nil || s.Status != qmp.RunStatePaused {
-		t.Errorf("the complete target woke as %+v, %v", s, err)
+		t.Errorf("Status of the complete target after SIGCONT = %+v, %v; want paused", s, err)
 	}
 	l.runs(l.s1, 50)
 	close(target.hung)
@@ -266,7 +266,7 @@ func TestDeathsAfterTheSwitch(t *testing.T) {
 	}
 
 	if c := l.nothingLost(l.s2); len(c.Boots) != 2 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want twice", len(c.Boots))
 	}
 }
 
@@ -319,7 +319,7 @@ func faultTheSourceSAgentDiesAndTheSwitchWasNeverMade(t *testing.T, l *lab) {
 		t.Fatalf("Run of a dying agent = %+v, want OutcomeNone", r)
 	}
 	if st, err := m.Status(ctx); err != nil || st.Status != qmp.RunStatePostMigrate {
-		t.Fatalf("the source is %+v, %v", st, err)
+		t.Fatalf("Status of the source = %+v, %v; want postmigrate", st, err)
 	}
 	action, err := agent.Recover(ctx, m, m.Incoming(), func(context.Context) (migration.Owner, error) { return l.ownerFor(l.s1), nil })
 	if err != nil || action != migration.ActResume {

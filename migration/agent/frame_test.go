@@ -46,14 +46,14 @@ func TestFrameReadsNoExtraBytes(t *testing.T) {
 		t.Fatalf("readFrame = %v, %v, want %v", &got, err, hello)
 	}
 	if rest := s.String(); rest != "QEMU's" {
-		t.Errorf("left %q", rest)
+		t.Errorf("bytes left after readFrame = %q, want \"QEMU's\"", rest)
 	}
 	big := &migrationpb.Hello{Migration: string(make([]byte, maxFrame+1))}
 	if err := writeFrame(s, big); err == nil {
-		t.Error("a frame over the bound was written")
+		t.Error("writeFrame of an oversized frame succeeded, want an error")
 	}
 	if err := readFrame(bytesConn{r: bytes.NewReader([]byte{0xff, 0, 0, 0})}, time.Second, &got); err == nil {
-		t.Error("a frame over the bound was read")
+		t.Error("readFrame of an oversized frame succeeded, want an error")
 	}
 }
 
@@ -94,7 +94,7 @@ func pair(t *testing.T) (a, b net.Conn) {
 func TestRelayForwardsBothWaysAndEOF(t *testing.T) {
 	qemu, qemuEnd := pair(t)
 	peer, peerEnd := pair(t)
-	r := &relay{broken: func(err error) { t.Errorf("broken: %v", err) }}
+	r := &relay{broken: func(err error) { t.Errorf("the relay reported the failure %v, want none", err) }}
 	r.join(qemuEnd, peerEnd)
 	there := bytes.Repeat([]byte("there"), 200_000)
 	var wg sync.WaitGroup
@@ -106,7 +106,7 @@ func TestRelayForwardsBothWaysAndEOF(t *testing.T) {
 	})
 	got, err := io.ReadAll(peer)
 	if err != nil || !bytes.Equal(got, there) {
-		t.Errorf("%d bytes of %d came, %v", len(got), len(there), err)
+		t.Errorf("the peer received %d bytes, %v; want the %d bytes that QEMU sent", len(got), err, len(there))
 	}
 	wg.Wait()
 	if _, err := peer.Write([]byte("back")); err != nil {
@@ -114,11 +114,11 @@ func TestRelayForwardsBothWaysAndEOF(t *testing.T) {
 	}
 	_ = peer.(*net.UnixConn).CloseWrite()
 	if got, err := io.ReadAll(qemu); err != nil || string(got) != "back" {
-		t.Errorf("%q came back, %v", got, err)
+		t.Errorf("QEMU received %q, %v; want \"back\"", got, err)
 	}
 	r.wg.Wait()
 	if n := r.sent.Load(); n != int64(len(there)) {
-		t.Errorf("counted %d", n)
+		t.Errorf("the relay counted %d bytes sent, want %d", n, len(there))
 	}
 	r.close()
 }
@@ -135,18 +135,18 @@ func TestRelayBreaksAsAWhole(t *testing.T) {
 	_ = peer2.Close() // with no unread data this is a clean EOF, not an error
 	_ = peerEnd1.SetReadDeadline(time.Unix(1, 0))
 	if err := <-broken; err == nil {
-		t.Error("broken without a reason")
+		t.Error("the relay reported its failure with a nil error")
 	}
 	r.wg.Wait()
 	for _, c := range []net.Conn{qemu1, qemu2} {
 		if _, err := c.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-			t.Errorf("QEMU's end: %v", err)
+			t.Errorf("Read on QEMU's end of a broken relay = %v, want EOF", err)
 		}
 	}
 	late, end := pair(t)
 	r.join(end, end)
 	if _, err := late.Read(make([]byte, 1)); !errors.Is(err, io.EOF) {
-		t.Errorf("joined to a broken relay: %v", err)
+		t.Errorf("Read on a connection joined to a broken relay = %v, want EOF", err)
 	}
 	if len(broken) != 0 {
 		t.Error("the failure was reported twice")

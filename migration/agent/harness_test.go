@@ -433,7 +433,7 @@ func (l *lab) nothingLost(on *node) guest.Console {
 	}
 	c := l.console(l.s1, l.s2)
 	if lost := guest.Lost(c, report); len(lost) != 0 {
-		l.t.Errorf("lost or run twice: %q", lost)
+		l.t.Errorf("writes that were lost or executed twice = %q, want none", lost)
 	}
 	return c
 }

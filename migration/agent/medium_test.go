@@ -59,7 +59,7 @@ func TestVMMigratesWithItsISOImage(t *testing.T) {
 		}
 	}
 	if c := l.nothingLost(on); len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 }
 

@@ -24,7 +24,7 @@ func TestThereAndBackTenTimes(t *testing.T) {
 		t.Logf("total %v, pause %v (QEMU says %v), %d KiB in %d rounds, phases %v",
 			r.Total, r.Pause, r.QEMUPause, r.Bytes>>10, r.Rounds, r.Phases)
 		if r.Pause <= 0 || r.Bytes <= 0 || r.Rounds <= 0 {
-			t.Errorf("nothing was measured: %+v", r)
+			t.Errorf("migration result = %+v, want positive Pause, Bytes and Rounds", r)
 		}
 		worst = max(worst, r.Pause)
 		l.gone(on)
@@ -35,7 +35,7 @@ func TestThereAndBackTenTimes(t *testing.T) {
 	t.Logf("longest pause %v", worst)
 	c := l.nothingLost(on)
 	if len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 }
 
@@ -69,7 +69,7 @@ func TestManyMoves(t *testing.T) {
 		l.holdsNoMore(before)
 	}
 	if c := l.nothingLost(on); len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 	l.gone(on)
 	l.gone(l.other(on))

@@ -48,7 +48,7 @@ func TestTargetThatReadsNothingForAMomentIsNotLost(t *testing.T) {
 		done <- err
 	}()
 	if _, err := lost.Write(memory); !errors.Is(err, syscall.ETIMEDOUT) {
-		t.Fatalf("the kernel bounds a full window no more: %v", err)
+		t.Fatalf("Write to a stalled peer without allowStalls = %v, want ETIMEDOUT", err)
 	}
 	got := bytes.NewBuffer(make([]byte, 0, len(memory)))
 	if _, err := io.CopyN(got, keptEnd, int64(len(memory))); err != nil {
@@ -88,6 +88,6 @@ func TestKernelBuffersLittleUnsentData(t *testing.T) {
 		t.Fatal(err)
 	}
 	if n, more := waits(bounded), waits(usual); n > unsent+relayBuffer || n >= more {
-		t.Errorf("%d bytes wait in the kernel, without a bound %d", n, more)
+		t.Errorf("the kernel buffers %d bytes, want fewer than the %d without a bound, and at most %d", n, more, unsent+relayBuffer)
 	}
 }

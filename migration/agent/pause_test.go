@@ -48,7 +48,7 @@ func TestReportedPauseMatchesTheGuest(t *testing.T) {
 		shown := first.Sub(last)
 		t.Logf("the guest paused for %v; the agent reports %v, and QEMU %v", shown, r.Pause, r.QEMUPause)
 		if last.IsZero() || shown <= 0 {
-			t.Fatalf("the last tick came at %v, the next at %v", last, first)
+			t.Fatalf("last tick on the source at %v, first on the target at %v; want both seen, in that order", last, first)
 		}
 		if shown <= r.Pause+tolerance {
 			agreed++

@@ -233,7 +233,7 @@ func TestEveryPhase(t *testing.T) {
 		}
 	}
 	if c := l.nothingLost(l.s1); len(c.Boots) != boots {
-		t.Errorf("the guest booted %d times and not %d", len(c.Boots), boots)
+		t.Errorf("the guest booted %d times, want %d", len(c.Boots), boots)
 	}
 }
 
@@ -342,7 +342,7 @@ func (l *lab) tidy(n *node) {
 	}
 	for _, f := range files {
 		if !slices.Contains([]string{"console.log", "lock", "qemu.log"}, f.Name()) {
-			l.t.Errorf("on %s is left: %s", n.name, f.Name())
+			l.t.Errorf("%s still has the file %s, want only the logs and the lock", n.name, f.Name())
 		}
 	}
 }

@@ -59,7 +59,7 @@ func TestTurn(t *testing.T) {
 				return nil
 			})
 			if took := time.Since(began) - waited; r.Total > took {
-				t.Errorf("the migration took %v and waited for %v; the reported duration is %v", took, waited, r.Total)
+				t.Errorf("the migration took %v without its wait of %v, but Total = %v; want the wait excluded", took, waited, r.Total)
 			}
 			l.ended(l.s2, migration.TargetRuns)
 			l.gone(l.s1)
@@ -68,7 +68,7 @@ func TestTurn(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) { l.in(t, f.do) })
 	}
 	if c := l.nothingLost(l.s2); len(c.Boots) != 1 {
-		t.Errorf("the guest booted %d times", len(c.Boots))
+		t.Errorf("the guest booted %d times, want once", len(c.Boots))
 	}
 }
 
