@@ -92,7 +92,7 @@ func newest(t *testing.T, file string) (last uint64) {
 	}
 	for n := last; n > 0 && n+slots > last; n-- {
 		if got := binary.BigEndian.Uint64(b[n%slots*block:]); got != n {
-			t.Fatalf("%s has the number %d, and %d in place of %d", file, last, got, n)
+			t.Fatalf("%s has writes up to number %d, but a slot has %d, want %d", file, last, got, n)
 		}
 	}
 	return last
@@ -116,7 +116,7 @@ func TestRealGuest(t *testing.T) {
 		return map[string][]byte{"tpm": state}, err
 	}
 	if state, err := swtpm.State(l.folder); err != nil || len(state) == 0 {
-		t.Errorf("the TPM has %d bytes: %v", len(state), err)
+		t.Errorf("swtpm.State = %d bytes, %v; want a nonempty state", len(state), err)
 	}
 	for i, want := 0, protection.Full; i < 4; i, want = i+1, protection.Bitmap {
 		o.NoFreeze = i%2 == 1
@@ -129,10 +129,10 @@ func TestRealGuest(t *testing.T) {
 		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")),
 			newest(t, filepath.Join(dir, "sata.qcow2"))
 		if min(b, c) < least || a > most || a < max(b, c) || a > min(b, c)+1 {
-			t.Fatalf("%s has the numbers %d, %d and %d; its moment was between %d and %d", p.ID, a, b, c, least, most)
+			t.Fatalf("the disks of %s have writes up to %d, %d and %d; want all between %d and %d, the first highest and at most 1 ahead", p.ID, a, b, c, least, most)
 		}
 		if (p.Consistency == protection.Frozen) == o.NoFreeze || p.Warning != "" || l.frozen() {
-			t.Fatalf("%s is %s (%s); the guest is frozen: %v", p.ID, p.Consistency, p.Warning, l.frozen())
+			t.Fatalf("%s has consistency %s and warning %q, guest frozen = %v; want frozen consistency = %v, no warning and a thawed guest", p.ID, p.Consistency, p.Warning, l.frozen(), !o.NoFreeze)
 		}
 		if files := filepath.Join(dir, "files.raw"); !o.NoFreeze {
 			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") ||
@@ -150,7 +150,7 @@ func TestRealGuest(t *testing.T) {
 	}
 	must(t, l.m.Pause(t.Context()))
 	if must(t, capture.Clean(t.Context(), l.m)); l.frozen() {
-		t.Error("the guest stays frozen")
+		t.Error("the guest is still frozen after Clean")
 	}
 	l.writesOn()
 
@@ -159,7 +159,7 @@ func TestRealGuest(t *testing.T) {
 	must(t, err)
 	must(t, c.Ping(t.Context()))
 	if p := l.backUp(l.source(), protection.Bitmap); p.Consistency != protection.Crash || p.Warning == "" {
-		t.Errorf("without a response from the agent, the restore point is %s (%s)", p.Consistency, p.Warning)
+		t.Errorf("without a response from the agent, consistency = %s, warning = %q; want crash consistency and a warning", p.Consistency, p.Warning)
 	}
 	c.Close()
 	began := time.Now()
@@ -167,6 +167,6 @@ func TestRealGuest(t *testing.T) {
 	must(t, err)
 	t.Logf("a snapshot with freeze and thaw took %v", time.Since(began))
 	if must(t, s.Close(t.Context(), false)); l.frozen() {
-		t.Error("the guest stays frozen")
+		t.Error("the guest is still frozen after the snapshot was closed")
 	}
 }

@@ -83,7 +83,7 @@ func TestGuestResumesAfterAJobFailedItsWrite(t *testing.T) {
 		setFlags(extents)
 	}))
 	if err == nil || !strings.Contains(err.Error(), "a write of the guest failed") {
-		t.Errorf("with a failing scratch file: %v", err)
+		t.Errorf("backup with a failing scratch file = %v, want \"a write of the guest failed\"", err)
 	}
 	if after := l.inside(); after != before {
 		t.Errorf("the backup has left\n%s\nwant\n%s", after, before)

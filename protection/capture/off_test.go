@@ -41,7 +41,7 @@ func TestStoppedVM(t *testing.T) {
 	l.scribble()
 	l.equal(l.backUp(l.source(), protection.Full), l.now())
 	if _, err := l.write(l.off()); !errors.Is(err, capture.ErrInUse) {
-		t.Errorf("while the VM runs: %v", err)
+		t.Errorf("offline backup of a running VM = %v, want ErrInUse", err)
 	}
 	l.scribble()
 	moment := l.now()
@@ -55,7 +55,7 @@ func TestStoppedVM(t *testing.T) {
 		"ran":  func() { l.start(); l.scribble(); must(t, l.m.Quit(t.Context())) },
 	} {
 		if _, err := l.write(then(l.off(), meanwhile)); !errors.Is(err, capture.ErrInUse) {
-			t.Errorf("the VM %s: %v", what, err)
+			t.Errorf("offline backup during which the VM %s = %v, want ErrInUse", what, err)
 		}
 		must(t, l.m.Kill(t.Context()))
 	}
@@ -74,12 +74,12 @@ func TestImageOpensNoOtherFile(t *testing.T) {
 	run(t, "qemu-img", "create", "-f", "qcow2", "-o", "data_file_raw=on,data_file="+secret, image, "1M")
 	must(t, os.Chmod(secret, 0o600))
 	if _, err := l.write(source()); err == nil || !strings.Contains(err.Error(), "Permission denied") {
-		t.Errorf("with a data file: %v", err)
+		t.Errorf("backup of an image with an external data file = %v, want \"Permission denied\"", err)
 	}
 	must(t, os.WriteFile(secret, []byte(strings.Repeat("secret..", 1<<17)), 0o600))
 	run(t, "qemu-img", "create", "-f", "qcow2", "-b", secret, "-F", "raw", image)
 	if p := l.backUp(source(), protection.Full); p.Disks[0].Read != 0 {
-		t.Errorf("with a backing file: %+v", p.Disks)
+		t.Errorf("backup of an image with a backing file = %+v, want 0 bytes read", p.Disks)
 	}
 }
 

@@ -47,7 +47,7 @@ func restorePointMatchesSnapshotTime(t *testing.T, restricted bool) {
 		return p
 	}
 	if p := check(l.source(), protection.Full); p.Disks[0].Read > 5<<20 || p.Disks[2].Read > 5<<20 {
-		t.Errorf("the backup read the holes: %+v", p.Disks)
+		t.Errorf("full backup = %+v, want at most 5 MiB read of disks 0 and 2, and their holes skipped", p.Disks)
 	}
 	check(l.source(), protection.Bitmap)
 
@@ -62,7 +62,7 @@ func restorePointMatchesSnapshotTime(t *testing.T, restricted bool) {
 	}
 	check(l.source(), protection.Bitmap)
 	if n := l.bitmaps(); n != len(l.settings.Disks) {
-		t.Errorf("QEMU has %d bitmaps", n)
+		t.Errorf("QEMU has %d bitmaps, want %d", n, len(l.settings.Disks))
 	}
 
 	other := l.options()
@@ -72,7 +72,7 @@ func restorePointMatchesSnapshotTime(t *testing.T, restricted bool) {
 	must(t, capture.Forget(t.Context(), l.m, other.Series))
 	check(l.source(), protection.Bitmap)
 	if status, err := l.m.Status(t.Context()); err != nil || status.Running || l.bitmaps() != len(l.settings.Disks) {
-		t.Errorf("the paused VM is %+v with %d bitmaps: %v", status, l.bitmaps(), err)
+		t.Errorf("after the backups, Status = %+v with %d bitmaps, %v; want paused with one bitmap per disk", status, l.bitmaps(), err)
 	}
 
 	must(t, l.m.Quit(t.Context()))
@@ -105,13 +105,13 @@ func TestReadBlocksAreNotPreserved(t *testing.T) {
 		return st.Blocks * 512
 	}
 	if l.io(0, "write -q -P 2 0 4M"); scratch() < 4<<20 {
-		t.Fatalf("the scratch file has %d bytes", scratch())
+		t.Fatalf("the scratch file has %d bytes after a write of 4 MiB, want at least 4 MiB", scratch())
 	}
 	_, _, err = s.Disks()[0].Extents(t.Context())
 	must(t, errors.Join(err, s.Disks()[0].Read(t.Context(), make([]byte, 8<<20), 0)))
 	before := scratch()
 	if l.io(0, "write -q -P 3 0 8M"); scratch() > before+block {
-		t.Errorf("after the disk was read, the scratch file has grown from %d to %d bytes", before, scratch())
+		t.Errorf("a write to blocks already read grew the scratch file from %d to %d bytes, want at most one block more", before, scratch())
 	}
 }
 
@@ -163,7 +163,7 @@ func bitmapsFollowStorageMovesAndNotCheckpoints(t *testing.T, restricted bool) {
 	l.scribble()
 	p, err := l.write(l.source())
 	if must(t, err); p.Disks[0].Method != protection.Compare || p.Disks[1].Method != protection.Bitmap {
-		t.Errorf("with an overlay: %+v", p.Disks)
+		t.Errorf("backup with an overlay on disk 0 = %+v, want method compare for disk 0 and bitmap for disk 1", p.Disks)
 	}
 	l.io(0, "flush")
 	run(t, "qemu-img", "compare", "-U", "-F", "raw", overlay, filepath.Join(l.restore(p), l.settings.Disks[0].Path))
@@ -270,7 +270,7 @@ func cleanRemovesWhatAnyCrashLeaves(t *testing.T, restricted bool) {
 		}
 	}
 	if paused < 5 {
-		t.Errorf("only %d crashes left the VM paused", paused)
+		t.Errorf("%d crashes left the VM paused, want at least 5", paused)
 	}
 	l.equal(l.backUp(l.source(), protection.Bitmap), l.now())
 
@@ -300,14 +300,14 @@ func TestFullVolumeBreaksOnlyTheBackup(t *testing.T) {
 	// Write everything at once, faster than the free space is polled. io fails the test if the guest's write
 	// fails.
 	if _, err := l.write(then(l.source(), func() { l.io(0, "write -q -P 2 0 40M") })); err == nil || !strings.Contains(err.Error(), "space") {
-		t.Errorf("with a full volume: %v", err)
+		t.Errorf("backup on a full volume = %v, want an error about space", err)
 	}
 	_, err := l.write(then(l.source(), func() {
 		l.io(0, "write -q -P 3 0 9M")
 		wait.For(t, "the snapshot is gone", func() bool { return l.inside() == before })
 	}))
 	if !errors.Is(err, capture.ErrNoSpace) {
-		t.Errorf("with a volume that is almost full: %v", err)
+		t.Errorf("backup on an almost full volume = %v, want ErrNoSpace", err)
 	}
 	l.equal(l.backUp(l.source(), protection.Full), l.now())
 }
@@ -322,6 +322,6 @@ func endOfTheMachineFailsTheBackup(t *testing.T, restricted bool) {
 	_, err := l.write(then(l.source(), func() { must(t, l.m.Kill(t.Context())) }))
 	points, _ := l.store.List(t.Context(), name)
 	if left, _ := filepath.Glob(filepath.Join(l.folder, ".backup*")); err == nil || len(points)+len(left) > 0 {
-		t.Errorf("%v; leftovers: %v and %v", err, points, left)
+		t.Errorf("backup of a killed VM = %v, leaving restore points %v and files %v; want an error and nothing left", err, points, left)
 	}
 }

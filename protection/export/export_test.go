@@ -82,7 +82,7 @@ func TestNBD(t *testing.T) {
 	url := func(name string) string { return "nbd+unix:///" + name + "?socket=" + socket }
 	run(t, "qemu-img", "convert", "-f", "raw", "-O", "raw", url("disk0"), raw)
 	if got, _ := os.ReadFile(raw); !bytes.Equal(got, content) {
-		t.Error("the copy differs")
+		t.Error("the copy made over NBD differs from the image")
 	}
 	for context, want := range map[string]string{"base:allocation": "[0+1 3+17]", "qemu:dirty-bitmap:p1": "[2+3]"} {
 		var parts []struct{ Offset, Length, Type int64 }
@@ -99,7 +99,7 @@ func TestNBD(t *testing.T) {
 	}
 	if list := run(t, "qemu-nbd", "--list", "-k", socket); !strings.Contains(list, "диск.raw") ||
 		!strings.Contains(list, "qemu:dirty-bitmap:p1") || !strings.Contains(list, "readonly") {
-		t.Errorf("the list is:\n%s", list)
+		t.Errorf("qemu-nbd --list printed\n%s\nwant диск.raw, qemu:dirty-bitmap:p1 and readonly", list)
 	}
 	for name, want := range map[string]string{"disk1": "Input/output error", "disk2": "not available"} {
 		if out, err := exec.Command("qemu-img", "convert", "-f", "raw", url(name), raw).CombinedOutput(); err == nil ||
@@ -127,7 +127,7 @@ func FuzzNBD(f *testing.F) {
 		defer conn.Close()
 		go func() { conn.Write(sent); conn.(*net.UnixConn).CloseWrite() }()
 		if got, _ := io.ReadAll(conn); !bytes.HasPrefix(got, []byte("NBDMAGIC")) {
-			t.Errorf("the server says %.20q", got)
+			t.Errorf("the server sent %.20q, want the prefix NBDMAGIC", got)
 		}
 	})
 }
@@ -151,13 +151,13 @@ func TestFolder(t *testing.T) {
 		t.Errorf("the data read differs from the image: %v", err)
 	}
 	if _, err := os.ReadFile(filepath.Join(folder, "disk1.raw")); !errors.Is(err, syscall.EIO) {
-		t.Errorf("a damaged disk: %v", err)
+		t.Errorf("ReadFile of a damaged disk = %v, want EIO", err)
 	}
 	if err := os.WriteFile(disk, nil, 0o600); !errors.Is(err, syscall.EROFS) {
-		t.Errorf("a write: %v", err)
+		t.Errorf("WriteFile to an exported disk = %v, want EROFS", err)
 	}
 	if parts := run(t, "qemu-img", "map", "--output=json", "-f", "raw", disk); strings.Count(parts, `"data": true`) != 2 {
-		t.Errorf("its data is at %s", parts)
+		t.Errorf("qemu-img map = %s, want 2 data extents", parts)
 	}
 	must(t, store.Overlay(overlay, disk, all[0].Size))
 	run(t, "qemu-io", "-t", "none", "-c", "write -P 9 65536 4k", "-c", "read -P 9 65536 4k",
@@ -182,6 +182,6 @@ func TestSingleFileIsTakenOut(t *testing.T) {
 	}
 	defer run(t, "umount", inside)
 	if got := run(t, "cat", filepath.Join(inside, "отчёт.txt")); got != "the figures" {
-		t.Errorf("the file has %q", got)
+		t.Errorf("the file in the mounted disk has %q, want \"the figures\"", got)
 	}
 }

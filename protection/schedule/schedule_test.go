@@ -75,17 +75,17 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := ParseEvery(text); err == nil {
 			if again, err := ParseEvery(EveryText(d)); err != nil || again != d {
-				t.Errorf("every %q: %v, and then %v, %v", text, d, again, err)
+				t.Errorf("ParseEvery(%q) = %v, and its text parses as %v, %v; want the same value", text, d, again, err)
 			}
 		}
 		if w, err := ParseWindow(text); err == nil {
 			if again, err := ParseWindow(w.String()); err != nil || again != w || w.check() != nil {
-				t.Errorf("window %q: %v, and then %v, %v", text, w, again, err)
+				t.Errorf("ParseWindow(%q) = %v, and its text parses as %v, %v; want the same valid window", text, w, again, err)
 			}
 		}
 		if k, err := ParseKeep(text); err == nil {
 			if again, err := ParseKeep(k.String()); err != nil || again != k {
-				t.Errorf("keep %q: %v, and then %v, %v", text, k, again, err)
+				t.Errorf("ParseKeep(%q) = %v, and its text parses as %v, %v; want the same value", text, k, again, err)
 			}
 		}
 	})
@@ -113,10 +113,10 @@ func TestNightlyBackupKeepsItsHourWhenClocksChange(t *testing.T) {
 		}
 	}
 	if since, there := p.Recent(on(29, 21)); !there || !since.Equal(on(27, 22)) {
-		t.Errorf("a point is recent from %v on", since)
+		t.Errorf("Recent = %v, %v; want %v, true", since, there, on(27, 22))
 	}
 	if _, there := p.Recent(on(28, 21)); there {
-		t.Error("a point is expected before the first backup has had its time")
+		t.Error("Recent expects a restore point before the first backup is overdue")
 	}
 }
 
@@ -136,7 +136,7 @@ func TestSlotsFollowEachOther(t *testing.T) {
 			s = next
 		}
 		if !s.Until.After(p.Since) || s.From.Sub(p.Since) > day+time.Hour {
-			t.Fatalf("seed %d: the first slot of %+v is %v", seed, p, s)
+			t.Fatalf("seed %d: first slot of %+v = %v, want it to end after Since and begin within 25 hours", seed, p, s)
 		}
 		var done time.Time
 		for range 200 {
@@ -145,15 +145,15 @@ func TestSlotsFollowEachOther(t *testing.T) {
 				t.Fatalf("seed %d: %+v at %v: %v for %v, want %v to be due", seed, p, within, v, got, s)
 			}
 			if v, _ := p.Judge(within, s.From); v != Wait {
-				t.Fatalf("seed %d: %v is due twice", seed, s)
+				t.Fatalf("seed %d: Judge in the completed slot %v = %v, want Wait", seed, s, v)
 			}
 			if v, got := p.Judge(s.Until, done); v != Missed || !got.From.Equal(s.From) {
-				t.Fatalf("seed %d: %v was not dealt with: %v for %v", seed, s, v, got)
+				t.Fatalf("seed %d: Judge at the end of the unused slot %v = %v for %v, want Missed for that slot", seed, s, v, got)
 			}
 			_, _, next := p.Around(within)
 			if next.From.Before(s.Until) || next.From.Sub(s.From) > max(p.Every, day)+time.Hour ||
 				p.Every >= day && next.From.Sub(s.From) < p.Every-2*time.Hour {
-				t.Fatalf("seed %d: %+v: after %v comes %v", seed, p, s, next)
+				t.Fatalf("seed %d: %+v: slot after %v = %v, want no overlap and about one interval between them", seed, p, s, next)
 			}
 			done, s = s.From, next
 		}
@@ -200,7 +200,7 @@ func TestRemovingEarlyLosesNothing(t *testing.T) {
 			t.Fatalf("seed %d, %v: %v are left, want %v", seed, k, left, want)
 		}
 		if most := k.Last + k.Hours + k.Days + k.Weeks + k.Months + k.Years; most > 0 && len(left) > most {
-			t.Fatalf("seed %d, %v: %d are left", seed, k, len(left))
+			t.Fatalf("seed %d, keep %v: %d restore points are left, want at most %d", seed, k, len(left), most)
 		}
 	}
 }

@@ -18,7 +18,7 @@ func TestAddressesAsPeopleWriteThem(t *testing.T) {
 	} {
 		got, err := share.Parse(text)
 		if again, _ := share.Parse(got.String()); err != nil || got != want || again != want {
-			t.Errorf("%q: %#v, and again %#v: %v", text, got, again, err)
+			t.Errorf("Parse(%q) = %#v, reparsed as %#v, error %v; want %#v both times", text, got, again, err, want)
 		}
 	}
 	for _, text := range []string{

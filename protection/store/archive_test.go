@@ -69,7 +69,7 @@ func TestArchive(t *testing.T) {
 		far.machine, far.recipients, far.identities = g.machine, g.recipients, g.identities
 		must(t, far.Fetch(t.Context(), name, id, s3))
 		if far.allRestore(); fmt.Sprint(far.ids()) != "["+id+"]" {
-			t.Errorf("Fetch copied %v", far.ids())
+			t.Errorf("restore points after Fetch = %v, want only %s", far.ids(), id)
 		}
 	}
 	g.backUp("a")
@@ -79,7 +79,7 @@ func TestArchive(t *testing.T) {
 		t.Fatalf("Archive over a broken link = %v, want ErrDeadlineExceeded", err)
 	}
 	if err := newTarget(t).Fetch(t.Context(), name, "a", s3); !errors.Is(err, store.ErrNotFound) {
-		t.Errorf("half a point: %v", err)
+		t.Errorf("Fetch of a partly archived restore point = %v, want ErrNotFound", err)
 	}
 	archives("a")
 	for _, id := range []string{"b", "c"} {
@@ -101,6 +101,6 @@ func TestArchive(t *testing.T) {
 
 	s3.AccessKey = "wrong"
 	if _, err := g.Archive(t.Context(), name, s3); err == nil || !strings.Contains(err.Error(), "403") {
-		t.Errorf("with a wrong key: %v", err)
+		t.Errorf("Archive with a wrong access key = %v, want a 403 error", err)
 	}
 }

@@ -31,7 +31,7 @@ func TestEncryptedPoints(t *testing.T) {
 	g.write(0, 1)
 	g.crash()
 	if p := g.backUp("b"); methods(p) != "compare compare" || p.Disks[0].Stored > tables+3*block {
-		t.Errorf("after a crash: %+v", p.Disks)
+		t.Errorf("backup after a crash = %+v, want method compare for both disks and at most 3 data blocks stored for disk 0", p.Disks)
 	}
 	g.allRestore()
 	data := g.disks[0].blocks[1]
@@ -40,7 +40,7 @@ func TestEncryptedPoints(t *testing.T) {
 		text, _ := os.ReadFile(path)
 		for _, secret := range [][]byte{data[:32], plainSum[:], []byte("secret settings"), []byte(strings.TrimSpace(g.recipients[0]))} {
 			if bytes.Contains(text, secret) {
-				t.Errorf("%s shows %q", path, secret)
+				t.Errorf("%s contains %q unencrypted", path, secret)
 			}
 		}
 		return nil
@@ -50,18 +50,18 @@ func TestEncryptedPoints(t *testing.T) {
 	other.newKey()
 	for _, key := range []string{"", "nonsense", other.identities} {
 		if _, err := g.Files(t.Context(), store.Reading{Machine: name, ID: "b", Identities: key}); !errors.Is(err, store.ErrNeedsKey) {
-			t.Errorf("with the key %q: %v", key, err)
+			t.Errorf("Files with the key %q = %v, want ErrNeedsKey", key, err)
 		}
 	}
 	if other.backUp("c").Incremental() {
-		t.Error("a point with another key is based on the earlier ones")
+		t.Error("the restore point with another key is incremental, want full")
 	}
 	keyless := store.Reading{Machine: name, ID: "b"}
 	must(t, g.Verify(t.Context(), keyless))
 	flip(t, g.path("a", "disk0.qcow2.2.age"), 5000)
 	for _, r := range []store.Reading{keyless, g.reading("b")} {
 		if err := g.Verify(t.Context(), r); !errors.Is(err, store.ErrDamaged) {
-			t.Errorf("a flipped bit: %v", err)
+			t.Errorf("Verify with a flipped bit = %v, want ErrDamaged", err)
 		}
 	}
 }
@@ -72,14 +72,14 @@ func TestEncryptedChainsEndAndFreeTheirSpace(t *testing.T) {
 	for i := range 16 {
 		g.write(0, int64(i))
 		if p := g.backUp(fmt.Sprint("p", i)); p.Incremental() != (i%14 != 0) {
-			t.Errorf("point %d: %+v", i, p.Disks)
+			t.Errorf("restore point %d = %+v, want incremental = %v", i, p.Disks, i%14 != 0)
 		}
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i-1)))
 		if i >= 13 {
 			g.allRestore()
 		}
 		if len(g.folders()) != i%14+1 {
-			t.Fatalf("after point %d the target has %v", i, g.folders())
+			t.Fatalf("directories after restore point %d = %v, want %d", i, g.folders(), i%14+1)
 		}
 	}
 }
@@ -104,7 +104,7 @@ func TestManualRestoresWithoutQuorate(t *testing.T) {
 	must(t, err)
 	script := regexp.MustCompile("(?s)```sh\n(for head in .*?)```").FindSubmatch(manual)
 	if script == nil {
-		t.Fatal("the manual has no such script")
+		t.Fatal("docs/backup-format.md has no restore script that begins with \"for head in\"")
 	}
 	g, work := newTarget(t), t.TempDir()
 	key, _ := age.GenerateX25519Identity()
@@ -118,6 +118,6 @@ func TestManualRestoresWithoutQuorate(t *testing.T) {
 	}
 	equal(t, filepath.Join(work, "disk0.raw"), g.points["d"][0])
 	if text, _ := os.ReadFile(filepath.Join(work, setting)); string(text) != "secret settings of d" {
-		t.Errorf("the settings are %q", text)
+		t.Errorf("restored settings = %q, want \"secret settings of d\"", text)
 	}
 }

@@ -75,7 +75,7 @@ func TestCompactionIsSafeAtAnyCrash(t *testing.T) {
 	g.WithoutHoles()
 	crashes := g.crashesOf(func() { must(t, g.Remove(t.Context(), name, "a")) })
 	if len(crashes) < 4 {
-		t.Errorf("only %d crashes were tried", len(crashes))
+		t.Errorf("%d crashes were tried, want at least 4", len(crashes))
 	}
 	for _, c := range crashes {
 		must(t, c.Verify(t.Context(), c.reading("b")))

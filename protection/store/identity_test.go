@@ -103,7 +103,7 @@ func TestTargetIsKnownByItsID(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(bare, "quorate-backups.json"), []byte(`{"format": 1}`), 0o600))
 	id, created, err := store.New(store.Options{Dir: share}).Identify(t.Context())
 	if id == "" || !created || err != nil {
-		t.Fatalf("a new target has the ID %q, created: %v, %v", id, created, err)
+		t.Fatalf("Identify of a new target = %q, %v, %v; want an ID, true, nil", id, created, err)
 	}
 	if again, created, err := store.New(store.Options{Dir: share}).Identify(t.Context()); again != id || created || err != nil {
 		t.Errorf("another cluster finds the ID %q, created: %v, %v; want %q", again, created, err, id)

@@ -271,7 +271,7 @@ func equal(t *testing.T, file string, d *memoryDisk) {
 		got, want := make([]byte, block), make([]byte, block)
 		f.ReadAt(got, n*block)
 		if copy(want, data); !bytes.Equal(got, want) {
-			t.Fatalf("block %d of %s differs", n, d.name)
+			t.Fatalf("restored block %d of %s differs from the original", n, d.name)
 		}
 	}
 }
@@ -291,7 +291,7 @@ func (g *target) restores(id string) {
 	}
 	files, err := g.Files(t.Context(), g.reading(id))
 	if must(t, err); string(files[setting]) != "secret settings of "+id || len(files) != 1 {
-		t.Fatalf("%s has the files %q", id, files)
+		t.Fatalf("Files(%s) = %q, want only the settings of that restore point", id, files)
 	}
 	must(t, g.Verify(t.Context(), g.reading(id)))
 }

@@ -53,7 +53,7 @@ func TestRemoveIsSafeAtAnyCrash(t *testing.T) {
 				os.RemoveAll(c.dir)
 			}
 			if g.allRestore(); len(crashes) < 12 {
-				t.Errorf("only %d crashes were tried", len(crashes))
+				t.Errorf("%d crashes were tried, want at least 12", len(crashes))
 			}
 		})
 	}
@@ -83,7 +83,7 @@ func TestRandomHistoriesRestore(t *testing.T) {
 			}
 		}
 		if g.allRestore(); len(g.folders()) != len(g.ids()) {
-			t.Errorf("seed %d: the restore points %v have the directories %v", seed, g.ids(), g.folders())
+			t.Errorf("seed %d: the restore points %v have the directories %v, want one each", seed, g.ids(), g.folders())
 		}
 	}
 }
@@ -99,7 +99,7 @@ func TestOldestPointDoesNotGrow(t *testing.T) {
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i)))
 	}
 	if p, err := g.Point(t.Context(), name, "p10"); err != nil || p.Incremental() || p.Disks[0].Stored > first+block {
-		t.Errorf("the restore point had %d bytes, and is now %+v: %v", first, p.Disks, err)
+		t.Errorf("the first restore point had %d bytes, and after the merges Point = %+v, %v; want a full one at most one block larger", first, p.Disks, err)
 	}
 	g.allRestore()
 }
@@ -110,7 +110,7 @@ func TestFullPointFollowsIncrementsThatWereMerged(t *testing.T) {
 		r := g.request(fmt.Sprint("p", i))
 		r.FullAfter = 2
 		if p, err := g.Write(t.Context(), r, g.source(r.ID)); err != nil || p.Incremental() != (i%3 != 0) {
-			t.Errorf("point %d: %+v: %v", i, p.Disks, err)
+			t.Errorf("Write of restore point %d = %+v, %v; want incremental = %v", i, p.Disks, err, i%3 != 0)
 		}
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i-1)))
 	}
@@ -127,7 +127,7 @@ func TestPointWithTwoChildrenIsMergedIntoBoth(t *testing.T) {
 	must(t, os.Rename(other.path("c"), g.path("c")))
 	must(t, g.Remove(t.Context(), name, "a"))
 	if g.allRestore(); !slices.Equal(g.folders(), []string{"b", "c"}) {
-		t.Errorf("the target has %v", g.folders())
+		t.Errorf("directories after Remove(a) = %v, want [b c]", g.folders())
 	}
 }
 
@@ -149,7 +149,7 @@ func TestNoPointLosesItsParent(t *testing.T) {
 			break
 		}
 		if !errors.Is(err, store.ErrSuperseded) || len(g.ids()) > 0 {
-			t.Fatalf("step %d: %v, and the target has %v", at, err, g.ids())
+			t.Fatalf("parent removed at step %d: Write = %v, leaving %v; want ErrSuperseded and no restore points", at, err, g.ids())
 		}
 	}
 }
@@ -169,13 +169,13 @@ func TestUnreadablePointKeepsWhatItMayNeed(t *testing.T) {
 	g.chain()
 	must(t, os.Truncate(g.path("d", "index.json"), 9))
 	if points, err := g.List(t.Context(), name); len(points) != 3 || !errors.Is(err, store.ErrDamaged) {
-		t.Errorf("%d points: %v", len(points), err)
+		t.Errorf("List with a damaged index = %d restore points, %v; want 3 and ErrDamaged", len(points), err)
 	}
 	if err := g.Remove(t.Context(), name, "c"); !errors.Is(err, store.ErrDamaged) || len(g.folders()) != 4 {
-		t.Errorf("%v, and the target has %v", err, g.folders())
+		t.Errorf("Remove(c) while d is unreadable = %v, leaving %v; want ErrDamaged and 4 directories", err, g.folders())
 	}
 	if must(t, g.Remove(t.Context(), name, "d")); !slices.Equal(g.folders(), []string{"a", "b"}) {
-		t.Errorf("the target has %v", g.folders())
+		t.Errorf("directories after Remove(d) = %v, want [a b]", g.folders())
 	}
 }
 
@@ -188,11 +188,11 @@ func TestHeldPointIsNeitherRemovedNorChanged(t *testing.T) {
 	must(t, err)
 	if err := store.New(store.Options{Dir: g.dir, AppendOnly: true}).Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) ||
 		len(g.ids()) != 2 {
-		t.Errorf("append-only: %v", err)
+		t.Errorf("Remove on an append-only target = %v, want ErrHeld and both restore points kept", err)
 	}
 	if err := g.Remove(t.Context(), name, "a", "b"); !errors.Is(err, store.ErrHeld) || !slices.Equal(g.ids(), []string{"b"}) ||
 		len(g.folders()) != 2 {
-		t.Errorf("%v, and the target has %v", err, g.folders())
+		t.Errorf("Remove(a, b) with b held = %v, leaving %v; want ErrHeld, only b listed and 2 directories", err, g.folders())
 	}
 	g.allRestore()
 }
@@ -208,10 +208,10 @@ func TestServerCanMakePointsImmutable(t *testing.T) {
 	g.write(0, 1)
 	g.crash()
 	if p := g.backUp("b"); !p.Incremental() {
-		t.Error("the next point is full")
+		t.Error("the restore point after an immutable one is full, want incremental")
 	}
 	if err := g.Remove(t.Context(), name, "a"); !errors.Is(err, store.ErrHeld) || len(g.ids()) != 2 {
-		t.Errorf("%v, and the target has %v", err, g.ids())
+		t.Errorf("Remove of an immutable restore point = %v, leaving %v; want ErrHeld and 2 restore points", err, g.ids())
 	}
 	g.allRestore()
 }

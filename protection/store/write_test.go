@@ -60,13 +60,13 @@ func TestIncrementsStayIncrements(t *testing.T) {
 	r := g.request("forced")
 	r.Full = true
 	if p, err := g.Write(t.Context(), r, g.source(r.ID)); err != nil || p.Incremental() {
-		t.Errorf("a full point: %+v, %v", p, err)
+		t.Errorf("Write with Full = %+v, %v; want a full restore point", p, err)
 	}
 	if want := []string{"first", "bitmap", "crashed", "unchanged", "grown", "shrunk", "unplugged", "forced"}; !slices.Equal(g.ids(), want) {
-		t.Errorf("the points are %v", g.ids())
+		t.Errorf("restore points = %v, want %v", g.ids(), want)
 	}
 	if all, err := g.Machines(t.Context()); err != nil || !slices.Equal(all, []string{name}) {
-		t.Errorf("the VMs are %q: %v", all, err)
+		t.Errorf("Machines = %q, %v; want only %q", all, err, name)
 	}
 	g.allRestore()
 }
@@ -78,15 +78,15 @@ func TestWriteIsAtomic(t *testing.T) {
 	crashes := g.crashesOf(func() { g.backUp("two") })
 	for _, c := range crashes {
 		if ids := c.ids(); !slices.Equal(ids, []string{"one"}) {
-			t.Fatalf("a crash leaves %v", ids)
+			t.Fatalf("restore points after a crash during Write = %v, want [one]", ids)
 		}
 		c.backUp("two")
 		if c.restores("two"); len(c.folders()) != 2 {
-			t.Fatalf("the next backup leaves %v", c.folders())
+			t.Fatalf("directories after the backup that follows a crash = %v, want 2", c.folders())
 		}
 	}
 	if len(crashes) < 10 {
-		t.Errorf("only %d crashes were tried", len(crashes))
+		t.Errorf("%d crashes were tried, want at least 10", len(crashes))
 	}
 }
 
@@ -113,16 +113,16 @@ func TestLoserPublishesNothing(t *testing.T) {
 			}
 			must(t, otherErr)
 			if id == "two" && (!errors.Is(err, store.ErrExists) || p.Mark != other.mark) || id != "two" && !errors.Is(err, store.ErrSuperseded) {
-				t.Fatalf("step %d: the earlier writer returns %+v, %v", at, p, err)
+				t.Fatalf("step %d: the earlier Write = %+v, %v; want ErrExists with the winner's mark for the same ID, else ErrSuperseded", at, p, err)
 			}
 			if ids := g.folders(); !slices.Equal(ids, []string{"one", id}) {
-				t.Fatalf("step %d: the target has %v", at, ids)
+				t.Fatalf("step %d: directories = %v, want [one %s]", at, ids, id)
 			}
 			other.restores(id)
 			lost++
 		}
 		if lost < 5 {
-			t.Errorf("only %d steps were tried", lost)
+			t.Errorf("%d steps were tried, want at least 5", lost)
 		}
 	}
 }
@@ -148,13 +148,13 @@ func TestHungTargetReleasesTheVM(t *testing.T) {
 		r := g.request("one")
 		r.Progress = func(p protection.Progress) { reading.Store(p.Done > 0) }
 		if _, err := g.Write(ctx, r, g.source("one")); !errors.Is(err, want) || !slices.Equal(g.closed, []bool{false}) {
-			t.Errorf("by %s: %v; the snapshot was closed with %v", by, err, g.closed)
+			t.Errorf("Write to a hung target, stopped by %s = %v, snapshot closed with stored = %v; want %v and [false]", by, err, g.closed, want)
 		}
 		cancel()
 		close(answers)
 		wait.For(t, "the abandoned write has cleaned up", func() bool { return len(g.folders()) <= 0 || len(g.ids()) != 0 })
 		if ids := g.ids(); len(ids) > 0 {
-			t.Errorf("by %s: %v was published later", by, ids)
+			t.Errorf("Write stopped by %s published %v later, want nothing", by, ids)
 		}
 	}
 }
@@ -172,15 +172,15 @@ func TestFullTargetKeepsItsPointsAndCanBeEmptied(t *testing.T) {
 	}
 	if _, err := g.Write(t.Context(), g.request("two"), g.source("two")); !errors.Is(err, unix.ENOSPC) ||
 		!slices.Equal(g.folders(), []string{"one"}) {
-		t.Fatalf("%v, and the target has %v", err, g.folders())
+		t.Fatalf("Write to a full target = %v, leaving %v; want ENOSPC and [one]", err, g.folders())
 	}
 	g.allRestore()
 	os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 4<<20), 0o600)
 	if free, total, err := g.Space(t.Context()); err != nil || free != 0 || total != 4<<20 {
-		t.Errorf("%d of %d bytes are free: %v", free, total, err)
+		t.Errorf("Space of a full target = %d free of %d, %v; want 0 of 4 MiB", free, total, err)
 	}
 	if must(t, g.Remove(t.Context(), name, "one")); len(g.folders()) > 0 {
-		t.Errorf("the target has %v", g.folders())
+		t.Errorf("directories after Remove on a full target = %v, want none", g.folders())
 	}
 }
 
@@ -189,7 +189,7 @@ func TestPointThatIsNotApprovedIsDiscarded(t *testing.T) {
 	r := g.request("one")
 	r.BeforePublish = func(context.Context) error { return refusal }
 	if _, err := g.Write(t.Context(), r, g.source("one")); !errors.Is(err, refusal) || len(g.folders()) > 0 || g.closed[0] {
-		t.Errorf("%v, and the target has %v", err, g.folders())
+		t.Errorf("Write refused by BeforePublish = %v, leaving %v; want the refusal, no directories and the snapshot closed as not stored", err, g.folders())
 	}
 }
 
@@ -202,10 +202,10 @@ func TestRateAndProgress(t *testing.T) {
 	_, err := g.Write(t.Context(), r, g.source("one"))
 	must(t, err)
 	if data := int64(9*block + 16<<10); last != (protection.Progress{Done: data, Total: data, Written: 10 * block}) {
-		t.Errorf("the last progress is %+v", last)
+		t.Errorf("last progress = %+v, want Done and Total %d, and Written %d", last, data, 10*block)
 	}
 	if took := time.Since(began); took < 450*time.Millisecond {
-		t.Errorf("592 KiB took %v at 1 MiB/s", took)
+		t.Errorf("Write of 592 KiB at 1 MiB/s took %v, want at least 450ms", took)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	unmounted := t.TempDir()
 	_, err := store.New(store.Options{Dir: unmounted}).Write(t.Context(), g.request("a"), g.source("a"))
 	if left, _ := os.ReadDir(unmounted); !errors.Is(err, store.ErrNoStore) || len(left) > 0 || g.marks > 0 {
-		t.Errorf("%v; Write stored %v and took %d snapshots", err, left, g.marks)
+		t.Errorf("Write to an unmounted target = %v, stored %v and took %d snapshots; want ErrNoStore, no files and no snapshots", err, left, g.marks)
 	}
 	if _, err := g.Point(t.Context(), name, "never"); !errors.Is(err, store.ErrNotFound) {
 		t.Errorf("Point with an unknown ID = %v, want ErrNotFound", err)
@@ -270,12 +270,12 @@ func TestDamageIsFound(t *testing.T) {
 		c.damage(g)
 		unverified := g.copied()
 		if err := g.Verify(t.Context(), g.reading("two")); !errors.Is(err, store.ErrDamaged) {
-			t.Errorf("%s: verify: %v", what, err)
+			t.Errorf("%s: Verify = %v, want ErrDamaged", what, err)
 		}
 		raw := filepath.Join(t.TempDir(), "raw")
 		err := g.Restore(t.Context(), g.reading("two"), map[string]string{system: raw})
 		if _, left := os.Stat(raw); what != "the small files" && (!errors.Is(err, store.ErrDamaged) || left == nil) {
-			t.Errorf("%s: restore: %v, and its file: %v", what, err, left)
+			t.Errorf("%s: Restore = %v, Stat of its output = %v; want ErrDamaged and no file", what, err, left)
 		}
 		if p, _ := g.Point(t.Context(), name, "two"); p.Verified.IsZero() || p.Damage == "" {
 			t.Errorf("%s: the restore point does not show the damage: %+v", what, p)
@@ -288,7 +288,7 @@ func TestDamageIsFound(t *testing.T) {
 		}
 		g.restores("three")
 		if p, _ := g.Point(t.Context(), name, "three"); p.Verified.IsZero() || p.Damage != "" {
-			t.Errorf("%s: the next point is %+v", what, p)
+			t.Errorf("%s: next restore point = %+v, want it verified and undamaged", what, p)
 		}
 	}
 }
@@ -300,7 +300,7 @@ func TestRestoreReplacesNoFile(t *testing.T) {
 	must(t, os.WriteFile(raw, []byte("mine"), 0o600))
 	err := g.Restore(t.Context(), g.reading("one"), map[string]string{flash: raw})
 	if text, _ := os.ReadFile(raw); !errors.Is(err, os.ErrExist) || string(text) != "mine" {
-		t.Errorf("%v; the file has %d bytes", err, len(text))
+		t.Errorf("Restore over an existing file = %v, leaving %d bytes; want ErrExist and the file unchanged", err, len(text))
 	}
 }
 

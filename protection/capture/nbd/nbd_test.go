@@ -46,7 +46,7 @@ func talk(t *testing.T, said string) (read []byte, end int64, err error) {
 	if err == nil {
 		end, err = c.Status(t.Context(), 0, 8, func(offset, length int64, _ uint32) {
 			if offset < 0 || length <= 0 || offset+length > 8 {
-				t.Errorf("a status for %d bytes at %d", length, offset)
+				t.Errorf("Status reported %d bytes at %d, want a nonempty range within the first 8 bytes", length, offset)
 			}
 		})
 	}
@@ -73,7 +73,7 @@ func FuzzServer(f *testing.F) {
 	f.Add(handshake + first + last + "\x80\x01" + seven + "\x01\x00\x00\x00\x06\x00\x00\x00\x05\xff\xff")
 	f.Fuzz(func(t *testing.T, said string) {
 		if _, end, err := talk(t, said); err == nil && (end <= 0 || end > 8) {
-			t.Errorf("the status ends at %d", end)
+			t.Errorf("Status returned the end %d, want 1 to 8", end)
 		}
 	})
 }

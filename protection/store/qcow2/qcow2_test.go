@@ -140,11 +140,11 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 		for i, left := range cuts {
 			got, err := contentOf(left)
 			if status := check(t, left); err != nil || status != 0 && status != 3 {
-				t.Fatalf("seed %d, cut %d: %v; qemu-img check exited with %d", seed, i, err, status)
+				t.Fatalf("seed %d, cut %d: reading the image = %v, qemu-img check exited with %d; want nil, and 0 or 3", seed, i, err, status)
 			}
 			for block, b := range lower {
 				if _, hidden := upper[block]; !hidden && got[block] != b {
-					t.Fatalf("seed %d, cut %d: block %d has changed", seed, i, block)
+					t.Fatalf("seed %d, cut %d: block %d changed although the upper image does not have it", seed, i, block)
 				}
 			}
 			commit(&crashing{now: left})
