@@ -47,7 +47,7 @@ func breakDown(cut time.Time, lines []byte) (failover, error) {
 	for dec := json.NewDecoder(bytes.NewReader(lines)); next < len(steps); {
 		var e event
 		if err := dec.Decode(&e); errors.Is(err, io.EOF) {
-			return failover{}, fmt.Errorf("the events do not tell of %s of %s after the power cut", steps[next].kind, steps[next].subject)
+			return failover{}, fmt.Errorf("the events lack %s of %s after the power cut", steps[next].kind, steps[next].subject)
 		} else if err != nil {
 			return failover{}, fmt.Errorf("read the events: %w", err)
 		}
@@ -71,27 +71,27 @@ func ms(d time.Duration) string { return fmt.Sprintf("%5d ms", d.Milliseconds())
 
 // figures prints the measurements.
 func (d *demo) figures(m moved, f failover, w writes) {
-	arbitrate := "no time: " + first + " hosted the witness already"
+	arbitrate := "not needed: " + first + " already hosted the witness"
 	if f.arbitrate > 0 {
-		arbitrate = "done " + strings.TrimSpace(ms(f.arbitrate)) + " after the cut, while detecting"
+		arbitrate = "finished " + strings.TrimSpace(ms(f.arbitrate)) + " after the power cut, during detection"
 	}
-	d.title("Figures")
+	d.title("Results")
 	fmt.Fprintf(d.out, `
-Live migration        %s in all, paused for %s
-Power cut to process started again
-                      %s in all
-    detect            %s   %s was silent on every way
+Live migration        %s in total, paused for %s
+Failover, from the power cut to the VM's restart
+                      %s in total
+    detect            %s   %s stopped responding on every path
     arbitrate         %s
-    fence             %s   its key removed from the volume, its lease over
-    place             %s   a new owner chosen and committed
-    start             %s   until QEMU ran on %s
-Acknowledged writes   %d, the last is number %d, over %d starts; lost: none
+    fence             %s   its key was removed from the volume, and its lease expired
+    place             %s   the cluster chose and committed a new owner
+    start             %s   QEMU started on %s
+Acknowledged writes   %d, up to write %d, across %d boots; none lost
 `, m.total, m.pause, ms(f.total()), ms(f.detect), second, arbitrate, ms(f.fence), ms(f.place), ms(f.start), first, w.acknowledged,
 		w.last, w.starts)
 	fmt.Fprint(d.out, `
-About the pause: without KVM, QEMU 7.2 loses memory that a running guest changes
-while it is copied (docs/compatibility.md). So here the agents hold the machine still
-for the whole copy. With KVM, or QEMU 9.0 and later, it runs on while it is copied
-and is paused only for what is left at the end.
+About the pause: without KVM, QEMU 7.2 loses changes that a running guest makes
+to its memory during a migration (docs/compatibility.md). In that case Quorate pauses
+the VM for the whole copy. With KVM, or with QEMU 9.0 or later, the VM keeps running
+during the copy and is paused only to transfer the last changes.
 `)
 }

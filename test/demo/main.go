@@ -37,8 +37,8 @@ const (
 
 func main() {
 	box.MaybeInit()
-	dir := flag.String("dir", "/var/tmp/quorate-demo", "folder of the demo's lab")
-	cache := flag.String("guest-cache", "", "folder that keeps the machine's image (default: the user's cache)")
+	dir := flag.String("dir", "/var/tmp/quorate-demo", "directory for the demo's lab")
+	cache := flag.String("guest-cache", "", "directory that caches the VM's image (default: the user's cache directory)")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
 	err := run(ctx, os.Stdout, *dir, *cache)
@@ -57,18 +57,18 @@ func run(ctx context.Context, out io.Writer, dir, cache string) error {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(o.Bin, "clusterctl")); err != nil {
-		return fmt.Errorf("clusterctl is not in %s: `make demo` builds all that is needed", o.Bin)
+		return fmt.Errorf("clusterctl is not in %s: `make demo` builds the required programs", o.Bin)
 	}
-	fmt.Fprintln(out, "Preparing the machine's image: Debian's cloud kernel, busybox and a counter (downloaded once).")
+	fmt.Fprintln(out, "Preparing the VM's image: Debian's cloud kernel, busybox and a counter (downloaded once).")
 	img, err := guest.Build(ctx, guest.Options{Dir: cache})
 	if err != nil {
 		return err
 	}
 	if err := lab.Down(o.Dir); err != nil {
-		return fmt.Errorf("take down what an earlier demo left in %s: %w", o.Dir, err)
+		return fmt.Errorf("remove the lab that an earlier demo left in %s: %w", o.Dir, err)
 	}
 	begin := time.Now()
-	ctx, cancel := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo was given up after %v", demoLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, demoLimit, fmt.Errorf("the demo timed out after %v", demoLimit))
 	defer cancel()
 	d := &demo{out: out, image: img.Path, begin: begin}
 	err = d.inLab(ctx, o)
@@ -80,14 +80,14 @@ func run(ctx context.Context, out io.Writer, dir, cache string) error {
 		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
 	}
 	if err == nil {
-		fmt.Fprintf(out, "\nAll of it took %.0f s, and the lab is gone.\n", time.Since(begin).Seconds())
+		fmt.Fprintf(out, "\nThe demo took %.0f s. The lab has been removed.\n", time.Since(begin).Seconds())
 	}
 	return err
 }
 
 // inLab starts the lab, runs the steps and takes the lab down.
 func (d *demo) inLab(ctx context.Context, o lab.Options) (err error) {
-	d.title("Two servers and a SAN, in namespaces of this machine")
+	d.title("Start two servers and a SAN in namespaces on this computer")
 	d.typed("lab", "clusterlab", "up")
 	d.lab, err = lab.Up(ctx, o)
 	if err != nil {
@@ -121,7 +121,7 @@ func (d *demo) showLogs() {
 			}
 			lines := strings.Split(strings.TrimSpace(all.String()), "\n")
 			lines = lines[max(0, len(lines)-logLines):]
-			fmt.Fprintf(d.out, "\nThe end of %s's log on %s:\n  %s\n", daemon, node, strings.Join(lines, "\n  "))
+			fmt.Fprintf(d.out, "\nLast lines of %s's log on %s:\n  %s\n", daemon, node, strings.Join(lines, "\n  "))
 		}
 	}
 }

@@ -48,7 +48,7 @@ func (d *demo) ctlOn(ctx context.Context, host string, args ...string) (string, 
 	both := io.MultiWriter(d.out, &text)
 	code, err := d.lab.Exec(ctx, host, argv, box.Stdio{Out: both, Err: d.out})
 	if err == nil && code != 0 {
-		err = fmt.Errorf("`%s` on %s ended with status %d", strings.Join(argv, " "), host, code)
+		err = fmt.Errorf("`%s` on %s exited with status %d", strings.Join(argv, " "), host, code)
 	}
 	return text.String(), err
 }
@@ -64,7 +64,7 @@ func (d *demo) askOn(ctx context.Context, node string, args ...string) ([]byte, 
 	argv := append([]string{"clusterctl"}, args...)
 	code, err := d.lab.Exec(ctx, node, argv, box.Stdio{Out: &out, Err: &complaint})
 	if err == nil && code != 0 {
-		err = fmt.Errorf("`%s` on %s ended with status %d: %s", strings.Join(argv, " "), node, code, strings.TrimSpace(complaint.String()))
+		err = fmt.Errorf("`%s` on %s exited with status %d: %s", strings.Join(argv, " "), node, code, strings.TrimSpace(complaint.String()))
 	}
 	return out.Bytes(), err
 }
@@ -72,7 +72,7 @@ func (d *demo) askOn(ctx context.Context, node string, args ...string) ([]byte, 
 // ready waits until clusterd responds on every node. The lab only waits until the daemons are started.
 func (d *demo) ready(ctx context.Context) error {
 	for _, node := range d.lab.Nodes() {
-		err := until(ctx, readyLimit, "clusterd answers on "+node, func(ctx context.Context) (string, error) {
+		err := until(ctx, readyLimit, "clusterd responds on "+node, func(ctx context.Context) (string, error) {
 			if _, err := d.askOn(ctx, node, "node", "show"); err != nil {
 				return err.Error(), nil
 			}
@@ -108,7 +108,7 @@ func until(ctx context.Context, limit time.Duration, what string, holds func(con
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waited %v at most until %s; at last %s: %w", limit, what, last, ctx.Err())
+			return fmt.Errorf("waiting up to %v until %s (last status: %s): %w", limit, what, last, ctx.Err())
 		case <-poll.C:
 		}
 	}

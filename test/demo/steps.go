@@ -36,27 +36,27 @@ func (d *demo) steps(ctx context.Context) error {
 		title string
 		do    func(context.Context) error
 	}{
-		{"Is this hardware fit, and what is on the SAN?", d.look},
-		{"Make the cluster", d.create},
-		{"A shared volume, mounted on both servers", d.share},
-		{"A machine, highly available", d.provide},
+		{"Discover the SAN's LUNs and validate the hardware", d.look},
+		{"Create the cluster", d.create},
+		{"Add a shared volume that both servers mount", d.share},
+		{"Create a highly available VM", d.provide},
 	} {
 		d.title(part.title)
 		if err := part.do(ctx); err != nil {
 			return err
 		}
 	}
-	d.title("Move it to " + second + " while it runs")
+	d.title("Live-migrate the VM to " + second)
 	m, err := d.move(ctx)
 	if err != nil {
 		return err
 	}
-	d.title("Pull the plug on " + second)
+	d.title("Cut the power of " + second)
 	f, err := d.cut(ctx)
 	if err != nil {
 		return err
 	}
-	d.title("Was anything lost?")
+	d.title("Check that no acknowledged write was lost")
 	w, err := d.verify(ctx)
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (d *demo) create(ctx context.Context) error {
 	}
 	s, err := d.status(ctx)
 	if err == nil && (s.Quorum.Mode != "node-and-disk-majority" || s.Quorum.Have != 3) {
-		err = fmt.Errorf("two nodes and a witness should be 3 votes under node-and-disk-majority; the cluster says %d under %s",
+		err = fmt.Errorf("the cluster has %d votes in mode %s, want 3 (two nodes and a witness) in mode node-and-disk-majority",
 			s.Quorum.Have, s.Quorum.Mode)
 	}
 	return err
@@ -135,8 +135,8 @@ func (d *demo) provide(ctx context.Context) error {
 	}
 	c, err := d.consoles.on(first)
 	if err == nil {
-		d.say("It booted from the volume and counts: its start is %s, and on its console it has acknowledged", c.Ticks[0].Boot)
-		d.say("%d writes, one every 20 ms, each durable before its number was printed.", c.Last())
+		d.say("The VM booted from the shared volume (boot ID %s). It writes a numbered record every 20 ms,", c.Ticks[0].Boot)
+		d.say("and prints the number on its console once the record is durable. It has acknowledged %d writes so far.", c.Last())
 	}
 	return err
 }
@@ -148,13 +148,13 @@ func (d *demo) ticks(ctx context.Context, node string, more uint64, limit time.D
 		return err
 	}
 	want := before.Last() + more
-	what := fmt.Sprintf("the machine on %s has acknowledged write %d", node, want)
+	what := fmt.Sprintf("the VM on %s has acknowledged write %d", node, want)
 	return until(ctx, limit, what, func(context.Context) (string, error) {
 		c, err := d.consoles.on(node)
 		if err != nil || c.Last() >= want {
 			return "", err
 		}
-		return fmt.Sprintf("it was at %d", c.Last()), nil
+		return fmt.Sprintf("the last acknowledged write was %d", c.Last()), nil
 	})
 }
 
@@ -171,7 +171,7 @@ func (d *demo) move(ctx context.Context) (moved, error) {
 	}
 	found := movedLine.FindStringSubmatch(answer)
 	if found == nil {
-		return moved{}, fmt.Errorf("live-migrate did not say that %s was moved from %s to %s", machine, first, second)
+		return moved{}, fmt.Errorf("live-migrate did not report that %s migrated from %s to %s", machine, first, second)
 	}
 	if err := d.ticks(ctx, second, 100, tickLimit); err != nil {
 		return moved{}, err
@@ -187,7 +187,7 @@ func (d *demo) move(ctx context.Context) (moved, error) {
 	if err := sameMachine(here, there); err != nil {
 		return moved{}, err
 	}
-	d.say("The same running machine: start %s said %d as its last number on %s, and %d as its first on %s.",
+	d.say("The VM kept running (boot ID %s): it acknowledged write %d on %s and continued with write %d on %s.",
 		here.Ticks[0].Boot, here.Last(), first, there.Ticks[0].Seq, second)
 	return moved{found[1], found[2]}, nil
 }
@@ -196,12 +196,12 @@ func (d *demo) move(ctx context.Context) (moved, error) {
 func sameMachine(here, there guest.Console) error {
 	switch {
 	case len(here.Ticks) == 0 || len(there.Ticks) == 0:
-		return fmt.Errorf("the machine said nothing on %s or on %s", first, second)
+		return fmt.Errorf("the VM acknowledged no writes on %s or on %s", first, second)
 	case len(there.Boots) != 0 || here.Ticks[0].Boot != there.Ticks[0].Boot:
 		return fmt.Errorf("the VM was restarted on %s instead of being migrated", second)
 	// The migration may happen in the middle of a console line.
 	case there.Ticks[0].Seq <= here.Last() || there.Ticks[0].Seq > here.Last()+2:
-		return fmt.Errorf("the machine's last number on %s is %d, its first on %s is %d", first, here.Last(), second, there.Ticks[0].Seq)
+		return fmt.Errorf("the VM's last write on %s is %d, but its first on %s is %d", first, here.Last(), second, there.Ticks[0].Seq)
 	}
 	return nil
 }
@@ -222,7 +222,7 @@ func (d *demo) cut(ctx context.Context) (failover, error) {
 		if state == "online" && owner == first && !s.Stale {
 			return "", nil
 		}
-		return fmt.Sprintf("it was %s, owned by %s", state, owner), nil
+		return fmt.Sprintf("the VM was %s, owned by %s", state, owner), nil
 	})
 	if err != nil {
 		return failover{}, err
@@ -268,12 +268,12 @@ func (d *demo) verify(ctx context.Context) (writes, error) {
 	if err != nil {
 		return writes{}, err
 	}
-	d.say("%s, read through the mount on %s, ends at number %d, with %d records of %d starts.",
+	d.say("The disk %s, read on %s, ends at write %d and holds %d records from %d boots.",
 		onVolume, first, report.Last, report.Records, len(report.Boots))
 	if lost := guest.Lost(said, report); len(lost) > 0 {
-		return writes{}, fmt.Errorf("the disk and the consoles differ in %d places, the first: %s", len(lost), lost[0])
+		return writes{}, fmt.Errorf("the disk and the consoles differ in %d places; first difference: %s", len(lost), lost[0])
 	}
-	d.say("%d writes were acknowledged on the consoles of both nodes: none was lost, none was made twice.", len(said.Ticks))
+	d.say("The VM acknowledged %d writes on the two nodes. None was lost, and none was acknowledged twice.", len(said.Ticks))
 	return writes{len(said.Ticks), len(report.Boots), report.Last}, nil
 }
 

@@ -94,7 +94,7 @@ func (b *bench) start(ctx context.Context) (err error) {
 	}
 	for began := time.Now(); len(b.writes()) < b.rate; {
 		if err := wait(ctx, time.Second); err != nil || time.Since(began) > 3*time.Minute {
-			return errors.Join(errors.New("the guest does not write"), err)
+			return errors.Join(errors.New("the guest did not start writing"), err)
 		}
 	}
 	return nil
@@ -208,7 +208,7 @@ func (b *bench) slowdown(r row) float64 { return float64(mean(r.writes)) / float
 
 func (b *bench) print() {
 	w := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "\tseconds\tprocessor s\tMiB\twrites\tmedian ms\tmean ms\t99% ms\tlongest ms\tmean ms without\tratio")
+	fmt.Fprintln(w, "\tseconds\tCPU s\tMiB\twrites\tmedian ms\tmean ms\t99% ms\tlongest ms\tbaseline mean ms\tratio")
 	for _, r := range b.rows {
 		fmt.Fprintf(w, "%s\t%.1f\t%.1f\t%d\t%d", r.what, r.took.Seconds(), r.busy.Seconds(), r.space>>20, len(r.writes))
 		if sorted := slices.Sorted(slices.Values(r.writes)); len(sorted) > 0 {

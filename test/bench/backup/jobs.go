@@ -56,7 +56,7 @@ func (b *bench) quorate(ctx context.Context) error {
 		}
 		p, err := target.Write(ctx, store.Request{Machine: "m", ID: id, Recipients: recipients}, b.source())
 		if err == nil && p.Disks[0].Method != want {
-			err = fmt.Errorf("its method was %s", p.Disks[0].Method)
+			err = fmt.Errorf("unexpected backup method %s", p.Disks[0].Method)
 		}
 		return err
 	}
@@ -66,7 +66,7 @@ func (b *bench) quorate(ctx context.Context) error {
 		step{"Quorate, increment after a crash", func() error {
 			return errors.Join(capture.Forget(ctx, b.machine, series), write("3", protection.Compare))
 		}},
-		step{"Quorate, remove the full point", func() error { return target.Remove(ctx, "m", "1") }},
+		step{"Quorate, remove the full restore point", func() error { return target.Remove(ctx, "m", "1") }},
 		step{"Quorate, restore", func() error {
 			return target.Restore(ctx, store.Reading{Machine: "m", ID: "3"}, map[string]string{"disk": b.path("target", "restored")})
 		}},
@@ -104,7 +104,7 @@ func (b *bench) others(ctx context.Context) error {
 		return err
 	}
 	if _, err := exec.LookPath("restic"); err != nil {
-		fmt.Println("restic is left out: install Debian's restic")
+		fmt.Println("restic is not measured: install the Debian package restic")
 		return nil
 	}
 	restic := func(words ...string) func() error {

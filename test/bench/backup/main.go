@@ -20,16 +20,16 @@ import (
 
 func main() {
 	var b bench
-	flag.Int64Var(&b.dataMiB, "data", 2048, "MiB of data on the disk, which is twice as large")
-	flag.IntVar(&b.rate, "rate", 50, "writes of the guest in a second")
-	flag.DurationVar(&b.phase, "phase", 20*time.Second, "time between two backups, and of each state of the target")
-	flag.StringVar(&b.dir, "dir", "", "where the machine and the backups are kept meanwhile; it needs five times the data")
-	flag.StringVar(&b.volume, "volume", "", "another place for the machine, such as a cluster shared volume")
-	flag.IntVar(&b.rounds, "rounds", 5, "how often the target becomes slow, hangs and is full")
-	onlySick := flag.Bool("only-sick", false, "measure nothing but these rounds")
+	flag.Int64Var(&b.dataMiB, "data", 2048, "MiB of data on the VM's disk; the disk is twice this size")
+	flag.IntVar(&b.rate, "rate", 50, "guest writes per second")
+	flag.DurationVar(&b.phase, "phase", 20*time.Second, "time between two backups, and duration of each fault of the target")
+	flag.StringVar(&b.dir, "dir", "", "working directory for the VM and the backups; needs free space of five times -data")
+	flag.StringVar(&b.volume, "volume", "", "separate directory for the VM, such as a cluster shared volume")
+	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds in which the target is slow, hung and full")
+	onlySick := flag.Bool("only-sick", false, "measure only the rounds with a slow, hung and full target")
 	flag.Parse()
 	if b.dataMiB < 64 || b.rate < 1 || b.rounds < 1 || b.phase < time.Second {
-		fmt.Fprintln(os.Stderr, "backup: -data is at least 64, -rate 1, -rounds 1 and -phase 1s")
+		fmt.Fprintln(os.Stderr, "backup: -data must be at least 64, -rate and -rounds at least 1, and -phase at least 1s")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)

@@ -93,7 +93,7 @@ func (b *bench) sickRound(ctx context.Context, folder, behind string, state *ato
 		err = errors.Join(err, b.measure(what, behind, func() error { return wait(ctx, b.phase) }))
 	}
 	if result := <-ended; !errors.Is(result, syscall.ENOSPC) {
-		err = errors.Join(err, errors.New("the backup did not end with the full target"), result)
+		err = errors.Join(err, errors.New("the backup did not fail with ENOSPC when the target was full"), result)
 	}
 	return errors.Join(err, b.rest(ctx))
 }

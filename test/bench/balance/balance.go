@@ -28,7 +28,7 @@ func Rebalance(b *testing.B) {
 	}
 	b.ReportMetric(float64(moves), "moves")
 	if moves < full {
-		b.Fatalf("%d moves are no full rebalance", moves)
+		b.Fatalf("the rebalance made %d migrations, want at least %d", moves, full)
 	}
 }
 

@@ -68,7 +68,7 @@ func committer(system string, n, value int) (commit, error) {
 			return err
 		}, nil
 	}
-	return nil, fmt.Errorf("there is no system %q", system)
+	return nil, fmt.Errorf("unknown system %q", system)
 }
 
 // etcdLeads reports whether the node's etcd is the leader.

@@ -30,15 +30,15 @@ func main() {
 		exit(load(os.Args[2:]))
 	}
 	var s settings
-	flag.IntVar(&s.rounds, "rounds", 3, "rounds of each measurement")
-	flag.IntVar(&s.clients, "clients", 256, "clients at once, where there are many")
-	flag.IntVar(&s.value, "value", 256, "bytes of a value")
-	flag.IntVar(&s.rate, "rate", 20000, "commits begun a second by these clients, where they come at a rate; 0 leaves that out")
-	flag.IntVar(&s.kills, "kills", 3, "leaders killed of each kind; 0 measures commits alone")
-	flag.DurationVar(&s.each, "each", 5*time.Second, "for how long clients write in a round")
+	flag.IntVar(&s.rounds, "rounds", 3, "number of rounds per measurement")
+	flag.IntVar(&s.clients, "clients", 256, "number of concurrent clients in the multi-client measurements")
+	flag.IntVar(&s.value, "value", 256, "size of each value in bytes")
+	flag.IntVar(&s.rate, "rate", 20000, "offered load in commits per second for the fixed-rate measurement; 0 skips it")
+	flag.IntVar(&s.kills, "kills", 3, "number of leader kills per system and timing; 0 measures only commits")
+	flag.DurationVar(&s.each, "each", 5*time.Second, "duration of each round")
 	flag.Parse()
 	if _, err := exec.LookPath("etcd"); err != nil {
-		exit(fmt.Errorf("there is no etcd to compare with (Debian package etcd-server): %w", err))
+		exit(fmt.Errorf("etcd is needed for the comparison (Debian package etcd-server): %w", err))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := run(ctx, s)

@@ -36,9 +36,9 @@ type timing struct {
 // match Quorate.
 func timings() []timing {
 	return []timing{
-		{name: "normal; etcd by default", sensitivity: "normal", beat: 100, election: 1000},
-		{name: "normal; etcd set alike", sensitivity: "normal", beat: 140, election: 1400},
-		{name: "fast; etcd set alike", sensitivity: "fast", beat: 50, election: 500},
+		{name: "normal; etcd with default timings", sensitivity: "normal", beat: 100, election: 1000},
+		{name: "normal; etcd with matching timings", sensitivity: "normal", beat: 140, election: 1400},
+		{name: "fast; etcd with matching timings", sensitivity: "fast", beat: 50, election: 500},
 	}
 }
 
@@ -205,7 +205,7 @@ func (b *bench) commits(ctx context.Context) error {
 					return err
 				}
 				if r.Failed > 0 || r.Commits == 0 {
-					return fmt.Errorf("%s: %d commits failed, the last by: %s", system, r.Failed, r.Error)
+					return fmt.Errorf("%s: %d commits failed; last error: %s", system, r.Failed, r.Error)
 				}
 				f := got[system]
 				f.p50, f.p99 = append(f.p50, float64(r.P50us)/1000), append(f.p99, float64(r.P99us)/1000)
@@ -225,7 +225,7 @@ func (b *bench) commits(ctx context.Context) error {
 
 // failovers kills the leaders, and measures the time to the next commit.
 func (b *bench) failovers(ctx context.Context, t timing) error {
-	fmt.Printf("from the leader's death to the next commit: %s (etcd %d/%d ms), %d each\n", t.name, t.beat, t.election, b.kills)
+	fmt.Printf("time from killing the leader to the next commit: %s (etcd %d/%d ms), %d kills per system\n", t.name, t.beat, t.election, b.kills)
 	got := map[string][]float64{}
 	for range b.kills {
 		for _, system := range systems {
@@ -261,7 +261,7 @@ func (b *bench) failover(ctx context.Context, system string, t timing) (time.Dur
 		return 0, err
 	}
 	if r.Commits == 0 {
-		return 0, fmt.Errorf("%s: nothing was committed within 30 s of the death of %s: %s", system, lead, r.Error)
+		return 0, fmt.Errorf("%s: nothing was committed within 30 s of killing %s: %s", system, lead, r.Error)
 	}
 	if err := b.Lab.Start(ctx, lead); err != nil {
 		return 0, err

@@ -36,11 +36,11 @@ func main() {
 	if len(os.Args) == 2 && os.Args[1] == watchCommand {
 		exit(watch())
 	}
-	cuts := flag.Int("cuts", 10, "power cuts of each system")
-	systems := flag.String("systems", "normal,fast,pacemaker", "which are measured, separated by commas")
-	token := flag.Duration("token", time.Second, "after how long without a sign Corosync takes a node for lost")
-	nodes := flag.Int("nodes", 3, "how many nodes each lab has; Pacemaker is measured only with three or more")
-	each := flag.Bool("v", false, "print each cut, with the parts of its failover")
+	cuts := flag.Int("cuts", 10, "number of power cuts per system")
+	systems := flag.String("systems", "normal,fast,pacemaker", "comma-separated list of the systems to measure")
+	token := flag.Duration("token", time.Second, "Corosync's token timeout, after which it considers a silent node failed")
+	nodes := flag.Int("nodes", 3, "number of nodes in each lab; Pacemaker is measured only with three or more")
+	each := flag.Bool("v", false, "print each power cut with the phases of its failover")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := run(ctx, strings.Split(*systems, ","), options{*nodes, *cuts, *token, *each})
@@ -93,13 +93,13 @@ type system interface {
 
 func run(ctx context.Context, systems []string, o options) error {
 	if o.cuts < 1 || o.nodes < 2 {
-		return errors.New("-cuts is 1 at least, and -nodes is 2 at least")
+		return errors.New("-cuts must be at least 1, and -nodes at least 2")
 	}
 	img, err := guest.Build(ctx, guest.Options{EveryMS: 1000})
 	if err != nil {
 		return err
 	}
-	fmt.Printf("from the power cut of a machine's node to the machine's start on another; %d nodes, %d cuts\n", o.nodes, o.cuts)
+	fmt.Printf("time from the power cut of a VM's node to the VM's start on another node; %d nodes, %d power cuts\n", o.nodes, o.cuts)
 	for _, name := range systems {
 		if name == "pacemaker" {
 			if o.nodes < 3 {
@@ -157,7 +157,7 @@ func one(ctx context.Context, name, image string, o options) (took map[string][]
 		took[v.kind] = append(took[v.kind], t)
 		if o.each {
 			var parts string
-			if err := testbed.Eventually(ctx, "the failover is told", func() (err error) { parts, err = s.parts(ctx); return err }); err != nil {
+			if err := testbed.Eventually(ctx, "the failover is reported", func() (err error) { parts, err = s.parts(ctx); return err }); err != nil {
 				return nil, err
 			}
 			fmt.Printf("%s, %s: %.2f s %s\n", v.node, v.kind, t.Seconds(), parts)
@@ -174,7 +174,7 @@ func lastWords(bed *testbed.Bed) string {
 		names, _ := filepath.Glob(filepath.Join(bed.Lab.NodeDir(n), "*.log")) // the pattern is valid
 		for _, name := range names {
 			if text, err := os.ReadFile(name); err == nil {
-				fmt.Fprintf(&b, "\n%s ends with:\n%s", name, text[max(len(text)-size, 0):])
+				fmt.Fprintf(&b, "\nlast lines of %s:\n%s", name, text[max(len(text)-size, 0):])
 			}
 		}
 	}

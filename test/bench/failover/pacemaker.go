@@ -75,7 +75,7 @@ func (p *pacemaker) back(ctx context.Context, node string) error {
 	if err := p.Run(ctx, node, "corosync", "-f"); err != nil {
 		return err
 	}
-	if err := testbed.Eventually(ctx, "corosync answers",
+	if err := testbed.Eventually(ctx, "corosync responds",
 		func() error { _, err := p.Exec(ctx, node, "corosync-cfgtool", "-s"); return err }); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (p *pacemaker) online(ctx context.Context) (m monitor, err error) {
 		return m, err
 	}
 	if len(m.Nodes) != len(p.Lab.Nodes()) {
-		return m, fmt.Errorf("%d nodes", len(m.Nodes))
+		return m, fmt.Errorf("Pacemaker reports %d nodes", len(m.Nodes))
 	}
 	for _, n := range m.Nodes {
 		if !n.Online {

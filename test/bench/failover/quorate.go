@@ -51,7 +51,7 @@ func (q *quorate) owner(ctx context.Context, leader bool) (victim, error) {
 		return victim{}, err
 	}
 	if votes.Have < votes.Total || votes.Survives < 1 {
-		return victim{}, fmt.Errorf("the votes are not back: %+v", votes)
+		return victim{}, fmt.Errorf("not all votes are available yet: %+v", votes)
 	}
 	if leader == (node == votes.Leader) {
 		return victim{node, kindOf(leader, node == votes.Witness.Host)}, nil
@@ -118,7 +118,7 @@ func (q *quorate) running(ctx context.Context) (string, error) {
 			return g.Owner, nil
 		}
 	}
-	return "", fmt.Errorf("%s does not run: %+v", machine, s.Groups)
+	return "", fmt.Errorf("%s is not running: %+v", machine, s.Groups)
 }
 
 func (q *quorate) back(context.Context, string) error { return nil }

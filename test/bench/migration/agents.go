@@ -38,7 +38,7 @@ func agents(trust bool, how migration.Carriage) func(context.Context, *bench) (f
 				return migration.OwnerPeer, nil
 			},
 			Renounce: func(context.Context, string, *migrationpb.Offer) error {
-				return errors.New("the bench's source is never silent")
+				return errors.New("the benchmark's source node never becomes unresponsive")
 			},
 			Finished: func(_ *migrationpb.Offer, o migration.TargetOutcome, _ string) { arrived <- o },
 		})
@@ -76,7 +76,7 @@ func agents(trust bool, how migration.Carriage) func(context.Context, *bench) (f
 		}
 		r := s.Run(ctx)
 		if r.Outcome != migration.Moved {
-			return figures{}, fmt.Errorf("ended as %v: %s", r.Outcome, r.Reason)
+			return figures{}, fmt.Errorf("the migration ended as %v: %s", r.Outcome, r.Reason)
 		}
 		<-arrived
 		b.arrived(target)

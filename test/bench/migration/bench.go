@@ -106,7 +106,7 @@ func (b *bench) alive(ctx context.Context, before string) error {
 	}
 	b.machine = m
 	if !b.counts(ctx, 50, boot(b.settings.MemoryMiB)) {
-		return errors.New("the guest does not count")
+		return errors.New("the guest's counter is not advancing")
 	}
 	return nil
 }

@@ -211,7 +211,7 @@ func (v *libvirt) ticks(ctx context.Context, within time.Duration) error {
 			return nil
 		}
 	}
-	return errors.New("libvirt's guest does not count")
+	return errors.New("the counter of libvirt's guest is not advancing")
 }
 
 func (v *libvirt) move(ctx context.Context, trust bool, f *figures, flags []string) error {

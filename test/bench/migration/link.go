@@ -40,7 +40,7 @@ func raise(bits uint64) error {
 		Rate:       bits / 8, Buffer: netlink.Xmittime(bits/8, burst), Limit: 8 << 20,
 	}
 	if err := netlink.QdiscAdd(tbf); err != nil {
-		return errors.Join(errors.New("the link cannot be limited (tbf)"), err)
+		return errors.Join(errors.New("cannot limit the link's bandwidth with tbf"), err)
 	}
 	return nil
 }

@@ -41,12 +41,12 @@ const limited = 1_000_000_000
 const room = 1 << 10
 
 func main() {
-	rounds := flag.Int("rounds", 2, "moves of each kind")
-	sizes := flag.String("sizes", "1,4", "the guests' memory in GiB; twice as much must be free")
+	rounds := flag.Int("rounds", 2, "number of migrations per method")
+	sizes := flag.String("sizes", "1,4", "comma-separated guest memory sizes in GiB; the host needs twice as much free memory")
 	moves := flag.Int("pauses", 0,
-		"measure only pauses, by so many moves by QEMU and by the agents of small guests at rest, dirtying and busy")
-	trust := flag.Bool("trust", false, "let the guest run while it is copied, even where QEMU loses changes")
-	inside := flag.Int64("inside", -1, "for itself: measure here, over a loopback of so many bits a second")
+		"measure only pauses, with this many migrations each by QEMU and by the agents, of small idle, memory-writing and busy guests")
+	trust := flag.Bool("trust", false, "keep the guest running during the copy, even if this QEMU version loses memory changes")
+	inside := flag.Int64("inside", -1, "internal: measure in this process, over a loopback link of this many bits per second")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := func() error {
@@ -94,7 +94,7 @@ var loads = []struct {
 	dirtyMiB     int
 	hotMiB, fill int // the second value is in percent of the memory
 }{
-	{"at rest", 0, 0, 60},
+	{"idle", 0, 0, 60},
 	{"dirty 50 MiB/s", 50, 32, 60},
 	{"dirty 400 MiB/s", 400, 32, 60},
 }
@@ -115,7 +115,7 @@ func matrix(ctx context.Context, rounds int, sizes []string, trust bool, bits in
 			// At worst the source and the target of a move each hold all of the guest's memory.
 			wantedMiB := 2*int64(gib)<<10 + room
 			if free, err := available(); err != nil || free>>20 < wantedMiB {
-				fmt.Printf("\nguests of %d GiB, %s, are left out: they want %d MiB, and %d are free (%v)\n", gib, l.name, wantedMiB, free>>20, err)
+				fmt.Printf("\nskipping guests of %d GiB, %s: they need %d MiB, but %d MiB are free (%v)\n", gib, l.name, wantedMiB, free>>20, err)
 				continue
 			}
 			if err := run(ctx, rounds, int64(gib)<<10, trust, o, fmt.Sprintf("%s, %d GiB, %s", link, gib, l.name)); err != nil {
@@ -155,7 +155,7 @@ func run(ctx context.Context, rounds int, memory int64, trust bool, o guest.Opti
 		{"agents", agents(trust, migration.Carriage{})},
 		{"agents, zstd", agents(trust, migration.Carriage{Streams: 1, Compress: true})},
 	}
-	fmt.Printf("\n%s; %d moves of each kind; %s\n", title, rounds, b.accel)
+	fmt.Printf("\n%s; %d migrations per method; %s\n", title, rounds, b.accel)
 	all := make([][]figures, len(moves))
 	before := "start"
 	for range rounds {

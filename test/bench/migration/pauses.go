@@ -19,7 +19,7 @@ var mixed = []struct {
 	name string
 	o    guest.Options
 }{
-	{"at rest", guest.Options{}},
+	{"idle", guest.Options{}},
 	{"dirty 50 MiB/s", guest.Options{DirtyMiB: 50, HotMiB: 32}},
 	{"busy", guest.Options{Busy: true}},
 }
@@ -31,12 +31,12 @@ func pauses(ctx context.Context, n int, trust bool) error {
 	}
 	moves := []move{{"QEMU, TCP", plain(trust, false)}, {"agents", agents(trust, migration.Carriage{})}}
 	all := make([][]figures, len(moves))
-	fmt.Printf("%-32s %24s %24s %24s %8s %8s %8s\n%-32s", "seconds", "pause told", "pause shown", "no answer to a client",
-		"before", "after", "without", "")
+	fmt.Printf("%-32s %24s %24s %24s %8s %8s %8s\n%-32s", "seconds", "reported pause", "observed pause", "no response to a client",
+		"before", "after", "baseline", "")
 	for range 3 {
-		fmt.Printf(" %8s %7s %7s", "p50", "p99", "most")
+		fmt.Printf(" %8s %7s %7s", "p50", "p99", "max")
 	}
-	fmt.Printf(" %8s %8s %8s\n", "stop", "resume", "a move")
+	fmt.Printf(" %8s %8s %8s\n", "stop", "resume", "resume")
 	for i, load := range mixed {
 		share := n/len(mixed) + min(1, max(0, n%len(mixed)-i)) // n in all
 		if share == 0 {
@@ -119,7 +119,7 @@ func (b *bench) again(ctx context.Context) (time.Duration, error) {
 			return first.Sub(resumed), nil
 		}
 	}
-	return 0, errors.New("a guest that was stopped for a moment does not tick any more")
+	return 0, errors.New("the guest's counter did not resume after a short pause")
 }
 
 // printPauses prints percentiles of a series of migrations. Missing measurements, as when a guest crashed,

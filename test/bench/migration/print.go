@@ -8,7 +8,7 @@ import (
 
 // print prints the medians, and their ratios to the first method.
 func print(moves []move, all [][]figures) {
-	fmt.Printf("%-15s %8s %6s %8s %6s %8s %8s %7s\n", "", "total", "ratio", "cpu", "ratio", "pause", "shown", "MiB")
+	fmt.Printf("%-15s %8s %6s %8s %6s %8s %8s %7s\n", "", "total", "ratio", "CPU", "ratio", "pause", "observed", "MiB")
 	var base figures
 	for i, m := range moves {
 		f := median(all[i])

@@ -21,14 +21,14 @@ import (
 
 func main() {
 	var l layout
-	flag.IntVar(&l.nodes, "nodes", 64, "nodes of the cluster")
-	flag.IntVar(&l.groups, "groups", 8000, "groups that run on them; a twentieth as many rules keep four of them apart each, strictly")
-	beside := flag.Int("beside", 400, "groups of the smaller cluster that Pacemaker plans for too: its time grows by their square")
-	rounds := flag.Int("rounds", 5, "times that each thing is measured")
-	changes := flag.Int("changes", 100000, "status changes that are applied in a round")
+	flag.IntVar(&l.nodes, "nodes", 64, "number of nodes in the cluster")
+	flag.IntVar(&l.groups, "groups", 8000, "number of groups; for every 20 groups, one strict rule keeps four of them on separate nodes")
+	beside := flag.Int("beside", 400, "number of groups in the comparison with Pacemaker, whose planning time is quadratic")
+	rounds := flag.Int("rounds", 5, "number of rounds per measurement")
+	changes := flag.Int("changes", 100000, "number of status changes applied per round")
 	flag.Parse()
 	if l.nodes < 5 || l.groups < 1 || *beside < 1 || *rounds < 1 || *changes < 1 {
-		exit(fmt.Errorf("-nodes is 5 at least, and all others 1"))
+		exit(fmt.Errorf("-nodes must be at least 5, and all other flags at least 1"))
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := alone(l, *rounds, *changes)
@@ -68,7 +68,7 @@ func alone(l layout, rounds, changes int) error {
 		}
 		applied = append(applied, took)
 	}
-	fmt.Printf("%s; processor's time, medians of %d\n", l, rounds)
+	fmt.Printf("%s; CPU time, medians of %d rounds\n", l, rounds)
 	fmt.Printf("a node is lost, its %3d groups are placed  %8.1f ms\n", placed, ms(median(planned)))
 	fmt.Printf("status changes that a replica applies      %8.0f /s\n", float64(changes)/median(applied).Seconds())
 	fmt.Printf("memory of a replica                        %8.1f MiB\n", float64(weight)/(1<<20))
@@ -79,7 +79,7 @@ func alone(l layout, rounds, changes int) error {
 func besidePacemaker(ctx context.Context, l layout, rounds int) error {
 	p, err := newPacemaker(l)
 	if errors.Is(err, exec.ErrNotFound) {
-		fmt.Printf("Pacemaker's scheduler is not measured: there is no %s (Debian package pacemaker-cli-utils)\n", scheduler)
+		fmt.Printf("Pacemaker's scheduler is not measured: %s is not installed (Debian package pacemaker-cli-utils)\n", scheduler)
 		return nil
 	}
 	if err != nil {
@@ -103,7 +103,7 @@ func besidePacemaker(ctx context.Context, l layout, rounds int) error {
 			return err
 		}
 		if n != placed {
-			return fmt.Errorf("of s%d's groups Pacemaker places %d, and Quorate %d: they do not plan the same", l.lost(r), n, placed)
+			return fmt.Errorf("the plans for the loss of s%d differ: Pacemaker places %d groups, and Quorate %d", l.lost(r), n, placed)
 		}
 		theirs = append(theirs, took)
 	}

@@ -100,7 +100,7 @@ func (a *applier) do(c *pb.Command) {
 	case err != nil:
 		a.err = err
 	case res.Code != pb.Code_CODE_OK:
-		a.err = fmt.Errorf("%v is refused: %s", c, res.Message)
+		a.err = fmt.Errorf("%v was refused: %s", c, res.Message)
 	}
 }
 

@@ -53,7 +53,7 @@ func (b *Bed) Close() error {
 func (b *Bed) Found(ctx context.Context, sensitivity string) error {
 	args := []string{"clusterctl", "create", "--name", "bench", "--portal", lab.Portal}
 	for _, n := range b.Lab.Nodes() {
-		if err := Eventually(ctx, "clusterd answers",
+		if err := Eventually(ctx, "clusterd responds",
 			func() error { _, err := b.Exec(ctx, n, "clusterctl", "node", "enroll"); return err }); err != nil {
 			return err
 		}

@@ -73,7 +73,7 @@ func fio(ctx context.Context, l load, path string, each time.Duration) (float64,
 		Jobs []struct{ Read, Write side }
 	}
 	if err := json.Unmarshal(out, &said); err != nil || len(said.Jobs) != 1 {
-		return 0, fmt.Errorf("fio said %q: %w", out, err)
+		return 0, fmt.Errorf("parse fio's output %q: %w", out, err)
 	}
 	return said.Jobs[0].Read.Rate + said.Jobs[0].Write.Rate, nil
 }

@@ -45,10 +45,10 @@ func main() {
 		os.Args = append(os.Args[:1], os.Args[2:]...)
 	}
 	var o options
-	flag.IntVar(&o.rounds, "rounds", 3, "how often each figure is taken")
-	flag.DurationVar(&o.each, "each", 500*time.Millisecond, "for how long")
-	flag.StringVar(&o.only, "only", "", "the loads to measure, as the table names them, between commas")
-	flag.StringVar(&o.profiles, "profiles", "", "a folder for profiles of the nodes' processor time")
+	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds per measurement")
+	flag.DurationVar(&o.each, "each", 500*time.Millisecond, "duration of each round")
+	flag.StringVar(&o.only, "only", "", "comma-separated list of the loads to measure, named as in the table")
+	flag.StringVar(&o.profiles, "profiles", "", "directory for the nodes' CPU profiles")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -98,7 +98,7 @@ func enter(ctx context.Context) error {
 		end()
 	}
 	if ctx.Err() != nil {
-		err = fmt.Errorf("the bench of volumes was ended: %w", ctx.Err())
+		err = fmt.Errorf("the volume benchmark was stopped: %w", ctx.Err())
 	}
 	return errors.Join(err, os.RemoveAll(dir))
 }

@@ -169,7 +169,7 @@ func (b *bench) start(ctx context.Context, blank string) error {
 		}
 		b.ways = append(b.ways, mounted("GlusterFS", true, dir))
 	}
-	b.ways = append(b.ways, mounted("FUSE with nothing", false, path("null")))
+	b.ways = append(b.ways, mounted("FUSE alone", false, path("null")))
 	before := busy() // measures fio's startup cost
 	if _, err := fio(ctx, loads[0], file(path("null"), 0), time.Millisecond); err != nil {
 		return err
@@ -192,8 +192,8 @@ func (b *bench) stop() error {
 // print shows medians: MiB/s for large blocks and IOPS for small ones, each with its speed and CPU cost
 // relative to the bare LUN.
 func (b *bench) print(chosen []load) {
-	fmt.Printf("volumes over tgt on the loopback network; MiB/s of 1 MiB, thousands of I/O each second of 4 KiB; (ratio to the bare LUN; "+
-		"times its processor time)\n%-12s %10s", "", b.alone.name)
+	fmt.Printf("volumes over tgt on the loopback network; MiB/s for 1 MiB blocks, thousands of IOPS for 4 KiB blocks; "+
+		"in parentheses: speed and CPU time relative to the bare LUN\n%-12s %10s", "", b.alone.name)
 	for _, w := range b.ways {
 		fmt.Printf(" %21s", w.name)
 	}

@@ -104,7 +104,7 @@ func startNode(args ...string) (*process, error) {
 	}
 	p := &process{cmd, in, bufio.NewReader(out)}
 	if line, err := p.out.ReadString('\n'); err != nil || line != "ready\n" {
-		return nil, errors.Join(fmt.Errorf("node %v did not begin: %q: %w", args, line, err), p.stop())
+		return nil, errors.Join(fmt.Errorf("node %v did not start: %q: %w", args, line, err), p.stop())
 	}
 	return p, nil
 }
@@ -158,7 +158,7 @@ func qemu(url string, expect func(load) float64) way {
 		sec, _, _ := strings.Cut(after, " ")
 		took, err := strconv.ParseFloat(sec, 64)
 		if err != nil || took <= 0 {
-			return 0, fmt.Errorf("qemu-img said %q: %w", out, err)
+			return 0, fmt.Errorf("parse qemu-img's output %q: %w", out, err)
 		}
 		return float64(n) * float64(l.Block) / took, nil
 	}}
