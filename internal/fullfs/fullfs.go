@@ -33,7 +33,7 @@ func Fill(t testing.TB, dir string) string {
 		_, err = f.Write(data)
 	}
 	if free := Free(t, dir); !errors.Is(err, unix.ENOSPC) || free > 0 {
-		t.Fatalf("filling %s has ended with %v, and %d bytes are free", dir, err, free)
+		t.Fatalf("filling %s ended with %v and %d bytes free, want ENOSPC and 0", dir, err, free)
 	}
 	return f.Name()
 }

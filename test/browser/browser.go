@@ -70,14 +70,14 @@ func Start(t testing.TB, o Options) *Browser {
 	if err := chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			t.Errorf("a script fails: %s %v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
+			t.Errorf("uncaught exception in a script: %s %v", e.ExceptionDetails.Text, e.ExceptionDetails.Exception)
 		case *cdplog.EventEntryAdded:
 			if strings.Contains(e.Entry.Text, "Content Security Policy") {
 				t.Errorf("security policy violation on %s: %s", e.Entry.URL, e.Entry.Text)
 			}
 		case *network.EventRequestWillBeSent:
 			if u, err := url.Parse(e.Request.URL); err == nil && u.Host != "" && !allowed(o.Hosts, u.Hostname()) {
-				t.Errorf("a request leaves the site: %s", e.Request.URL)
+				t.Errorf("the page requested the external URL %s", e.Request.URL)
 			}
 		}
 	}); err != nil {
@@ -123,7 +123,7 @@ func (b *Browser) Until(what, expression string) {
 		}
 		select {
 		case <-ctx.Done():
-			b.t.Fatalf("%s: not within %s (%v)\nthe page says:\n%s", what, Patience, err, b.Text())
+			b.t.Fatalf("%s: timed out after %s (%v)\npage text:\n%s", what, Patience, err, b.Text())
 		case <-tick.C:
 		}
 	}
@@ -231,7 +231,7 @@ func (b *Browser) ProcessorTime(while func()) time.Duration {
 				return m.Value
 			}
 		}
-		b.t.Fatal("Chromium does not tell its ThreadTime")
+		b.t.Fatal("Chromium's metrics lack ThreadTime")
 		return 0
 	}
 	before := seconds()

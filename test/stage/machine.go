@@ -91,7 +91,7 @@ func (s *Stage) Acknowledged() {
 		lost, err := guest.Behind(said, region)
 		s.Check(err)
 		if len(lost) > 0 {
-			s.t.Fatalf("seen from %s, lost: %v", n, lost)
+			s.t.Fatalf("the disk as read on %s lacks acknowledged writes: %v", n, lost)
 		}
 	}
 }
@@ -108,13 +108,13 @@ func (s *Stage) Verify() {
 	s.Check(err)
 	code, err := s.Lab.Exec(context.Background(), "s1", []string{"cat", disk0}, box.Stdio{Out: f, Err: os.Stderr})
 	if err := errors.Join(err, f.Close()); err != nil || code != 0 {
-		s.t.Fatalf("read the disk: %v, %d", err, code)
+		s.t.Fatalf("reading the VM's disk = %v with exit status %d, want success", err, code)
 	}
 	report, err := guest.Verify(copied)
 	s.Check(err)
 	c := s.Console()
 	if lost := guest.Lost(c, report); len(lost) > 0 {
-		s.t.Fatalf("lost: %v", lost)
+		s.t.Fatalf("the disk lacks acknowledged writes: %v", lost)
 	}
 	s.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(c.Ticks), len(c.Boots))
 }

@@ -51,7 +51,7 @@ func (s *Stage) PowerStrip(more ...string) {
 		for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
 			for _, n := range s.Lab.Nodes() {
 				if err := s.fulfil(ctx, n, filepath.Join(strip, n)); err != nil && ctx.Err() == nil {
-					s.t.Errorf("%s could not be switched: %v", n, err)
+					s.t.Errorf("switching the power of %s failed: %v", n, err)
 				}
 			}
 		}

@@ -186,6 +186,6 @@ func (c *Cluster) Status(n *Node) *apipb.StatusResponse {
 func (c *Cluster) Until(what string, is func() bool) {
 	c.t.Helper()
 	if !wait.True(patience, func() bool { return is() }) {
-		c.t.Fatalf("waited %v in vain until %s", patience, what)
+		c.t.Fatalf("timed out after %v waiting until %s", patience, what)
 	}
 }

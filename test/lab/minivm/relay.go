@@ -67,7 +67,7 @@ func relay(t *testing.T, out io.Reader) {
 			_, name, _ := strings.Cut(f[2], "/")
 			t.Run(name, func(t *testing.T) {
 				if f[1] != "PASS:" {
-					t.Errorf("the test is %s in the VM; see its output", strings.TrimSuffix(f[1], ":"))
+					t.Errorf("result in the VM = %s, want PASS; see the VM's output", strings.TrimSuffix(f[1], ":"))
 				}
 			})
 		}

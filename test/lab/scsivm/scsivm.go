@@ -98,7 +98,7 @@ func Run(t *testing.T, o Options) {
 	}
 	passed := listen(t, out, wires, "--- PASS: "+o.Test)
 	if err := cmd.Wait(); err != nil || !passed {
-		t.Errorf("%s failed inside: %v", o.Test, err)
+		t.Errorf("%s did not pass in the VM (exit error: %v)", o.Test, err)
 	}
 }
 
@@ -116,7 +116,7 @@ func listen(t *testing.T, out io.Reader, wires []*wire, pass string) (passed boo
 			var path int
 			var cut bool
 			if _, err := fmt.Sscanf(ask, "cut %d %t", &path, &cut); err != nil || path >= len(wires) {
-				t.Errorf("%q is not understood: %v", ask, err)
+				t.Errorf("invalid request %q from the VM (parse error: %v)", ask, err)
 				continue
 			}
 			wires[path].cut(cut)
