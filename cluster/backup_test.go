@@ -81,7 +81,8 @@ func TestOperationInterruptsABackupAndWaitsForItsEnd(t *testing.T) {
 		only[CleanBackup](t, d.storageActs(2, running))
 		d.endAttempt(&pb.BackupEnd{Failed: true, Reason: "its connection was closed"})
 		if j := d.s.Groups["sql"].Backups.Jobs[0]; begins() != 1 || j.Failures != 0 || j.Reason != why {
-			t.Errorf("%s: after the backup ended, %d actions begin and job = %v; want 1 action, and a job with that reason and no failures", why, begins(), j)
+			t.Errorf("%s: after the backup ended, %d actions begin and job = %v; want 1 action, and a job with that reason and no failures",
+				why, begins(), j)
 		}
 	}
 }

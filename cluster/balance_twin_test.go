@@ -43,7 +43,8 @@ func TestBalanceMatchesReference(t *testing.T) {
 	}
 	t.Logf("%d moves for the load, %d by rules, %d clusters without any", spread, ruled, none)
 	if spread < 500 || ruled < 80 || none > 4500 {
-		t.Errorf("the random clusters gave %d moves for load, %d by rules and %d clusters without a move; want at least 500, at least 80 and at most 4500", spread, ruled, none)
+		t.Errorf("the random clusters gave %d moves for load, %d by rules and %d clusters without a move; "+
+			"want at least 500, at least 80 and at most 4500", spread, ruled, none)
 	}
 }
 

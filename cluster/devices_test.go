@@ -35,6 +35,7 @@ func TestPlacementRequiresTheVMsFirmware(t *testing.T) {
 		}
 	}
 	if needsDevices(&pb.Group{}) || !needsDevices(g) {
-		t.Errorf("needsDevices = %v for a group without devices and %v for one with devices, want false and true", needsDevices(&pb.Group{}), needsDevices(g))
+		t.Errorf("needsDevices = %v for a group without devices and %v for one with devices, want false and true",
+			needsDevices(&pb.Group{}), needsDevices(g))
 	}
 }

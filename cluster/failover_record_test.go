@@ -73,7 +73,8 @@ func TestFailoverRecordsAreBounded(t *testing.T) {
 	}
 	all := p.State().Failovers
 	if len(all) != maxRecords || all[0].Id != 2 || all[maxRecords-1].Id != maxRecords+1 {
-		t.Errorf("%d records are kept, with IDs from %d to %d; want %d, from 2 to %d", len(all), all[0].Id, all[len(all)-1].Id, maxRecords, maxRecords+1)
+		t.Errorf("%d records are kept, with IDs from %d to %d; want %d, from 2 to %d",
+			len(all), all[0].Id, all[len(all)-1].Id, maxRecords, maxRecords+1)
 	}
 }
 

@@ -86,7 +86,8 @@ func TestEveryCommandHasItsFormat(t *testing.T) {
 			t.Fatalf("parsing line %q: %v", line, err)
 		}
 		if have := seen[protoreflect.FullName(name)]; have != came {
-			t.Errorf("%s was introduced in format %d but now declares format %d; want it unchanged, because older nodes rely on it", name, came, have)
+			t.Errorf("%s was introduced in format %d but now declares format %d; want it unchanged, because older nodes rely on it",
+				name, came, have)
 		}
 		delete(seen, protoreflect.FullName(name))
 	}

@@ -42,7 +42,8 @@ func TestLostFilesAreReportedOnceAndOnlyWhileTheMachineRuns(t *testing.T) {
 	}
 	if got := []uint64{report("/v/a"), report("/v/a"), report(), report("/v/a")}; !slices.Equal(got, []uint64{1, 0, 1, 1}) ||
 		LostFiles(g) == nil {
-		t.Errorf("the reports lost, lost, found, lost made %v events and left the lost files %v; want [1 0 1 1] and the file still lost", got, LostFiles(g))
+		t.Errorf("the reports lost, lost, found, lost made %v events and left the lost files %v; want [1 0 1 1] and the file still lost",
+			got, LostFiles(g))
 	}
 	if w.report(g, pb.GroupState_GROUP_STATE_OFFLINE); LostFiles(g) != nil || report() != 0 {
 		t.Errorf("LostFiles of a stopped VM = %v, want nil and no event that the files were found", LostFiles(g))

@@ -27,7 +27,8 @@ func TestPlacementUsesStartedSize(t *testing.T) {
 	has := func(when string, memory uint64, cpus uint32, networks ...string) {
 		t.Helper()
 		if g.MemoryMib != memory || g.Cpus != cpus || !slices.Equal(g.Cards.GetNetworks(), networks) {
-			t.Errorf("%s: the VM has %d MiB, %d vCPUs and the NICs %v; want %d, %d and %v", when, g.MemoryMib, g.Cpus, g.Cards, memory, cpus, networks)
+			t.Errorf("%s: the VM has %d MiB, %d vCPUs and the NICs %v; want %d, %d and %v",
+				when, g.MemoryMib, g.Cpus, g.Cards, memory, cpus, networks)
 		}
 		if err := d.holdings.Check(d.State()); err != nil {
 			t.Errorf("%s: holdings.Check = %v, want nil", when, err)
@@ -77,7 +78,8 @@ func TestSavedMachineKeepsItsSize(t *testing.T) {
 	g.Saved = nil // the saved state has been used
 	d.must(sized(1, 2, pb.GroupState_GROUP_STATE_ONLINE, sizeOf(1024), sizeOf(1<<20)))
 	if n := needNow(g); g.MemoryMib != 1024 || n.MemoryMiB != 1<<20 {
-		t.Errorf("after resuming, the VM is counted with %d MiB, and with %d for its next start; want 1024 and %d", g.MemoryMib, n.MemoryMiB, 1<<20)
+		t.Errorf("after resuming, the VM is counted with %d MiB, and with %d for its next start; want 1024 and %d",
+			g.MemoryMib, n.MemoryMiB, 1<<20)
 	}
 }
 

@@ -53,7 +53,8 @@ func TestPlacementMatchesReference(t *testing.T) {
 	}
 	t.Logf("%d groups placed, %d for which there was no node, %d shortages", placed, stuck, short)
 	if placed < 500 || stuck < 100 || short < 100 {
-		t.Errorf("the random clusters gave %d placed groups, %d without a node and %d shortages; want at least 500, 100 and 100", placed, stuck, short)
+		t.Errorf("the random clusters gave %d placed groups, %d without a node and %d shortages; want at least 500, 100 and 100",
+			placed, stuck, short)
 	}
 }
 

@@ -24,7 +24,8 @@ func TestTrashEvictsOldestEntriesAsNeeded(t *testing.T) {
 				t.Fatalf("entry %d is too old = %v, but TrashDue expires the first %d entries; want exactly the old ones expired", i, old, expired)
 			}
 			if i >= expired && (missing > 0) != (i < expired+evicted) {
-				t.Fatalf("%d bytes are missing at entry %d, but TrashDue = %d expired, %d evicted; want evictions exactly while bytes are missing", missing, i, expired, evicted)
+				t.Fatalf("%d bytes are missing at entry %d, but TrashDue = %d expired, %d evicted; want evictions exactly while bytes are missing",
+					missing, i, expired, evicted)
 			}
 			if i < expired+evicted {
 				missing -= e.Bytes

@@ -289,7 +289,8 @@ func TestNodesFollowACARotation(t *testing.T) {
 			signs = newest
 		}
 		if n.Shows != newest || n.Signs != signs || !slices.Equal(n.Knows, []uint64{newest}) || string(n.Gossip) != "k1" {
-			t.Errorf("node %d after the rotation = %+v, want it to show and know only CA %d, with Signs %d and the gossip key k1", id, *n, newest, signs)
+			t.Errorf("node %d after the rotation = %+v, want it to show and know only CA %d, with Signs %d and the gossip key k1",
+				id, *n, newest, signs)
 		}
 	}
 	if TrustStep(d.State()) != nil {

@@ -93,7 +93,8 @@ func (w *world) check(when string) {
 	for i, a := range w.clients {
 		for j, b := range w.clients {
 			if i != j && a.mode == Exclusive && b.mode != None {
-				w.t.Fatalf("%s: node %d has lease mode %d while node %d has mode %d, want no other lease beside an exclusive one", when, a.id, a.mode, b.id, b.mode)
+				w.t.Fatalf("%s: node %d has lease mode %d while node %d has mode %d, want no other lease beside an exclusive one",
+					when, a.id, a.mode, b.id, b.mode)
 			}
 		}
 	}

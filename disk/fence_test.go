@@ -122,7 +122,8 @@ func TestFenceFailures(t *testing.T) {
 							return
 						}
 						if resetAt == 0 || readAt < resetAt {
-							t.Fatalf("Fence returned a proof with the reset at command %d and the read at %d of %d, want a reset and then a read", resetAt, readAt, n)
+							t.Fatalf("Fence returned a proof with the reset at command %d and the read at %d of %d, want a reset and then a read",
+								resetAt, readAt, n)
 						}
 						proved(t, m, p)
 					})

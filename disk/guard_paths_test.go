@@ -137,7 +137,8 @@ func TestFenceWhileThePathChanges(t *testing.T) {
 			p.after = p.before
 			p.use("second")
 			if err := g.WriteAt(ctx, block('b'), 0); fenced != errors.Is(err, ErrFenced) || !fenced && (err != nil || point < 6) {
-				t.Fatalf("strict %v, step %d, fenced %v: WriteAt = %v, want ErrFenced if fenced, else nil after at least 6 steps", strict, point, fenced, err)
+				t.Fatalf("strict %v, step %d, fenced %v: WriteAt = %v, want ErrFenced if fenced, else nil after at least 6 steps",
+					strict, point, fenced, err)
 			}
 			refuses(t, p.m, "first")
 		}

@@ -144,7 +144,8 @@ func TestGuardFencedBetween(t *testing.T) {
 			r, err := a.LUN().Reservations(ctx)
 			must(t, err)
 			if r.Has(0xb) != wrote || !r.Has(0xa) || r.Type != 5 {
-				t.Errorf("keep %v, step %d: reservations = %+v, wrote = %v; want type 5 with key 0xa, and key 0xb only if the node wrote", keep, step, r, wrote)
+				t.Errorf("keep %v, step %d: reservations = %+v, wrote = %v; want type 5 with key 0xa, and key 0xb only if the node wrote",
+					keep, step, r, wrote)
 			}
 		}
 	}

@@ -60,7 +60,8 @@ func TestMemoryAllRegistrants(t *testing.T) {
 	after, err := a.Reservations(ctx)
 	must(t, err)
 	if after.Has(0xb) || !after.Has(0xa) || after.Type != 7 || after.Holder != 0 || after.Generation <= before.Generation {
-		t.Fatalf("reservations after the preempt = %+v, want type 7, no holder, key 0xa and not 0xb, and a later generation than in %+v", after, before)
+		t.Fatalf("reservations after the preempt = %+v, want type 7, no holder, key 0xa and not 0xb, and a later generation than in %+v",
+			after, before)
 	}
 	// The reservation survives while one registrant remains, and is released with the last.
 	must(t, b.Reserve(ctx, ReserveOut{Action: Register, ServiceKey: 0xb2}))

@@ -62,7 +62,8 @@ func TestWindowBeginsWhenTheFirstReadEnds(t *testing.T) {
 		a.SawUntil(at.Add(time.Millisecond))
 		d := a.Decide(Situation{Self: 1, Wanted: true})
 		if d.Take != at.Equal(a.WindowEnd()) || d.Take && !d.Since.Equal(ended) {
-			t.Fatalf("Decide %v after the first read began = %+v, want Take exactly at the window's end, with Since at the end of that read", at.Sub(t0), d)
+			t.Fatalf("Decide %v after the first read began = %+v, want Take exactly at the window's end, with Since at the end of that read",
+				at.Sub(t0), d)
 		}
 	}
 	if !a.WindowEnd().Equal(ended.Add(timing.Window)) {

@@ -27,7 +27,8 @@ func TestEveryRPCSaysWhoMayCallIt(t *testing.T) {
 				}
 				user := (Caller{Role: Administrator}).allowedBy(allowed)
 				if !user && !allowed.GetCreator() && !allowed.GetNode() && !allowed.GetRoot() {
-					t.Errorf("%s has no access rule: declare its allowed callers in %s, as in `option (allow) = { root: true }`", method.FullName(), f.Path())
+					t.Errorf("%s has no access rule: declare its allowed callers in %s, as in `option (allow) = { root: true }`",
+						method.FullName(), f.Path())
 				}
 				if allowed.GetReader() && (allowed.GetOperator() || allowed.GetAdministrator()) || allowed.GetOperator() && allowed.GetAdministrator() {
 					t.Errorf("%s allows several user roles: in %s, name only the lowest role that may call it", method.FullName(), f.Path())

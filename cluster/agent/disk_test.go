@@ -51,7 +51,8 @@ func TestUnusableLUNIsDetached(t *testing.T) {
 	}
 	if q := k.Asked; q.Name != "shop:data" || q.Id != "naa.1" || q.Lun.Url != "/dev/here" || q.NodeEpoch != 7 || q.Key == 0 ||
 		q.PatienceMs == 0 || q.Empty || q.Force {
-		t.Errorf("request to noded = %v, want shop:data on naa.1 at /dev/here in epoch 7, with a key and a timeout, and neither Empty nor Force", q)
+		t.Errorf("request to noded = %v, want shop:data on naa.1 at /dev/here in epoch 7, with a key and a timeout, and neither Empty nor Force",
+			q)
 	}
 	if k.Disk != nil || !k.Forced {
 		t.Error("the LUN was not detached by force after the failed start")

@@ -56,7 +56,8 @@ func TestServiceHealthFollowsItsCheck(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	if got, _ := w.checkService(ctx, "/bin/sleep 1"); got != cluster.ServiceDown || w.check == 0 {
-		t.Errorf("checkService with a check that is still running = %v with process %d, want ServiceDown and the process remembered", got, w.check)
+		t.Errorf("checkService with a check that is still running = %v with process %d, want ServiceDown and the process remembered",
+			got, w.check)
 	}
 	if got, _ := w.checkService(t.Context(), "/bin/false"); got != cluster.ServiceWell || w.check != 0 {
 		t.Errorf("next checkService = %v with process %d, want ServiceWell from the earlier check and no process", got, w.check)

@@ -30,7 +30,8 @@ func TestTargetsAndSchedulesComeBack(t *testing.T) {
 	}
 	if missing := strings.Join(b.Missing(&pb.State{}), "\n"); bytes.Contains(file, []byte("hunter2")) ||
 		!strings.Contains(missing, "no key for s3://far") {
-		t.Errorf("backup without secrets:\n%s\nMissing:\n%s\nwant no secret in the file, and the key of s3://far reported as missing", file, missing)
+		t.Errorf("backup without secrets:\n%s\nMissing:\n%s\nwant no secret in the file, and the key of s3://far reported as missing",
+			file, missing)
 	}
 	if again := backupsOfMachines(s, b.State); len(again) != 0 {
 		t.Errorf("restore steps for a cluster that already has the targets and schedules = %v, want none", again)

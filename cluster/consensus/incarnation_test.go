@@ -32,7 +32,8 @@ func TestNothingOfAnotherIncarnationIsDelivered(t *testing.T) {
 		}()
 		_ = tr.Serve(a, 2)
 		if delivered != c.delivered || told != c.told {
-			t.Errorf("own incarnation %d, peer's %d: delivered = %v, reported = %v; want %v, %v", c.own, c.theirs, delivered, told, c.delivered, c.told)
+			t.Errorf("own incarnation %d, peer's %d: delivered = %v, reported = %v; want %v, %v",
+				c.own, c.theirs, delivered, told, c.delivered, c.told)
 		}
 		if f := tr.frame(); f.Incarnation != c.own {
 			t.Errorf("incarnation of an outgoing frame = %d, want %d", f.Incarnation, c.own)

@@ -16,7 +16,8 @@ func TestTwoWitnessesHaveGenerationsOfTheirOwn(t *testing.T) {
 	for voter, want := range map[uint64]struct{ node, generation uint64 }{old: {2, 9}, next: {3, 1}} {
 		nodes, local := r.Targets(voter, []uint64{2, 3})
 		if got := r.Generation(voter, 0); local || !slices.Equal(nodes, []uint64{want.node}) || got != want.generation {
-			t.Errorf("route of witness %d = nodes %v with generation %d, want remote node %d with generation %d", voter, nodes, got, want.node, want.generation)
+			t.Errorf("route of witness %d = nodes %v with generation %d, want remote node %d with generation %d",
+				voter, nodes, got, want.node, want.generation)
 		}
 	}
 	r.SetHosting(next, 2)

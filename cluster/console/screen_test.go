@@ -150,7 +150,8 @@ func TestBrowserIsJoinedToTheMachine(t *testing.T) {
 			}
 			text, why := hears(t, ws)
 			if !strings.HasPrefix(text, test.text) || why.Code != test.code || !strings.Contains(why.Reason, test.why) {
-				t.Errorf("%s, %s: received %.60q, then %v; want prefix %.60q, then code %v with %q", name, page, text, why, test.text, test.code, test.why)
+				t.Errorf("%s, %s: received %.60q, then %v; want prefix %.60q, then code %v with %q",
+					name, page, text, why, test.text, test.code, test.why)
 			}
 		}
 	}

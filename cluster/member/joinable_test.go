@@ -61,7 +61,8 @@ func TestUnreachableServerIsRefused(t *testing.T) {
 		err := m.Joinable(t.Context(), &Enrollee{&peer.Node{NodeServiceClient: looking{reaches: c.back}, Name: "s2"}, about})
 		if c.want == "" && err != nil ||
 			c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), "s2 was not added")) {
-			t.Errorf("Joinable with s2 reachable = %v and s1 reachable = %v returned %v, want a refusal with %q (empty: success)", c.there, c.back, err, c.want)
+			t.Errorf("Joinable with s2 reachable = %v and s1 reachable = %v returned %v, want a refusal with %q (empty: success)",
+				c.there, c.back, err, c.want)
 		}
 	}
 }

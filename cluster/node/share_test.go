@@ -60,7 +60,8 @@ func TestWitnessOnAShare(t *testing.T) {
 		}
 		if !wait.True(wait.Limit, func() bool { return learned() }) {
 			w := m.hosting.Status(cluster.FirstWitness)
-			t.Fatalf("the witness did not catch up with the leader: witness = %+v, hosted = %+v, node = %+v", w, m.hosting.statuses(), m.raft.Status())
+			t.Fatalf("the witness did not catch up with the leader: witness = %+v, hosted = %+v, node = %+v",
+				w, m.hosting.statuses(), m.raft.Status())
 		}
 		if w := m.admin.Status().Quorum.Witness; w.State != "online" || w.Host != "s1" || w.Disk != "" || filepath.Dir(w.Share) != share {
 			t.Fatalf("witness status = %v, want online on s1 in %s", w, share)

@@ -42,7 +42,8 @@ func TestAnyRange(t *testing.T) {
 		n, err := f.Read(fileIno, got, off)
 		must(t, err)
 		if n != min(len(got), int(size-off)) || !bytes.Equal(got[:n], want[off:off+int64(n)]) {
-			t.Fatalf("Read of %d bytes at %d returned %d bytes, want %d bytes that match the written data", len(got), off, n, min(len(got), int(size-off)))
+			t.Fatalf("Read of %d bytes at %d returned %d bytes, want %d bytes that match the written data",
+				len(got), off, n, min(len(got), int(size-off)))
 		}
 	}
 	if err := f.Write(fileIno, []byte("x"), size); !errors.Is(err, syscall.ENOSPC) {

@@ -23,7 +23,8 @@ func TestPreallocationLeavesMostFreeSpace(t *testing.T) {
 	for at := int64(0); at < size; at += int64(len(data)) {
 		must(t, n.Write(ino, data, at))
 		if free := freeOn(t, n); free < left*3/4 {
-			t.Fatalf("after writing %d MiB of a file that should leave %d MiB free, %d MiB are free; want at least three quarters of that", at/mib, left/mib, free/mib)
+			t.Fatalf("after writing %d MiB of a file that should leave %d MiB free, %d MiB are free; want at least three quarters of that",
+				at/mib, left/mib, free/mib)
 		}
 	}
 }

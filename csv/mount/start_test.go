@@ -124,7 +124,8 @@ func TestWriteWithoutPrivilegesIsStartedUnlessItDropsSetID(t *testing.T) {
 		must(t, dd.Run())
 		info, err := f.Stat()
 		if must(t, err); info.Mode() != 0o777 || s.started.Load()-before != started {
-			t.Errorf("mode %v: after the writes, mode = %v with %d started transfers; want 0777 with %d", mode, info.Mode(), s.started.Load()-before, started)
+			t.Errorf("mode %v: after the writes, mode = %v with %d started transfers; want 0777 with %d",
+				mode, info.Mode(), s.started.Load()-before, started)
 		}
 	}
 }

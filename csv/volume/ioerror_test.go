@@ -31,12 +31,14 @@ func TestEveryIOErrorIsReported(t *testing.T) {
 			durable, err := runWorkload(dev)
 			more = failed
 			if failed != errors.Is(err, lost) {
-				t.Fatalf("operation %d, error injected = %v: the workload returned %v, want the injected error if and only if there was one", at, failed, err)
+				t.Fatalf("operation %d, error injected = %v: the workload returned %v, want the injected error if and only if there was one",
+					at, failed, err)
 			}
 			v, err := Open(background, mem, 9)
 			if err != nil {
 				if durable > 0 || !errors.Is(err, ErrNotVolume) && !errors.Is(err, errCorrupt) {
-					t.Fatalf("Open after operation %d failed with %d durable files = %v; want nil, or ErrNotVolume or errCorrupt if no file was durable", at, durable, err)
+					t.Fatalf("Open after operation %d failed with %d durable files = %v; want nil, or ErrNotVolume or errCorrupt if no file was durable",
+						at, durable, err)
 				}
 				continue
 			}

@@ -71,7 +71,8 @@ func TestGrownLUNWithADamagedLabel(t *testing.T) {
 					t.Fatal(err)
 				}
 				if next.Label().Size != grownSize || !same(tree, m) {
-					t.Fatalf("with only the label at %d: size = %d, want %d and the model's contents; difference: %s", at, next.Label().Size, grownSize, differ(tree, m))
+					t.Fatalf("with only the label at %d: size = %d, want %d and the model's contents; difference: %s",
+						at, next.Label().Size, grownSize, differ(tree, m))
 				}
 			}
 		})

@@ -104,7 +104,8 @@ func TestNothingOvertakesAnAbandonedWrite(t *testing.T) {
 			s.took(func() { s.write = nil })
 			for next(t.Context(), n) != nil {
 				if sent := s.took(nil); len(sent) > 0 || time.Since(began) > time.Hour {
-					t.Fatalf("%s still fails and sent %q after %v, want no command while it fails, and success within an hour", name, sent, time.Since(began))
+					t.Fatalf("%s still fails and sent %q after %v, want no command while it fails, and success within an hour",
+						name, sent, time.Since(began))
 				}
 			}
 			if took := time.Since(began); took < kept+afterlife || took > kept+afterlife+time.Second || n.Lingers() {

@@ -65,7 +65,8 @@ func TestFormatsAreReadAsTheyWereMade(t *testing.T) {
 		f, err := parseNamespace(&b)
 		if usable := metadata == 0 && (shift == 9 || shift == 12); usable != (err == nil) ||
 			usable && (f.size != int64(blocks<<shift) || f.blockSize != 1<<shift) {
-			t.Fatalf("parseNamespace of %d blocks of 2^%d with %d bytes of metadata in format %d = %+v, %v; want usable = %v, with those sizes if usable", blocks, shift, metadata, index, f, err, usable)
+			t.Fatalf("parseNamespace of %d blocks of 2^%d with %d bytes of metadata in format %d = %+v, %v; "+
+				"want usable = %v, with those sizes if usable", blocks, shift, metadata, index, f, err, usable)
 		}
 	}
 }

@@ -158,7 +158,8 @@ func TestCaching(t *testing.T) {
 	} {
 		reported, cache, fua, err := caching(context.Background(), &script{results: make([]Result, 1), data: [][]byte{c.page}})
 		if err != nil || reported != c.reported || cache != c.cache || fua != c.fua {
-			t.Errorf("%s: caching = reported %v, cache %v, FUA %v, %v; want %v, %v, %v, nil", c.name, reported, cache, fua, err, c.reported, c.cache, c.fua)
+			t.Errorf("%s: caching = reported %v, cache %v, FUA %v, %v; want %v, %v, %v, nil",
+				c.name, reported, cache, fua, err, c.reported, c.cache, c.fua)
 		}
 	}
 }

@@ -35,7 +35,8 @@ func TestFeaturesFollowTheInstalledProgram(t *testing.T) {
 		install(c.script)
 		build, err := Of(t.Context(), program)
 		if err != nil || build.Zstd != c.has || build.SnapshotFilter != c.has || slices.Contains(build.Devices, "e1000e") != c.has {
-			t.Errorf("%s: zstd %v, filter %v, %d devices, error %v; want zstd, filter and e1000e = %v", c.script, build.Zstd, build.SnapshotFilter, len(build.Devices), err, c.has)
+			t.Errorf("%s: zstd %v, filter %v, %d devices, error %v; want zstd, filter and e1000e = %v",
+				c.script, build.Zstd, build.SnapshotFilter, len(build.Devices), err, c.has)
 		}
 	}
 	install("exit 1")

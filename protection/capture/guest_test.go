@@ -129,10 +129,12 @@ func TestRealGuest(t *testing.T) {
 		a, b, c := newest(t, filepath.Join(dir, "disk0.raw")), newest(t, filepath.Join(dir, "scsi.raw")),
 			newest(t, filepath.Join(dir, "sata.qcow2"))
 		if min(b, c) < least || a > most || a < max(b, c) || a > min(b, c)+1 {
-			t.Fatalf("the disks of %s have writes up to %d, %d and %d; want all between %d and %d, the first highest and at most 1 ahead", p.ID, a, b, c, least, most)
+			t.Fatalf("the disks of %s have writes up to %d, %d and %d; want all between %d and %d, the first highest and at most 1 ahead",
+				p.ID, a, b, c, least, most)
 		}
 		if (p.Consistency == protection.Frozen) == o.NoFreeze || p.Warning != "" || l.frozen() {
-			t.Fatalf("%s has consistency %s and warning %q, guest frozen = %v; want frozen consistency = %v, no warning and a thawed guest", p.ID, p.Consistency, p.Warning, l.frozen(), !o.NoFreeze)
+			t.Fatalf("%s has consistency %s and warning %q, guest frozen = %v; want frozen consistency = %v, no warning and a thawed guest",
+				p.ID, p.Consistency, p.Warning, l.frozen(), !o.NoFreeze)
 		}
 		if files := filepath.Join(dir, "files.raw"); !o.NoFreeze {
 			if has := run(t, "dumpe2fs", "-h", files) + run(t, "debugfs", "-R", "cat /note", files); strings.Contains(has, "needs_recovery") ||
@@ -159,7 +161,8 @@ func TestRealGuest(t *testing.T) {
 	must(t, err)
 	must(t, c.Ping(t.Context()))
 	if p := l.backUp(l.source(), protection.Bitmap); p.Consistency != protection.Crash || p.Warning == "" {
-		t.Errorf("without a response from the agent, consistency = %s, warning = %q; want crash consistency and a warning", p.Consistency, p.Warning)
+		t.Errorf("without a response from the agent, consistency = %s, warning = %q; want crash consistency and a warning",
+			p.Consistency, p.Warning)
 	}
 	c.Close()
 	began := time.Now()

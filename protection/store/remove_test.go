@@ -99,7 +99,8 @@ func TestOldestPointDoesNotGrow(t *testing.T) {
 		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i)))
 	}
 	if p, err := g.Point(t.Context(), name, "p10"); err != nil || p.Incremental() || p.Disks[0].Stored > first+block {
-		t.Errorf("the first restore point had %d bytes, and after the merges Point = %+v, %v; want a full one at most one block larger", first, p.Disks, err)
+		t.Errorf("the first restore point had %d bytes, and after the merges Point = %+v, %v; want a full one at most one block larger",
+			first, p.Disks, err)
 	}
 	g.allRestore()
 }

@@ -189,7 +189,8 @@ func TestPointThatIsNotApprovedIsDiscarded(t *testing.T) {
 	r := g.request("one")
 	r.BeforePublish = func(context.Context) error { return refusal }
 	if _, err := g.Write(t.Context(), r, g.source("one")); !errors.Is(err, refusal) || len(g.folders()) > 0 || g.closed[0] {
-		t.Errorf("Write refused by BeforePublish = %v, leaving %v; want the refusal, no directories and the snapshot closed as not stored", err, g.folders())
+		t.Errorf("Write refused by BeforePublish = %v, leaving %v; want the refusal, no directories and the snapshot closed as not stored",
+			err, g.folders())
 	}
 }
 
@@ -233,7 +234,8 @@ func TestBadNamesAndTargetsAreRefused(t *testing.T) {
 	unmounted := t.TempDir()
 	_, err := store.New(store.Options{Dir: unmounted}).Write(t.Context(), g.request("a"), g.source("a"))
 	if left, _ := os.ReadDir(unmounted); !errors.Is(err, store.ErrNoStore) || len(left) > 0 || g.marks > 0 {
-		t.Errorf("Write to an unmounted target = %v, stored %v and took %d snapshots; want ErrNoStore, no files and no snapshots", err, left, g.marks)
+		t.Errorf("Write to an unmounted target = %v, stored %v and took %d snapshots; want ErrNoStore, no files and no snapshots",
+			err, left, g.marks)
 	}
 	if _, err := g.Point(t.Context(), name, "never"); !errors.Is(err, store.ErrNotFound) {
 		t.Errorf("Point with an unknown ID = %v, want ErrNotFound", err)

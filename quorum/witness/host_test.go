@@ -95,7 +95,8 @@ func TestLeaderHostsAndIsFollowed(t *testing.T) {
 		r.leader.Store(2)
 		second := <-r.voters
 		if second.Generation != 2 || second.Challenged || !first.stopped.Load() {
-			t.Fatalf("after the leader changed, witness = %+v, first voter stopped = %v; want generation 2, unchallenged, and true", second.Hosted, first.stopped.Load())
+			t.Fatalf("after the leader changed, witness = %+v, first voter stopped = %v; want generation 2, unchallenged, and true",
+				second.Hosted, first.stopped.Load())
 		}
 		if err := first.Confirm(context.Background()); err == nil {
 			t.Fatal("Confirm of the previous host's voter succeeded, want an error")

@@ -60,7 +60,8 @@ func TestEveryImageBecomesADisk(t *testing.T) {
 				t.Fatalf("converted disk = %d bytes, %v; want the image's %d bytes followed only by zeros", len(got), err, len(content))
 			}
 			if size := int64(len(got)); size%4096 != 0 || s.Disks[0].Size != size || size > int64(len(content))+1<<20 {
-				t.Errorf("disk size = %d, and %d in the settings; want the same multiple of 4096, at most 1 MiB above the image's size", size, s.Disks[0].Size)
+				t.Errorf("disk size = %d, and %d in the settings; want the same multiple of 4096, at most 1 MiB above the image's size",
+					size, s.Disks[0].Size)
 			}
 			if total != s.Disks[0].Size || done < total-4096 {
 				t.Errorf("final progress = %d of %d bytes, want all of %d, to within 4096", done, total, s.Disks[0].Size)

@@ -79,7 +79,8 @@ func TestCreateFromImages(t *testing.T) {
 		got, err := os.ReadFile(filepath.Join(root, "a", "disk0.raw"))
 		if err != nil || !bytes.HasPrefix(got, content) || int64(len(got)) != DiskSize(int64(len(content))) ||
 			s.Disks[0].Size != int64(len(got)) {
-			t.Errorf("disk = %d bytes, %d in the settings, %v; want the image's content and %d for both sizes", len(got), s.Disks[0].Size, err, DiskSize(int64(len(content))))
+			t.Errorf("disk = %d bytes, %d in the settings, %v; want the image's content and %d for both sizes",
+				len(got), s.Disks[0].Size, err, DiskSize(int64(len(content))))
 		}
 		sp.Name, sp.DiskSize = "b", 8<<20
 		if s, err := Create(t.Context(), root, sp); err != nil || s.Disks[0].Size != 8<<20 {

@@ -27,7 +27,8 @@ func TestHardwareFollowsFromTheSystem(t *testing.T) {
 	spec.Hardware.Firmware, spec.Hardware.TPM, spec.Hardware.DiskBus, spec.Hardware.CardModel = BIOS, new(false), SCSI, VirtIO
 	if s = spec.settings(); s.Firmware != "" || s.SecureBoot || s.TPM || s.Disks[0].Bus != SCSI || s.Networks[0].Model != VirtIO ||
 		s.Validate() != nil {
-		t.Errorf("settings with explicit hardware = %+v, Validate() = %v; want valid settings with BIOS, SCSI and virtio, without Secure Boot or TPM", s, s.Validate())
+		t.Errorf("settings with explicit hardware = %+v, Validate() = %v; want valid settings with BIOS, SCSI and virtio, "+
+			"without Secure Boot or TPM", s, s.Validate())
 	}
 	spec.Hardware = Hardware{Legacy: true}
 	if s = spec.settings(); s.slotted() || s.Validate() != nil {

@@ -82,7 +82,8 @@ func TestDirectoryOnAFullVolumeIsRemovedOnlyForItsOwnMove(t *testing.T) {
 	for _, move := range []uint64{6, 8, 7} {
 		err := vm.RemoveHome(l.folder, move)
 		if _, absent := os.Stat(l.folder); err != nil || (absent != nil) != (move == 7) {
-			t.Errorf("after move 7, RemoveHome for move %d = %v, Stat = %v; want nil, and the directory removed for move 7 and no other", move, err, absent)
+			t.Errorf("after move 7, RemoveHome for move %d = %v, Stat = %v; want nil, and the directory removed for move 7 and no other",
+				move, err, absent)
 		}
 	}
 }

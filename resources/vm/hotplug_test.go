@@ -437,7 +437,8 @@ func TestNICHotplug(t *testing.T) {
 		}
 		if n, at := taps(t), bridgeOfTap(t); n != 1 || at != "backup" || settingsText(t, l) != before || len(m.Settings().Networks) != 1 ||
 			m.Settings().Networks[0].Name != "backup" {
-			t.Errorf("the failed change %+v left %d taps on %s and NICs %+v, want one of each on backup and unchanged settings", c, n, at, m.Settings().Networks)
+			t.Errorf("the failed change %+v left %d taps on %s and NICs %+v, want one of each on backup and unchanged settings",
+				c, n, at, m.Settings().Networks)
 		}
 	}
 	now(t, changed(t, h, l, m, changes.RemoveCard{Card: "backup"}))

@@ -111,7 +111,8 @@ func TestGuestReachesNothingButItsOwn(t *testing.T) {
 	user, group, further := identity(t, web.PID())
 	other, _, _ := identity(t, sql.PID())
 	if user == 0 || user != group || len(further) > 0 || user == other {
-		t.Fatalf("one VM runs as user %d, group %d and groups %q, the other as user %d; want distinct non-root users, each with only its own group", user, group, further, other)
+		t.Fatalf("one VM runs as user %d, group %d and groups %q, the other as user %d; want distinct non-root users, "+
+			"each with only its own group", user, group, further, other)
 	}
 
 	if cards, err := os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", web.PID())); err != nil || strings.Count(string(cards), ":") != 1 {

@@ -102,7 +102,8 @@ func TestMachineIsReplacedOnlyByAWholeRestore(t *testing.T) {
 		_, made := c.restore.Make()
 		s, err := vm.Load(p.Folder)
 		if left, _ := os.ReadDir(root); err != nil || s.Disks[0].Format != c.format || s.UUID != was.UUID || len(left) != 1 {
-			t.Errorf("after Make returned %v, Load = %+v, %v and the volume has %v; want a %s disk, the same UUID and one directory", made, s, err, left, c.format)
+			t.Errorf("after Make returned %v, Load = %+v, %v and the volume has %v; want a %s disk, the same UUID and one directory",
+				made, s, err, left, c.format)
 		}
 	}
 }

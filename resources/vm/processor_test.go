@@ -114,7 +114,8 @@ func TestNICsUseVhostIfAvailable(t *testing.T) {
 		args, files := v.args()
 		if !slices.Contains(args, tc.netdev) || !slices.Contains(args, "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01"+tc.device) ||
 			len(files.open) != tc.files {
-			t.Errorf("%s: args() = %d files, %q; want %d files, %q and a NIC with %q", tc.name, len(files.open), args, tc.files, tc.netdev, tc.device)
+			t.Errorf("%s: args() = %d files, %q; want %d files, %q and a NIC with %q",
+				tc.name, len(files.open), args, tc.files, tc.netdev, tc.device)
 		}
 	}
 }

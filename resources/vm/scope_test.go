@@ -58,7 +58,8 @@ func serveScope(t *testing.T, l net.Listener, pids []int) {
 	}
 	if unit != fmt.Sprintf("quorate-vm-web_1-%d.scope", pids[0]) || got["Slice"] != "machine.slice" ||
 		fmt.Sprint(got["PIDs"]) != fmt.Sprint(pids) || !slices.Contains(got["Before"].([]string), "noded.service") {
-		t.Errorf("scope %s has the properties %v, want it named after the VM, with PIDs %v, in machine.slice and before noded.service", unit, got, pids)
+		t.Errorf("scope %s has the properties %v, want it named after the VM, with PIDs %v, in machine.slice and before noded.service",
+			unit, got, pids)
 	}
 	body := []any{uint32(1), dbus.ObjectPath("/job/1"), unit, "done"}
 	removed := dbus.Message{Type: dbus.TypeSignal, Body: body, Headers: map[dbus.HeaderField]dbus.Variant{

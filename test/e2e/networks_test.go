@@ -84,7 +84,8 @@ func TestSingleNetworkLossOnlyWarns(t *testing.T) {
 		})
 		if lost, restored := events(s, "s2", "network-path-lost"), events(s, "s2", "network-path-restored"); len(lost) != 2*(i+1) ||
 			len(restored) != len(lost) {
-			t.Fatalf("want %d events each for lost and restored paths, got lost:\n%s\nrestored:\n%s", 2*(i+1), strings.Join(lost, "\n"), strings.Join(restored, "\n"))
+			t.Fatalf("want %d events each for lost and restored paths, got lost:\n%s\nrestored:\n%s",
+				2*(i+1), strings.Join(lost, "\n"), strings.Join(restored, "\n"))
 		}
 	}
 	after := s.MustStatus("s1")

@@ -156,7 +156,8 @@ func (v *vm) checkData(returns int) {
 		}
 	}
 	if returned > returns || returns > 0 && returned == 0 {
-		v.t.Errorf("the guest booted from its earlier state %d times after %d reverts and restores, want at most once each, and at least once if there were any", returned, returns)
+		v.t.Errorf("the guest booted from its earlier state %d times after %d reverts and restores, want at most once each, "+
+			"and at least once if there were any", returned, returns)
 	}
 }
 

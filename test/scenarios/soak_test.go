@@ -46,7 +46,8 @@ func TestSoakLoad(t *testing.T) {
 		s.Check(err)
 		slowest = max(slowest, time.Since(at))
 		if q.Stale || q.Leader != leader.Leader {
-			s.Fatalf("after %v, %s reports stale = %v and leader %s, want quorum and leader %s", time.Since(began), node, q.Stale, q.Leader, leader.Leader)
+			s.Fatalf("after %v, %s reports stale = %v and leader %s, want quorum and leader %s",
+				time.Since(began), node, q.Stale, q.Leader, leader.Leader)
 		}
 		s.Pass(time.Second)
 	}

@@ -192,7 +192,8 @@ func (l loss) play(s *stage.Stage, pulse *stage.Pulse, n int, atHome bool) (paus
 	now, _, _ := s.MustStatus("s1").Owner()
 	began := len(s.Console().Boots) - boots
 	if began > 1 || began == 1 && (now == host || !l.ends) {
-		s.Fatalf("round %d: the VM restarted %d times and went from %s to %s, want at most one restart, on another node after a fatal fault", n, began, host, now)
+		s.Fatalf("round %d: the VM restarted %d times and went from %s to %s, want at most one restart, on another node after a fatal fault",
+			n, began, host, now)
 	}
 	s.Acknowledged()
 	found := s.Must(now, "csv", "check", volume)

@@ -101,7 +101,8 @@ func TestSameSeedSameRun(t *testing.T) {
 				t.Fatalf("two runs of one seed diverge at line %d:\n%s\n%s", i, one.Story[i], two.Story[i])
 			}
 		}
-		t.Fatalf("two runs of one seed have hashes %x and %x, and %d and %d lines, want them identical", one.Hash, two.Hash, len(one.Story), len(two.Story))
+		t.Fatalf("two runs of one seed have hashes %x and %x, and %d and %d lines, want them identical",
+			one.Hash, two.Hash, len(one.Story), len(two.Story))
 	}
 	if len(one.Story) < 50 || one.Faults == 0 {
 		t.Fatalf("the run has %d faults and %d lines, want at least 1 and 50", one.Faults, len(one.Story))

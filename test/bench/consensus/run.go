@@ -225,7 +225,8 @@ func (b *bench) commits(ctx context.Context) error {
 
 // failovers kills the leaders, and measures the time to the next commit.
 func (b *bench) failovers(ctx context.Context, t timing) error {
-	fmt.Printf("time from killing the leader to the next commit: %s (etcd %d/%d ms), %d kills per system\n", t.name, t.beat, t.election, b.kills)
+	fmt.Printf("time from killing the leader to the next commit: %s (etcd %d/%d ms), %d kills per system\n",
+		t.name, t.beat, t.election, b.kills)
 	got := map[string][]float64{}
 	for range b.kills {
 		for _, system := range systems {

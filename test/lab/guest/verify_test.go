@@ -47,7 +47,8 @@ func TestNothingLost(t *testing.T) {
 		t.Errorf("Lost = %q, want none", lost)
 	}
 	if r.Last != slots+20 || c.Last() != slots+20 || r.Records != slots || len(r.Boots) != 2 {
-		t.Errorf("report has last %d, %d records, boots %v, and console has last %d; want last %d, %d records and 2 boots", r.Last, r.Records, r.Boots, c.Last(), slots+20, slots)
+		t.Errorf("report has last %d, %d records, boots %v, and console has last %d; want last %d, %d records and 2 boots",
+			r.Last, r.Records, r.Boots, c.Last(), slots+20, slots)
 	}
 	if len(c.Boots) != 2 || c.Boots[1].Last != 4106 || c.Boots[1].Verified != "ok 4096" {
 		t.Errorf("Boots = %+v, want two, the second with last 4106 and \"ok 4096\"", c.Boots)
