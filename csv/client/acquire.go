@@ -113,14 +113,14 @@ func hasUnwritten(es []volume.Extent) bool {
 func (c *Client) mapRequest(in *inode, off int64, n int, write bool) *csvpb.Request {
 	m := &csvpb.Map{Ino: in.ino, From: uint64(off / volume.BlockSize), To: volume.Blocks(off + int64(n)), Write: write}
 	if !write {
-		m.To = min(max(m.To, m.From+readWindow), volume.MaxFileSize/volume.BlockSize)
+		m.To = min(max(m.To, m.From+readWindow), volume.MaxLargeFileSize/volume.BlockSize)
 	}
 	return &csvpb.Request{Op: &csvpb.Request_Map{Map: m}}
 }
 
 // checkRange refuses ranges that no file can have.
 func checkRange(ino uint64, off int64, n int) error {
-	if off < 0 || off > volume.MaxFileSize-int64(n) {
+	if off < 0 || off > volume.MaxLargeFileSize-int64(n) {
 		return fmt.Errorf("%d bytes at %d of inode %d: %w", n, off, ino, syscall.EFBIG)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 // appendTo writes at a file's end. The exclusive lease prevents other nodes from moving the end,
 // and the lock of the whole file prevents it on this node.
 func (c *Client) appendTo(in *inode, p []byte) error {
-	whole := span{0, volume.MaxFileSize}
+	whole := span{0, volume.MaxLargeFileSize}
 	if err := c.lockRange(in, whole); err != nil {
 		return err
 	}

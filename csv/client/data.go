@@ -250,7 +250,7 @@ func (c *Client) Seek(ino uint64, off int64, data bool) (int64, error) {
 // isHole reports whether [off, off+n) of a file is known to be unallocated. It queries the coordinator at
 // most once.
 func (c *Client) isHole(ino uint64, off, n int64) bool {
-	if n <= 0 || off < 0 || off > volume.MaxFileSize-n {
+	if n <= 0 || off < 0 || off > volume.MaxLargeFileSize-n {
 		return false
 	}
 	in := c.inode(ino)

@@ -18,7 +18,7 @@ type inode struct {
 	attr *csvpb.Inode
 	// stale means that attr must be requested again, although the lease is still valid.
 	stale bool
-	segs  segments
+	segs  extentCache
 	// names caches the lookups in a directory, with 0 for a missing name. The entries are valid as long as
 	// attr is.
 	names map[string]uint64

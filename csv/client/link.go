@@ -205,7 +205,10 @@ func (c *Client) runConnection(addr string) error {
 // hello lists this node's leases, open files and locks. It is called with mu held, while there is no
 // connection.
 func (c *Client) hello() *csvpb.Hello {
-	h := &csvpb.Hello{Volume: c.o.Volume, Node: uint64(c.o.Node), NodeEpoch: c.o.NodeEpoch, Incarnation: c.o.Incarnation, First: c.link.first}
+	h := &csvpb.Hello{
+		Volume: c.o.Volume, Node: uint64(c.o.Node), NodeEpoch: c.o.NodeEpoch, Incarnation: c.o.Incarnation, First: c.link.first,
+		ReadsLarge: true,
+	}
 	for ino, in := range c.inodes {
 		in.seen = 0
 		if in.mode != csv.None {

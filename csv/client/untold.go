@@ -86,7 +86,7 @@ func (c *Client) preallocate(in *inode, last uint64) {
 		// would take all of the space.
 		enough = min(enough, end-in.asked)
 	}
-	if end == in.asked || end-last >= enough || end >= volume.MaxFileSize/volume.BlockSize {
+	if end == in.asked || end-last >= enough || end >= volume.MaxLargeFileSize/volume.BlockSize {
 		return
 	}
 	in.asked = end

@@ -44,7 +44,12 @@ func (c *Coordinator) commitOnce(ctx context.Context) bool {
 		c.settleLocked(c.seq)
 		return false
 	}
-	if c.v.NeedCheckpoint() {
+	if c.v.JournalFull() {
+		if c.checkpointing {
+			c.cond.Wait()
+			return true
+		}
+		// More was pending than fits a record for so long that no checkpoint could begin in the background.
 		if err := c.v.Checkpoint(ctx); err != nil {
 			c.failLocked(err)
 			return false
@@ -54,6 +59,12 @@ func (c *Coordinator) commitOnce(ctx context.Context) bool {
 	}
 	b := c.v.Take()
 	mark, whole := c.seq, !c.v.Pending()
+	if whole && !c.checkpointing && c.v.NeedCheckpoint() {
+		if err := c.beginCheckpointLocked(ctx); err != nil {
+			c.failLocked(err)
+			return false
+		}
+	}
 	c.writing = true
 	c.mu.Unlock()
 	err := c.v.Write(ctx, b)

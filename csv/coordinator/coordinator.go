@@ -35,6 +35,9 @@ type Options struct {
 	// has sent can take effect. session is the Options.Session of the node's client. An error means that the
 	// session could not be terminated.
 	Supplant func(ctx context.Context, session []byte) error
+	// AllowLarge returns an error if the volume may not get version 2 of the format yet, which earlier releases
+	// refuse. It must not block. If it is nil, only the versions of the clients decide.
+	AllowLarge func() error
 	// Now is the clock for file timestamps.
 	Now func() time.Time
 	Log *zap.Logger
@@ -87,6 +90,7 @@ type Coordinator struct {
 	seq, durable      uint64
 	durableAtLastPoll uint64 // the value of durable at the last call of Owing
 	writing           bool   // a journal write is in progress
+	checkpointing     bool   // a checkpoint is being written in the background
 	stopping          bool
 	fault             error
 }
@@ -97,7 +101,7 @@ func New(ctx context.Context, o Options) (*Coordinator, error) {
 	if err := o.Validate(); err != nil {
 		return nil, fmt.Errorf("coordinator: %w", err)
 	}
-	v, err := volume.Open(ctx, o.Device, o.Epoch)
+	v, err := volume.TakeOver(ctx, o.Device, o.Epoch, inParallel)
 	if err != nil {
 		return nil, err
 	}
@@ -250,11 +254,8 @@ func (c *Coordinator) forgetLocked(n csv.NodeID) {
 func (c *Coordinator) Check(ctx context.Context, repair bool) (volume.Checked, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.writing && !c.stopping {
-		c.cond.Wait()
-	}
-	if c.stopping {
-		return volume.Checked{}, ErrStopped
+	if err := c.awaitIdleLocked(); err != nil {
+		return volume.Checked{}, err
 	}
 	found, err := c.v.Check(ctx, repair)
 	if repair && err == nil {

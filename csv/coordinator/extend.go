@@ -2,8 +2,11 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 
 	"go.uber.org/zap"
+
+	"quorate/csv/volume"
 )
 
 // Extend grows the volume to the new size of its LUN, and returns the old and new sizes in bytes. All
@@ -13,15 +16,17 @@ import (
 func (c *Coordinator) Extend(ctx context.Context) (from, to int64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for c.writing && !c.stopping {
-		c.cond.Wait()
-	}
-	if c.stopping {
-		return 0, 0, ErrStopped
+	if err := c.awaitIdleLocked(); err != nil {
+		return 0, 0, err
 	}
 	from = c.v.Label().Size
 	if to, err = c.v.Larger(ctx); err != nil {
 		return from, from, err
+	}
+	if volume.NeedsLarge(to) {
+		if err := c.checkUpgradeLocked(); err != nil {
+			return from, from, fmt.Errorf("extend volume %q to %d bytes, which is more than 16 TiB: %w", c.v.Label().Name, to, err)
+		}
 	}
 	if err := c.v.Extend(ctx, to); err != nil {
 		c.failLocked(err)

@@ -18,7 +18,9 @@ const (
 	maxWindow = 1 << 20
 	// lookAhead is the number of blocks beyond the requested range that a Map response describes.
 	lookAhead = 4096
-	// zeroTimeout is the timeout for writing zeros to the LUN.
+	// maxFileBlocks is the length of the longest file, in blocks.
+	maxFileBlocks = volume.MaxLargeFileSize / volume.BlockSize
+	// zeroTimeout is the timeout for writing zeros or labels to the LUN.
 	zeroTimeout = 30 * time.Second
 )
 
@@ -51,6 +53,9 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 		return nil, err
 	}
 	if m.Write && r.hasHoles(m) {
+		if err := r.admitFileSize(m.Ino, int64(min(m.To, maxFileBlocks+1))*volume.BlockSize); err != nil {
+			return nil, err
+		}
 		i, err = r.v.Allocate(m.Ino, m.From, m.To, true)
 		r.noteProvisionalLocked(m.Ino, m.From, m.To)
 		r.changedLocked()
@@ -58,7 +63,7 @@ func (r *request) mapBlocks(m *csvpb.Map) (*csvpb.Response, error) {
 			return nil, err
 		}
 	}
-	es, err := r.v.Map(m.Ino, m.From, min(m.To+lookAhead, volume.MaxFileSize/volume.BlockSize))
+	es, err := r.v.Map(m.Ino, m.From, min(m.To+lookAhead, maxFileBlocks))
 	if err != nil {
 		return nil, err
 	}
@@ -147,8 +152,11 @@ func (r *request) resize(ino uint64, size, now int64) error {
 	if err != nil {
 		return err
 	}
-	if size < 0 || size > volume.MaxFileSize {
+	if size < 0 {
 		return fmt.Errorf("resize inode %d to %d bytes: %w", ino, size, syscall.EFBIG)
+	}
+	if err := r.admitFileSize(ino, size); err != nil {
+		return err
 	}
 	defer r.changedLocked()
 	if size > i.Size {
@@ -167,7 +175,7 @@ func (r *request) resize(ino uint64, size, now int64) error {
 }
 
 func (r *request) allocate(m *csvpb.Allocate) (*csvpb.Response, error) {
-	if m.Off < 0 || m.Len <= 0 || m.Off > volume.MaxFileSize-m.Len {
+	if m.Off < 0 || m.Len <= 0 || m.Off > volume.MaxLargeFileSize-m.Len {
 		return nil, fmt.Errorf("fallocate %d bytes at %d: %w", m.Len, m.Off, syscall.EFBIG)
 	}
 	if err := r.awaitNoLeases(m.Ino); err != nil {
@@ -178,6 +186,11 @@ func (r *request) allocate(m *csvpb.Allocate) (*csvpb.Response, error) {
 	}
 	defer r.changedLocked()
 	now, end := r.now(), m.Off+m.Len
+	if m.Mode&fallocPunchHole == 0 {
+		if err := r.admitFileSize(m.Ino, end); err != nil {
+			return nil, err
+		}
+	}
 	var err error
 	switch m.Mode {
 	case growOnly:
@@ -244,22 +257,21 @@ func (r *request) zero(ino uint64, off, end int64) error {
 	dev, at := r.o.Device, int64(es[0].Phys)*volume.BlockSize
 	b := make([]byte, volume.BlockSize)
 	if err := dev.ReadAt(ctx, b, at); err != nil {
-		return r.handleZeroError(ino, err)
+		return r.handleDeviceError(fmt.Errorf("zero the edge of inode %d: %w", ino, err))
 	}
 	base := int64(block) * volume.BlockSize
 	clear(b[off-base : end-base])
 	if err := dev.WriteAt(ctx, b, at); err != nil {
-		return r.handleZeroError(ino, err)
+		return r.handleDeviceError(fmt.Errorf("zero the edge of inode %d: %w", ino, err))
 	}
 	return nil
 }
 
-// handleZeroError returns EIO if the LUN reported an error. If the LUN did not respond, it stops the
+// handleDeviceError returns EIO if the LUN reported an error. If the LUN did not respond, it stops the
 // coordinator, because the write could still take effect later and overwrite new data. It also stops the
 // coordinator if this node was fenced. The client then resends the request to the next coordinator, which
 // starts after a LUN reset.
-func (r *request) handleZeroError(ino uint64, err error) error {
-	err = fmt.Errorf("zero the edge of inode %d: %w", ino, err)
+func (r *request) handleDeviceError(err error) error {
 	if !disk.Uncertain(err) && !isFenced(err) {
 		return fmt.Errorf("%w: %w", err, syscall.EIO)
 	}

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"errors"
+	"runtime"
 	"syscall"
 
 	"quorate/csv"
@@ -207,6 +208,11 @@ func (c *Coordinator) reapOneLocked() bool {
 			delete(c.orphans, ino)
 		}
 		c.changedLocked()
+		if !done { // a large file takes thousands of steps
+			c.mu.Unlock()
+			runtime.Gosched()
+			c.mu.Lock()
+		}
 		return true
 	}
 	return false

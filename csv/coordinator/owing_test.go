@@ -28,6 +28,11 @@ const epochOfPeers = 5
 
 func connect(t *testing.T, c *coordinator.Coordinator, node uint64, claims ...*csvpb.Claim) *peer {
 	t.Helper()
+	return connectWith(t, c, &csvpb.Hello{Volume: "Volume1", Node: node, NodeEpoch: epochOfPeers, Incarnation: node, Claims: claims})
+}
+
+func connectWith(t *testing.T, c *coordinator.Coordinator, hello *csvpb.Hello) *peer {
+	t.Helper()
 	here, there := net.Pipe()
 	p := &peer{t: t, conn: here, got: make(chan *csvpb.ToClient, 16)}
 	served := make(chan struct{})
@@ -51,13 +56,9 @@ func connect(t *testing.T, c *coordinator.Coordinator, node uint64, claims ...*c
 		}
 	}()
 	t.Cleanup(func() { _ = here.Close(); <-served })
-	p.send(&csvpb.ToCoordinator{
-		Body: &csvpb.ToCoordinator_Hello{
-			Hello: &csvpb.Hello{Volume: "Volume1", Node: node, NodeEpoch: epochOfPeers, Incarnation: node, Claims: claims},
-		},
-	})
+	p.send(&csvpb.ToCoordinator{Body: &csvpb.ToCoordinator_Hello{Hello: hello}})
 	if m := <-p.got; m.GetWelcome().GetErrno() != 0 {
-		t.Fatalf("hello of node %d got %v, want a welcome without an error", node, m)
+		t.Fatalf("hello of node %d got %v, want a welcome without an error", hello.Node, m)
 	}
 	return p
 }

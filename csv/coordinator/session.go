@@ -33,6 +33,7 @@ type session struct {
 	node           csv.NodeID
 	epoch          uint64 // the node's epoch; 0 if not reported
 	incarnation    uint64
+	readsLarge     bool     // the node's noded can open version 2 of the volume format
 	conn           net.Conn // nil while the node is not connected
 	connGeneration int      // counts connections
 	out            []queuedFrame
@@ -163,7 +164,7 @@ func (c *Coordinator) attach(conn net.Conn, h *csvpb.Hello) (*session, int, erro
 	if err := c.drainOldRequestsLocked(s, h.First); err != nil {
 		return nil, 0, err
 	}
-	s.conn = conn
+	s.conn, s.readsLarge = conn, h.ReadsLarge
 	ask := c.claimLocked(n, h)
 	delete(c.awaited, n)
 	c.v.PutSession(volume.Session{Node: h.Node, Incarnation: h.Incarnation})

@@ -266,7 +266,8 @@ type Hello struct {
 	// incarnation raises it: the earlier requests are abandoned, and none is in progress once the session is
 	// accepted.
 	First         uint64 `protobuf:"varint,7,opt,name=first,proto3" json:"first,omitempty"`
-	NodeEpoch     uint64 `protobuf:"varint,8,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"` // the node epoch at which the node uses the volume; 0: not reported
+	NodeEpoch     uint64 `protobuf:"varint,8,opt,name=node_epoch,json=nodeEpoch,proto3" json:"node_epoch,omitempty"`       // the node epoch at which the node uses the volume; 0: not reported
+	ReadsLarge    bool   `protobuf:"varint,1520,opt,name=reads_large,json=readsLarge,proto3" json:"reads_large,omitempty"` // the node can open version 2 of the volume format
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -355,6 +356,13 @@ func (x *Hello) GetNodeEpoch() uint64 {
 		return x.NodeEpoch
 	}
 	return 0
+}
+
+func (x *Hello) GetReadsLarge() bool {
+	if x != nil {
+		return x.ReadsLarge
+	}
+	return false
 }
 
 type Claim struct {
@@ -3156,7 +3164,7 @@ const file_csv_csvpb_csv_proto_rawDesc = "" +
 	"\awelcome\x18\x01 \x01(\v2\x17.quorate.csv.v1.WelcomeH\x00R\awelcome\x126\n" +
 	"\bresponse\x18\x02 \x01(\v2\x18.quorate.csv.v1.ResponseH\x00R\bresponse\x120\n" +
 	"\x06recall\x18\x03 \x01(\v2\x16.quorate.csv.v1.RecallH\x00R\x06recallB\x06\n" +
-	"\x04body\"\xf9\x01\n" +
+	"\x04body\"\x9b\x02\n" +
 	"\x05Hello\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\x04R\x04node\x12 \n" +
@@ -3166,7 +3174,9 @@ const file_csv_csvpb_csv_proto_rawDesc = "" +
 	"\x05locks\x18\x06 \x03(\v2\x14.quorate.csv.v1.LockR\x05locks\x12\x14\n" +
 	"\x05first\x18\a \x01(\x04R\x05first\x12\x1d\n" +
 	"\n" +
-	"node_epoch\x18\b \x01(\x04R\tnodeEpoch\"-\n" +
+	"node_epoch\x18\b \x01(\x04R\tnodeEpoch\x12 \n" +
+	"\vreads_large\x18\xf0\v \x01(\bR\n" +
+	"readsLarge\"-\n" +
 	"\x05Claim\x12\x10\n" +
 	"\x03ino\x18\x01 \x01(\x04R\x03ino\x12\x12\n" +
 	"\x04mode\x18\x02 \x01(\rR\x04mode\"k\n" +

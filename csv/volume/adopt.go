@@ -15,7 +15,7 @@ func Inspect(ctx context.Context, dev disk.Device) (*Volume, error) {
 		return nil, fmt.Errorf("inspect the volume on %s: %w", dev.Info().URL, err)
 	}
 	v := &Volume{dev: dev, label: l, space: newSpace(l)}
-	if err := v.load(ctx, ^uint64(0)); err != nil {
+	if _, err := v.load(ctx, ^uint64(0)); err != nil {
 		return nil, fmt.Errorf("inspect volume %q on %s: %w", l.Name, dev.Info().URL, err)
 	}
 	return v, nil

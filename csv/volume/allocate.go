@@ -3,7 +3,6 @@ package volume
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"syscall"
 )
 
@@ -28,13 +27,13 @@ func (v *Volume) Allocate(ino, from, to uint64, ahead bool) (Inode, error) {
 	if err != nil {
 		return Inode{}, err
 	}
-	if to > MaxFileSize/BlockSize || from >= to {
+	if to > v.maxBlocks() || from >= to {
 		return Inode{}, fmt.Errorf("allocate blocks %d to %d of inode %d: %w", from, to, ino, syscall.EFBIG)
 	}
 	if ahead {
 		from, to = v.widen(i, from, to)
 	}
-	v.space.kept = v.kept()
+	v.space.kept = v.kept() - min(v.kept(), v.replacedBlocks) // a checkpoint in progress is using the reserve
 	for _, e := range v.overlapping(ino, from, to) {
 		e = e.cut(from, to)
 		if err := v.fillHole(&i, from, e.File, ahead); err != nil {
@@ -101,7 +100,7 @@ func (v *Volume) widen(i Inode, from, to uint64) (uint64, uint64) {
 	end := Blocks(i.Size)
 	if to > end {
 		ahead := min(v.allocatedBefore(i.Ino, from, maxAhead), v.space.free/aheadShare)
-		return from, min(to+ahead, MaxFileSize/BlockSize)
+		return from, min(to+ahead, v.maxBlocks())
 	}
 	chunkStart, chunkEnd := from/chunk*chunk, min((to+chunk-1)/chunk*chunk, end)
 	var allocated uint64
@@ -130,8 +129,8 @@ type Provisional struct{ From, To uint64 }
 // Provisionals returns the files that have provisional space, by their inodes.
 func (v *Volume) Provisionals() map[uint64]Provisional {
 	found := map[uint64]Provisional{}
-	v.tree.ascend(prefixExtent, func(k string, val []byte) bool {
-		if !strings.HasPrefix(k, prefixExtent) {
+	v.tree.scan(prefixExtent, func(k, val []byte) bool {
+		if !isExtentKey(k) {
 			return false
 		}
 		if ino, e, err := decodeExtent(k, val); err == nil && e.provisional {

@@ -105,7 +105,7 @@ func (c *checker) collect() {
 			}
 		case strings.HasPrefix(k, prefixExtent):
 			c.Extents++
-			ino, e, err := decodeExtent(k, val)
+			ino, e, err := decodeExtent([]byte(k), val)
 			if err == nil {
 				err = used.take(run{e.Phys, uint64(e.N)})
 			}
@@ -271,15 +271,24 @@ func (c *checker) checkLeaves(ctx context.Context) error {
 			c.addFinding(c.repair, "index block %d is damaged", n)
 		}
 	}
-	for n, l := range v.tree.leaves {
+	damaged := make([]bool, len(v.tree.leaves))
+	err := v.forLeaves(len(damaged), func(n int, buf []byte) error {
+		l := v.tree.leaves[n]
 		if l.block == 0 || l.dirty {
-			continue
+			return nil
 		}
 		h, _, err := v.readBlock(ctx, buf, l.block)
 		if err != nil && !isCorrupt(err) {
 			return err
 		}
-		if err == nil && h.kind == kindLeaf && h.a == l.gen {
+		damaged[n] = err != nil || h.kind != kindLeaf || h.a != l.gen
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for n, l := range v.tree.leaves {
+		if !damaged[n] {
 			continue
 		}
 		c.addFinding(c.repair, "leaf %d of the metadata, in block %d, is damaged", n, l.block)

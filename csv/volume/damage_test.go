@@ -198,14 +198,18 @@ func TestForeign(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	f.Add(Label{UUID: UUID{1}, Name: "V", Size: MinSize, Journal: minJournal}.encode())
 	f.Add(root{gen: 1, index: []uint64{5}}.encode(UUID{1}))
-	l := &leaf{items: []item{{"iaaaaaaaa", Inode{Nlink: 1}.encode()}}, size: 100}
-	f.Add(seal(header{kind: kindLeaf}, l.encode()))
+	l := &leaf{}
+	l.put("iaaaaaaaa", Inode{Nlink: 1}.encode())
+	f.Add(l.appendEncoded(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		_, _ = decodeLabel(b)
 		_, _ = decodeRoot(b, Label{Journal: minJournal})
-		_, _ = decodeLeaf("", b)
+		if l := (&leaf{}); l.decode(b) == nil {
+			l.put("key", b)
+			_ = l.appendEncoded(nil)
+		}
 		_, _ = decodeInode(1, b)
-		_, _, _ = decodeExtent(key(prefixExtent, 1, 2), b)
+		_, _, _ = decodeExtent([]byte(key(prefixExtent, 1, 2)), b)
 		v := &Volume{tree: newTree()}
 		_ = v.applyRecord(b)
 	})

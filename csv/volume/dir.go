@@ -157,7 +157,7 @@ func (v *Volume) Create(dir uint64, name string, n New, now int64) (Inode, error
 
 // checkMetadataSpace rejects new inodes and names when a checkpoint could soon run out of space.
 func (v *Volume) checkMetadataSpace() error {
-	if v.space.free < uint64(len(v.tree.leaves))+minKept/2 {
+	if v.space.free+v.replacedBlocks < uint64(len(v.tree.leaves))+minKept/2 {
 		return fmt.Errorf("the volume is full: %w", syscall.ENOSPC)
 	}
 	return nil

@@ -3,8 +3,8 @@
 //
 // It is called by csv/coordinator, the only writer of a volume, and by noded to format a LUN. It is
 // deterministic over disk.Device: it uses no goroutines, clocks or random numbers; the caller passes in times
-// and identities. A Volume is not safe for concurrent use, except that Write may run while other methods
-// change the state in memory.
+// and identities. A Volume is not safe for concurrent use, except that Write and WriteCheckpoint may run
+// while other methods change the state in memory.
 //
 // Space is counted in blocks of 64 KiB (BlockSize) from the start of the LUN:
 //
@@ -14,7 +14,7 @@
 //	last MiB   copies of the label and root slots
 //
 // When a volume is extended to a grown LUN (Extend), the new last MiB is written first. The new size takes
-// effect when the label at the start is written.
+// effect when the label at the start is written. Version 2 of the format (Upgrade) only raises the limits.
 //
 // All metadata (inodes, directory entries, extents, attributes, orphans, sessions, results) is one ordered
 // key-value map. A change is journaled as the keys that it put and deleted, with one checksummed record per

@@ -15,8 +15,9 @@ func TestFormatIsAsDocumented(t *testing.T) {
 	}
 	doc := string(b)
 	for name, value := range map[string]any{
-		"version": version, "block": BlockSize, "alignment of metadata": metaAlign, "header": headerSize, "reserve at each end": reserve,
-		"smallest volume": int64(MinSize), "largest volume": int64(MaxSize), "longest file": int64(MaxFileSize),
+		"version": largeVersion, "block": BlockSize, "alignment of metadata": metaAlign, "header": headerSize, "reserve at each end": reserve,
+		"smallest volume": int64(MinSize), "largest volume": int64(MaxLargeSize), "longest file": int64(MaxLargeFileSize),
+		"largest volume of version 1": int64(MaxSize), "longest file of version 1": int64(MaxFileSize),
 		"smallest journal": minJournal, "largest journal": maxJournal, "share of the journal": journalShare,
 		"longest name": MaxName, "longest symbolic link": maxTarget, "longest name of a volume": maxText,
 		"content of a leaf": leafLimit, "index blocks": maxIndexBlocks, "leaves": maxLeaves,

@@ -22,22 +22,28 @@ func (v *Volume) Larger(ctx context.Context) (int64, error) {
 	switch {
 	case size < v.label.Size+reserve: // the two tails would overlap
 		return 0, fmt.Errorf("extend volume %q: %w: it has %d bytes, the volume %d", v.label.Name, ErrNotGrown, info.Size, v.label.Size)
-	case size > MaxSize:
-		return 0, fmt.Errorf("extend volume %q: the LUN has %d bytes, but a volume can have at most %d: make the LUN smaller",
-			v.label.Name, info.Size, int64(MaxSize))
+	case size > MaxLargeSize:
+		return 0, fmt.Errorf("extend volume %q: the LUN has %d bytes, but a volume can have at most %d (64 TiB): make the LUN smaller",
+			v.label.Name, info.Size, int64(MaxLargeSize))
 	}
 	return size, nil
 }
 
 // Extend grows the volume to the size that Larger returned. It first writes the copies of the label and roots
 // at the new end, and then the label at the start of the LUN. Until that last write, the volume keeps its old
-// size, and no block in use is touched. No journal write may be in progress. After an error the volume must
-// be abandoned: only the next Open can tell which of the two sizes it has.
+// size, and no block in use is touched. A volume that outgrows version 1 is upgraded first. No journal write
+// or checkpoint may be in progress. After an error the volume must be abandoned: only the next Open can tell
+// which of the two sizes it has.
 func (v *Volume) Extend(ctx context.Context, size int64) error {
-	old, next := v.label, v.label
-	if size < old.Size+reserve || size > MaxSize || size%BlockSize != 0 {
-		panic(fmt.Sprintf("volume: extend %d bytes to %d", old.Size, size))
+	if size < v.label.Size+reserve || size > MaxLargeSize || size%BlockSize != 0 {
+		panic(fmt.Sprintf("volume: extend %d bytes to %d", v.label.Size, size))
 	}
+	if NeedsLarge(size) {
+		if err := v.Upgrade(ctx); err != nil {
+			return err
+		}
+	}
+	old, next := v.label, v.label
 	next.Size = size
 	session := v.session()
 	fail := func(err error) error { return fmt.Errorf("extend volume %q: %w", old.Name, err) }
@@ -50,16 +56,8 @@ func (v *Volume) Extend(ctx context.Context, size int64) error {
 			return fail(err)
 		}
 	}
-	for _, at := range []int64{tailOffset(next.Size), 0, spareLabel} {
-		if err := v.dev.WriteAt(ctx, next.encode(), at); err != nil {
-			return fail(err)
-		}
-		if err := v.dev.Flush(ctx); err != nil {
-			return fail(err)
-		}
-		if v.session() != session {
-			return fail(errSession)
-		}
+	if err := v.writeLabelInOrder(ctx, session, next, []int64{tailOffset(next.Size), 0, spareLabel}); err != nil {
+		return fail(err)
 	}
 	v.label = next
 	v.space.extend(old, next)

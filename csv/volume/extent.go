@@ -1,9 +1,10 @@
 package volume
 
 import (
+	"encoding/binary"
 	"fmt"
 	"math"
-	"strings"
+	"slices"
 	"syscall"
 )
 
@@ -66,17 +67,29 @@ func (v *Volume) putExtent(ino uint64, e Extent) {
 	v.put(key(prefixExtent, ino, e.File), b)
 }
 
-func decodeExtent(k string, val []byte) (uint64, Extent, error) {
-	ino, ok := keyNum(k, 0)
-	file, ok2 := keyNum(k, 1)
-	d := &decoder{b: val}
-	e := Extent{File: file, Phys: d.u64(), N: d.u32()}
-	state := d.u8()
-	e.Written, e.provisional = state == stateWritten, state == stateProvisional
-	if !ok || !ok2 || d.err != nil || e.N == 0 || e.Phys == 0 || file > MaxFileSize/BlockSize {
+func isExtentKey(k []byte) bool { return len(k) > 0 && k[0] == prefixExtent[0] }
+
+// decodeExtent does without a decoder, because a takeover calls it for every extent.
+func decodeExtent(k, val []byte) (ino uint64, e Extent, err error) {
+	if len(k) < 17 {
+		return 0, e, errCorrupt
+	}
+	ino, e.File = binary.BigEndian.Uint64(k[1:]), binary.BigEndian.Uint64(k[9:])
+	if len(val) < 13 {
+		return ino, e, errCorrupt
+	}
+	e.Phys, e.N = binary.LittleEndian.Uint64(val), binary.LittleEndian.Uint32(val[8:])
+	e.Written, e.provisional = val[12] == stateWritten, val[12] == stateProvisional
+	if e.N == 0 || e.Phys == 0 || e.File > maxFileBlocks {
 		return ino, e, errCorrupt
 	}
 	return ino, e, nil
+}
+
+// extentOf decodes an item if it is an extent of ino.
+func extentOf(ino uint64, k, val []byte) (Extent, bool) {
+	owner, e, err := decodeExtent(k, val)
+	return e, isExtentKey(k) && err == nil && owner == ino
 }
 
 // overlapping returns the extents of ino that overlap [from, to), without trimming them.
@@ -86,31 +99,43 @@ func (v *Volume) overlapping(ino, from, to uint64) []Extent {
 
 // firstOverlapping is like overlapping, but returns at most limit extents.
 func (v *Volume) firstOverlapping(ino, from, to uint64, limit int) []Extent {
-	var out []Extent
-	start := key(prefixExtent, ino, from)
-	if it, ok := v.tree.floor(start); ok && strings.HasPrefix(it.key, prefixExtent) {
-		if i, e, err := decodeExtent(it.key, it.val); err == nil && i == ino && e.end() > from {
-			start = it.key
+	out := v.lastOverlapping(ino, from, from, 1) // the extent that begins before from and contains it
+	v.tree.scan(key(prefixExtent, ino, from), func(k, val []byte) bool {
+		e, ok := extentOf(ino, k, val)
+		if !ok || e.File >= to || len(out) >= limit {
+			return false
 		}
+		out = append(out, e)
+		return true
+	})
+	if len(out) > 0 && out[0].File >= to {
+		return nil
 	}
-	v.tree.ascend(start, func(k string, val []byte) bool {
-		i, e, err := decodeExtent(k, val)
-		if !strings.HasPrefix(k, prefixExtent) || err != nil || i != ino || e.File >= to {
+	return out
+}
+
+// lastOverlapping is like overlapping, but returns only the last limit extents.
+func (v *Volume) lastOverlapping(ino, from, to uint64, limit int) []Extent {
+	var out []Extent
+	v.tree.scanBack(key(prefixExtent, ino, to), func(k, val []byte) bool {
+		e, ok := extentOf(ino, k, val)
+		if !ok || e.end() <= from {
 			return false
 		}
 		out = append(out, e)
 		return len(out) < limit
 	})
+	slices.Reverse(out)
 	return out
 }
 
 // HoleEnd returns the first allocated block of a file at or after block, or the maximum number of blocks in a
 // file if there is none.
 func (v *Volume) HoleEnd(ino, block uint64) uint64 {
-	if es := v.firstOverlapping(ino, block, MaxFileSize/BlockSize, 1); len(es) > 0 {
+	if es := v.firstOverlapping(ino, block, maxFileBlocks, 1); len(es) > 0 {
 		return max(block, es[0].File)
 	}
-	return MaxFileSize / BlockSize
+	return maxFileBlocks
 }
 
 // replace replaces the extents of ino in [from, to) by with, which must be sorted and within that range, and
@@ -165,7 +190,7 @@ const MaxMap = 1024
 // Map returns the extents, including holes, that cover the blocks [from, to) of a file. The result starts at
 // from and has no gaps, but may end before to if the range has more than MaxMap extents.
 func (v *Volume) Map(ino, from, to uint64) ([]Extent, error) {
-	if to > MaxFileSize/BlockSize || from >= to {
+	if to > maxFileBlocks || from >= to {
 		return nil, fmt.Errorf("map blocks %d to %d of inode %d: %w", from, to, ino, syscall.EFBIG)
 	}
 	var out []Extent

@@ -19,6 +19,12 @@ const (
 // Blocks returns how many blocks hold size bytes.
 func Blocks(size int64) uint64 { return uint64(size+BlockSize-1) / BlockSize }
 
+// maxBlocks returns the length of the longest file in this volume's version, in blocks.
+func (v *Volume) maxBlocks() uint64 {
+	_, size := v.label.limits()
+	return Blocks(size)
+}
+
 func (v *Volume) regular(ino uint64) (Inode, error) {
 	i, err := v.Stat(ino)
 	if err != nil {
@@ -74,11 +80,11 @@ func (v *Volume) Commit(ino uint64, written []Extent, size, mtime int64) (Inode,
 	if err != nil {
 		return Inode{}, err
 	}
-	if size > MaxFileSize {
+	if size > int64(v.maxBlocks())*BlockSize {
 		return Inode{}, fmt.Errorf("inode %d with %d bytes: %w", ino, size, syscall.EFBIG)
 	}
 	for _, w := range written {
-		if w.N == 0 || w.Hole() || w.File > MaxFileSize/BlockSize || !v.maps(ino, w) {
+		if w.N == 0 || w.Hole() || w.File > maxFileBlocks || !v.maps(ino, w) {
 			return Inode{}, fmt.Errorf("blocks %d+%d of inode %d are not where they were written: %w", w.File, w.N, ino, syscall.ESTALE)
 		}
 	}
@@ -135,7 +141,7 @@ func (v *Volume) Shrink(ino uint64, size, now int64) (i Inode, done bool, err er
 // freeFrom frees the blocks of ino from block first on, working backwards from the end, at most stepExtents
 // extents at a time. from is the first block that is now free.
 func (v *Volume) freeFrom(ino, first uint64) (freed, from uint64, done bool) {
-	all := v.overlapping(ino, first, MaxFileSize/BlockSize+1)
+	all := v.lastOverlapping(ino, first, maxFileBlocks+1, v.stepLimit()+1)
 	from, done = first, true
 	if limit := v.stepLimit(); len(all) > limit {
 		all, done = all[len(all)-limit:], false
@@ -166,30 +172,46 @@ func (v *Volume) Punch(ino, from, to uint64, keep bool, now int64) (i Inode, don
 	if i, err = v.regular(ino); err != nil {
 		return Inode{}, false, err
 	}
-	if to > MaxFileSize/BlockSize || from >= to {
+	if to > maxFileBlocks || from >= to {
 		return i, true, nil
 	}
 	defer v.endOp()
 	done = true
-	es := v.overlapping(ino, from, to)
-	if limit := v.stepLimit(); len(es) > limit {
-		es, done = es[len(es)-limit:], false
-		from = max(from, es[0].File)
-	}
-	var with []Extent
 	if keep {
-		for _, e := range es {
-			e = e.cut(from, to)
-			e.Written, e.provisional = false, false
-			with = append(with, e)
-		}
+		v.markUnwritten(ino, from, to)
 	} else {
+		es := v.lastOverlapping(ino, from, to, v.stepLimit()+1)
+		if len(es) > v.stepLimit() {
+			es, done = es[1:], false
+			from = es[0].File
+		}
 		var freed uint64
 		v.free(es, from, to, &freed)
 		i.Blocks -= freed
+		v.replace(ino, from, to, nil)
 	}
-	v.replace(ino, from, to, with)
 	i.Mtime, i.Ctime = now, now
 	v.putInode(i)
 	return i, done, nil
+}
+
+// markUnwritten makes the allocated blocks in [from, to) read as zeros. The extents remain, so a repeated
+// call could not tell how far this one got: it does all steps, and leaves the last operation open.
+func (v *Volume) markUnwritten(ino, from, to uint64) {
+	for {
+		es := v.firstOverlapping(ino, from, to, v.stepLimit())
+		if len(es) == 0 {
+			return
+		}
+		for n, e := range es {
+			e.Written, e.provisional = false, false
+			es[n] = e.cut(from, to)
+		}
+		end := es[len(es)-1].end()
+		v.replace(ino, from, end, es)
+		if from = end; from == to || len(es) < v.stepLimit() {
+			return
+		}
+		v.endOp()
+	}
 }

@@ -38,14 +38,17 @@ func (o FormatOptions) Validate() error {
 
 // CheckSize refuses a LUN that is too small or too large for a volume. The size is in bytes.
 func CheckSize(size int64) error {
-	if whole := size / BlockSize * BlockSize; whole < MinSize || whole > MaxSize {
-		return fmt.Errorf("the LUN has %d bytes: a volume needs between %d and %d", size, int64(MinSize), int64(MaxSize))
+	if whole := size / BlockSize * BlockSize; whole < MinSize || whole > MaxLargeSize {
+		return fmt.Errorf("the LUN has %d bytes: a volume needs between %d and %d (16 MiB and 64 TiB)", size, int64(MinSize), int64(MaxLargeSize))
 	}
 	return nil
 }
 
-// Format creates an empty volume on dev. It writes less than 1 MiB regardless of the LUN's size. It returns
-// ErrForeign if the LUN contains data and Force is not set.
+// NeedsLarge reports whether a volume that fills a LUN of this size, in bytes, needs version 2 of the format.
+func NeedsLarge(size int64) bool { return size/BlockSize*BlockSize > MaxSize }
+
+// Format creates an empty volume on dev, in the lowest version that can fill it. It writes less than 1 MiB
+// regardless of the LUN's size. It returns ErrForeign if the LUN contains data and Force is not set.
 func Format(ctx context.Context, dev disk.Device, o FormatOptions) (Label, error) {
 	if err := o.Validate(); err != nil {
 		return Label{}, fmt.Errorf("format %s: %w", dev.Info().URL, err)
@@ -68,7 +71,7 @@ func Format(ctx context.Context, dev disk.Device, o FormatOptions) (Label, error
 		}
 	}
 	l := Label{
-		UUID: o.UUID, Name: o.Name, Cluster: o.Cluster, Size: size, Created: o.Now,
+		UUID: o.UUID, Name: o.Name, Cluster: o.Cluster, Size: size, Created: o.Now, Large: NeedsLarge(size),
 		Journal: min(maxJournal, max(minJournal, size/journalShare/BlockSize*BlockSize)),
 	}
 	if err := wipe(ctx, dev, l); err != nil {

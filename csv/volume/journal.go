@@ -36,8 +36,19 @@ func (v *Volume) maxRecord() int { return int(v.label.Journal/4) - headerSize }
 // Pending reports whether there are changes that are not in a journal record yet.
 func (v *Volume) Pending() bool { v.endOp(); return len(v.marks) > 0 }
 
+// JournalFull reports whether the next record might overwrite one that the last root needs. That is never so
+// unless NeedCheckpoint is true.
+func (v *Volume) JournalFull() bool {
+	size := uint64(v.label.Journal)
+	need := uint64(alignUp(headerSize+min(len(v.txn), v.maxRecord()), metaAlign))
+	if v.log.pos+need > size {
+		need += size - v.log.pos
+	}
+	return v.log.used+need > size
+}
+
 // Take builds a record from the pending operations, oldest first, or returns nil if there are none. Check
-// NeedCheckpoint first. Each batch must be written and passed to Done before the next is taken.
+// JournalFull first. Each batch must be written and passed to Done before the next is taken.
 func (v *Volume) Take() *Batch {
 	v.endOp()
 	if len(v.marks) == 0 {
@@ -96,11 +107,8 @@ func (v *Volume) Write(ctx context.Context, b *Batch) error {
 			return fmt.Errorf("write the journal of volume %q: %w", v.label.Name, err)
 		}
 	}
-	if err := v.dev.Flush(ctx); err != nil {
+	if err := v.flushSession(ctx, session); err != nil {
 		return fmt.Errorf("write the journal of volume %q: %w", v.label.Name, err)
-	}
-	if v.session() != session {
-		return fmt.Errorf("write the journal of volume %q: %w", v.label.Name, errSession)
 	}
 	return nil
 }

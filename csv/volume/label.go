@@ -12,12 +12,19 @@ import (
 const (
 	// MinSize is the smallest LUN that can be formatted, in bytes.
 	MinSize = 16 << 20
-	// MaxSize is the largest LUN that can be formatted, in bytes.
-	MaxSize = 16 << 40
-	// MaxFileSize is the longest file, in bytes.
+	// MaxSize and MaxFileSize are the largest volume and the longest file in version 1 of the format, in bytes.
+	// A volume keeps that version, which every release reads, for as long as it stays within them.
+	MaxSize     = 16 << 40
 	MaxFileSize = 8 << 40
+	// MaxLargeSize and MaxLargeFileSize are the same limits in version 2 (Label.Large).
+	MaxLargeSize     = 64 << 40
+	MaxLargeFileSize = 64 << 40
+
+	// maxFileBlocks is the length of the longest file in any version, in blocks.
+	maxFileBlocks = MaxLargeFileSize / BlockSize
 
 	version      = 1
+	largeVersion = 2
 	reserve      = 1 << 20 // at each end of the LUN
 	maxJournal   = 64 << 20
 	minJournal   = 1 << 20
@@ -28,7 +35,7 @@ const (
 // ErrNotVolume means that a LUN does not contain a volume.
 var ErrNotVolume = errors.New("no cluster shared volume on this LUN")
 
-// Label identifies a volume. It is written when the volume is formatted, adopted or extended.
+// Label identifies a volume. It is written when the volume is formatted, adopted, extended or upgraded.
 type Label struct {
 	UUID    UUID
 	Name    string
@@ -37,10 +44,23 @@ type Label struct {
 	Size, Journal int64
 	// Created is in nanoseconds since 1970.
 	Created int64
+	// Large means version 2 of the format, which differs from version 1 only in its limits.
+	Large bool
+}
+
+// limits returns the largest volume and the longest file in the label's version, in bytes.
+func (l Label) limits() (volume, file int64) {
+	if l.Large {
+		return MaxLargeSize, MaxLargeFileSize
+	}
+	return MaxSize, MaxFileSize
 }
 
 func (l Label) encode() []byte {
 	b := putU32(nil, version)
+	if l.Large {
+		b = putU32(nil, largeVersion)
+	}
 	b = putString(b, l.Name)
 	b = putString(b, l.Cluster)
 	b = putU64(b, uint64(l.Size))
@@ -55,13 +75,16 @@ func decodeLabel(buf []byte) (Label, error) {
 		return Label{}, ErrNotVolume
 	}
 	d := &decoder{b: body}
-	if v := d.u32(); v != version {
-		return Label{}, fmt.Errorf("the volume's format has version %d, but this program only supports %d: upgrade this node", v, version)
+	v := d.u32()
+	if v != version && v != largeVersion {
+		return Label{}, fmt.Errorf("the volume's format has version %d, but this program only supports %d and %d: upgrade this node",
+			v, version, largeVersion)
 	}
-	l := Label{UUID: h.volume}
+	l := Label{UUID: h.volume, Large: v == largeVersion}
+	maxSize, _ := l.limits()
 	l.Name, l.Cluster = string(d.bytes()), string(d.bytes())
 	l.Size, l.Journal, l.Created = int64(d.u64()), int64(d.u64()), int64(d.u64())
-	if d.err != nil || l.Size < MinSize || l.Size > MaxSize || l.Journal < minJournal ||
+	if d.err != nil || l.Size < MinSize || l.Size > maxSize || l.Journal < minJournal ||
 		l.Journal > maxJournal || l.Journal%metaAlign != 0 || l.Journal > l.Size/2 {
 		return Label{}, fmt.Errorf("label: %w", errCorrupt)
 	}

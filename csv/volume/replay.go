@@ -3,6 +3,7 @@ package volume
 import (
 	"context"
 	"fmt"
+	"slices"
 )
 
 // replay applies the records that follow the root.
@@ -12,11 +13,12 @@ func (v *Volume) replay(ctx context.Context, r root, epoch uint64) error {
 		return nil
 	}
 	size := uint64(v.label.Journal)
+	journal := &journalReader{v: v}
 	for v.log.used < size {
 		if v.log.pos >= size {
 			v.log.pos = 0
 		}
-		h, body, n, err := v.readRecord(ctx)
+		h, body, n, err := v.readRecord(ctx, journal)
 		if err != nil {
 			return err
 		}
@@ -41,12 +43,34 @@ func (v *Volume) replay(ctx context.Context, r root, epoch uint64) error {
 	return nil
 }
 
+// journalReadAhead is the least that is read of the journal at once, in bytes. A full journal has thousands
+// of records, and a read of each would add a round trip to a takeover.
+const journalReadAhead = 1 << 20
+
+// journalReader caches the part of the journal that was read last.
+type journalReader struct {
+	v    *Volume
+	from uint64
+	buf  []byte
+}
+
+// read returns n bytes from position pos of the journal. They are valid until the next call.
+func (r *journalReader) read(ctx context.Context, pos, n uint64) ([]byte, error) {
+	if pos < r.from || pos+n > r.from+uint64(len(r.buf)) {
+		length := int(min(max(n, journalReadAhead), uint64(r.v.label.Journal)-pos))
+		r.from, r.buf = pos, slices.Grow(r.buf[:0], length)[:length]
+		if err := r.v.dev.ReadAt(ctx, r.buf, reserve+int64(pos)); err != nil {
+			return nil, fmt.Errorf("read the journal: %w", err)
+		}
+	}
+	return r.buf[pos-r.from:][:n], nil
+}
+
 // readRecord reads the record at the journal's position; n is 0 at the end of the journal.
-func (v *Volume) readRecord(ctx context.Context) (h header, body []byte, n uint64, err error) {
-	at := reserve + int64(v.log.pos)
-	buf := make([]byte, metaAlign)
-	if err := v.dev.ReadAt(ctx, buf, at); err != nil {
-		return h, nil, 0, fmt.Errorf("read the journal: %w", err)
+func (v *Volume) readRecord(ctx context.Context, journal *journalReader) (h header, body []byte, n uint64, err error) {
+	buf, err := journal.read(ctx, v.log.pos, metaAlign)
+	if err != nil {
+		return h, nil, 0, err
 	}
 	h, ok := unsealHeader(buf)
 	if !ok || h.volume != v.label.UUID || h.b != v.log.seq || int(h.length) > v.maxRecord() ||
@@ -57,11 +81,8 @@ func (v *Volume) readRecord(ctx context.Context) (h header, body []byte, n uint6
 	if v.log.pos+n > uint64(v.label.Journal) {
 		return h, nil, 0, nil
 	}
-	if n > metaAlign {
-		buf = make([]byte, n)
-		if err := v.dev.ReadAt(ctx, buf, at); err != nil {
-			return h, nil, 0, fmt.Errorf("read the journal: %w", err)
-		}
+	if buf, err = journal.read(ctx, v.log.pos, n); err != nil {
+		return h, nil, 0, err
 	}
 	h, body, err = unseal(buf)
 	if err != nil {
@@ -100,7 +121,7 @@ func (v *Volume) applyRecord(body []byte) error {
 		switch {
 		case d.err != nil:
 		case op == opPut:
-			v.tree.put(key, append([]byte(nil), d.bytes()...))
+			v.tree.put(key, d.bytes())
 		case op == opDel:
 			v.tree.del(key)
 		default:

@@ -86,57 +86,59 @@ func (v *Volume) readRoot(ctx context.Context) (root, error) {
 	return best, nil
 }
 
-// readTree loads all leaves that the root's index names.
-func (v *Volume) readTree(ctx context.Context, r root) error {
-	v.gen, v.index = r.gen, r.index
-	v.tree = &tree{}
-	buf := make([]byte, BlockSize)
-	for n, block := range r.index {
-		h, body, err := v.readBlock(ctx, buf, block)
-		if err != nil || h.kind != kindIndex || h.a != r.gen {
-			return fmt.Errorf("index block %d of root %d: %w", n, r.gen, orCorrupt(err))
-		}
-		d := &decoder{b: append([]byte(nil), body...)}
-		for len(d.b) > 0 && d.err == nil {
-			low := string(d.bytes())
-			at, gen := d.u64(), d.u64()
-			if d.err != nil {
-				break
-			}
-			if err := v.readLeaf(ctx, buf, low, at, gen); err != nil {
-				return err
-			}
-		}
-		if d.err != nil {
-			return fmt.Errorf("index block %d of root %d: %w", n, r.gen, d.err)
+// readTree loads all leaves that the root's index names, and returns the content of the index blocks.
+func (v *Volume) readTree(ctx context.Context, r root) ([][]byte, error) {
+	index, leaves, err := v.readIndex(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	if len(leaves) == 0 || leaves[0].low != "" {
+		return nil, fmt.Errorf("root %d has no first leaf: %w", r.gen, errCorrupt)
+	}
+	if err := v.forLeaves(len(leaves), func(i int, buf []byte) error { return v.readLeaf(ctx, buf, leaves[i]) }); err != nil {
+		return nil, err
+	}
+	for i, l := range leaves[1:] {
+		prev := leaves[i]
+		if n := len(prev.offsets); l.low <= prev.low || n > 0 && string(prev.key(n-1)) >= l.low {
+			return nil, fmt.Errorf("leaf in block %d is out of order: %w", l.block, errCorrupt)
 		}
 	}
-	if len(v.tree.leaves) == 0 || v.tree.leaves[0].low != "" {
-		return fmt.Errorf("root %d has no first leaf: %w", r.gen, errCorrupt)
-	}
-	return nil
+	v.gen, v.index, v.tree = r.gen, r.index, &tree{leaves: leaves}
+	return index, nil
 }
 
-func (v *Volume) readLeaf(ctx context.Context, buf []byte, low string, block, gen uint64) error {
-	if len(v.tree.leaves) >= maxLeaves {
-		return fmt.Errorf("more than %d leaves: %w", maxLeaves, errCorrupt)
-	}
-	h, body, err := v.readBlock(ctx, buf, block)
-	if err != nil || h.kind != kindLeaf || h.a != gen {
-		return fmt.Errorf("leaf in block %d: %w", block, orCorrupt(err))
-	}
-	l, err := decodeLeaf(low, body)
-	if err != nil {
-		return fmt.Errorf("leaf in block %d: %w", block, err)
-	}
-	if n := len(v.tree.leaves); n > 0 {
-		prev := v.tree.leaves[n-1]
-		if low <= prev.low || (len(prev.items) > 0 && prev.items[len(prev.items)-1].key >= low) {
-			return fmt.Errorf("leaf in block %d is out of order: %w", block, errCorrupt)
+// readIndex returns the content of the root's index blocks, and the leaves that they name, without items.
+func (v *Volume) readIndex(ctx context.Context, r root) (index [][]byte, leaves []*leaf, err error) {
+	for n, block := range r.index {
+		h, body, err := v.readBlock(ctx, make([]byte, BlockSize), block)
+		if err != nil || h.kind != kindIndex || h.a != r.gen {
+			return nil, nil, fmt.Errorf("index block %d of root %d: %w", n, r.gen, orCorrupt(err))
 		}
+		d := &decoder{b: body}
+		for len(d.b) > 0 && d.err == nil {
+			leaves = append(leaves, &leaf{low: string(d.bytes()), block: d.u64(), gen: d.u64()})
+		}
+		if d.err != nil {
+			return nil, nil, fmt.Errorf("index block %d of root %d: %w", n, r.gen, d.err)
+		}
+		if len(leaves) > maxLeaves {
+			return nil, nil, fmt.Errorf("more than %d leaves: %w", maxLeaves, errCorrupt)
+		}
+		index = append(index, body)
 	}
-	l.block, l.gen = block, gen
-	v.tree.leaves = append(v.tree.leaves, l)
+	return index, leaves, nil
+}
+
+// readLeaf reads the items of a leaf that the index names.
+func (v *Volume) readLeaf(ctx context.Context, buf []byte, l *leaf) error {
+	h, body, err := v.readBlock(ctx, buf, l.block)
+	if err != nil || h.kind != kindLeaf || h.a != l.gen {
+		return fmt.Errorf("leaf in block %d: %w", l.block, orCorrupt(err))
+	}
+	if err := l.decode(body); err != nil {
+		return fmt.Errorf("leaf in block %d: %w", l.block, err)
+	}
 	return nil
 }
 

@@ -41,27 +41,36 @@ func (s *space) mustTake(r run) {
 
 func (s *space) used(b uint64) bool { return s.bits[b/64]&(1<<(b%64)) != 0 }
 
+// wordMask returns the bits of the blocks [from, to) that are in the same word of the bitmap as from, and the
+// first block after them.
+func wordMask(from, to uint64) (mask, next uint64) {
+	next = min(to, (from/64+1)*64)
+	return ^uint64(0) >> (64 - (next - from)) << (from % 64), next
+}
+
 // take marks a range as used. It fails if part of the range is already used.
 func (s *space) take(r run) error {
 	if r.n == 0 || r.block >= s.total || r.n > s.total-r.block {
 		return fmt.Errorf("blocks %d+%d are outside the volume: %w", r.block, r.n, errCorrupt)
 	}
-	for b := r.block; b < r.block+r.n; b++ {
-		if s.used(b) {
-			return fmt.Errorf("block %d is used twice: %w", b, errCorrupt)
+	for b, end := r.block, r.block+r.n; b < end; {
+		mask, next := wordMask(b, end)
+		if twice := s.bits[b/64] & mask; twice != 0 {
+			return fmt.Errorf("block %d is used twice: %w", b/64*64+uint64(bits.TrailingZeros64(twice)), errCorrupt)
 		}
-		s.bits[b/64] |= 1 << (b % 64)
+		s.bits[b/64] |= mask
+		b = next
 	}
 	s.free -= r.n
 	return nil
 }
 
 func (s *space) release(r run) {
-	for b := r.block; b < r.block+r.n; b++ {
-		if s.used(b) {
-			s.bits[b/64] &^= 1 << (b % 64)
-			s.free++
-		}
+	for b, end := r.block, r.block+r.n; b < end; {
+		mask, next := wordMask(b, end)
+		s.free += uint64(bits.OnesCount64(s.bits[b/64] & mask))
+		s.bits[b/64] &^= mask
+		b = next
 	}
 }
 
@@ -88,14 +97,23 @@ func (s *space) alloc(n, goal uint64) (run, error) {
 			return run{}, fmt.Errorf("the volume is full: %w", syscall.ENOSPC)
 		}
 	}
-	end := start + 1
-	for end < s.total && end-start < n && !s.used(end) {
-		end++
-	}
+	end := s.endOfFree(start, start+min(n, s.total-start))
 	r := run{start, end - start}
 	s.mustTake(r)
 	s.hint = end
 	return r, nil
+}
+
+// endOfFree returns the first used block in [from, to), or to.
+func (s *space) endOfFree(from, to uint64) uint64 {
+	for b := from; b < to; {
+		mask, next := wordMask(b, to)
+		if used := s.bits[b/64] & mask; used != 0 {
+			return b/64*64 + uint64(bits.TrailingZeros64(used))
+		}
+		b = next
+	}
+	return to
 }
 
 func (s *space) nextFree(from, to uint64) (uint64, bool) {

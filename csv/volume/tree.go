@@ -5,30 +5,6 @@ import (
 	"sort"
 )
 
-// leafLimit is the largest content of a leaf, in bytes, so that leaf and header
-// fit one block.
-const leafLimit = BlockSize - headerSize
-
-type item struct {
-	key string
-	val []byte
-}
-
-// size returns an upper bound on the item's size in an encoded leaf.
-func (i item) size() int { return len(i.key) + len(i.val) + 8 }
-
-// leaf holds the items with keys from low up to, but not including, the next leaf's low.
-type leaf struct {
-	low   string
-	items []item
-	size  int
-	// block is the leaf's location on the LUN, or 0 if it was never written.
-	block uint64
-	// gen is the generation of the checkpoint that wrote the leaf.
-	gen   uint64
-	dirty bool
-}
-
 // tree is the map of all metadata. There is always a leaf, and the first one's
 // low is "".
 type tree struct {
@@ -44,40 +20,21 @@ func (t *tree) at(key string) int {
 	return sort.Search(len(t.leaves), func(i int) bool { return t.leaves[i].low > key }) - 1
 }
 
-func (l *leaf) find(key string) (int, bool) {
-	return slices.BinarySearchFunc(l.items, key, func(i item, k string) int {
-		switch {
-		case i.key < k:
-			return -1
-		case i.key > k:
-			return 1
-		}
-		return 0
-	})
-}
-
 func (t *tree) get(key string) ([]byte, bool) {
 	l := t.leaves[t.at(key)]
 	if i, ok := l.find(key); ok {
-		return l.items[i].val, true
+		_, val := l.item(i)
+		return val, true
 	}
 	return nil, false
 }
 
+// put sets an item to a copy of val.
 func (t *tree) put(key string, val []byte) {
 	n := t.at(key)
 	l := t.leaves[n]
-	l.dirty = true
-	it := item{key: key, val: val}
-	i, ok := l.find(key)
-	if ok {
-		l.size += it.size() - l.items[i].size()
-		l.items[i] = it
-	} else {
-		l.items = slices.Insert(l.items, i, it)
-		l.size += it.size()
-	}
-	if l.size > leafLimit && len(l.items) > 1 {
+	l.put(key, val)
+	if l.size > leafLimit && len(l.offsets) > 1 {
 		t.split(n)
 	}
 }
@@ -85,27 +42,21 @@ func (t *tree) put(key string, val []byte) {
 func (t *tree) split(n int) {
 	l := t.leaves[n]
 	half, sum := 0, 0
-	for half < len(l.items)-1 && sum < l.size/2 {
-		sum += l.items[half].size()
+	for half < len(l.offsets)-1 && sum < l.size/2 {
+		sum += l.sizeOf(half)
 		half++
 	}
-	right := &leaf{low: l.items[half].key, items: slices.Clone(l.items[half:]), size: l.size - sum, dirty: true}
-	l.items = slices.Clone(l.items[:half])
-	l.size = sum
+	right := &leaf{low: string(l.key(half)), items: pack(l.size-sum, items{l.data, l.offsets[half:]}), size: l.size - sum, dirty: true}
+	l.items, l.size = pack(sum, items{l.data, l.offsets[:half]}), sum
 	t.leaves = slices.Insert(t.leaves, n+1, right)
 }
 
 func (t *tree) del(key string) {
 	n := t.at(key)
-	l := t.leaves[n]
-	i, ok := l.find(key)
-	if !ok {
-		return
+	if i, ok := t.leaves[n].find(key); ok {
+		t.leaves[n].remove(i)
+		t.join(n)
 	}
-	l.dirty = true
-	l.size -= l.items[i].size()
-	l.items = slices.Delete(l.items, i, i+1)
-	t.join(n)
 }
 
 // join merges leaf n with its right or left neighbour when both are small.
@@ -118,8 +69,8 @@ func (t *tree) join(n int) {
 			continue
 		}
 		l, r := t.leaves[a], t.leaves[a+1]
-		l.items = append(l.items, r.items...)
 		l.size += r.size
+		l.items = pack(l.size, l.items, r.items)
 		l.dirty = true
 		if r.block != 0 {
 			t.dropped = append(t.dropped, r.block)
@@ -129,15 +80,14 @@ func (t *tree) join(n int) {
 	}
 }
 
-// ascend calls fn with each item from key on, until fn returns false. fn must not
-// change the tree.
-func (t *tree) ascend(key string, fn func(key string, val []byte) bool) {
+// scan calls fn with each item from key on, until fn returns false. fn must change neither the tree nor its
+// arguments.
+func (t *tree) scan(key string, fn func(key, val []byte) bool) {
 	n := t.at(key)
 	i, _ := t.leaves[n].find(key)
-	for ; n < len(t.leaves); n++ {
-		for ; i < len(t.leaves[n].items); i++ {
-			it := t.leaves[n].items[i]
-			if !fn(it.key, it.val) {
+	for _, l := range t.leaves[n:] {
+		for ; i < len(l.offsets); i++ {
+			if !fn(l.item(i)) {
 				return
 			}
 		}
@@ -145,46 +95,24 @@ func (t *tree) ascend(key string, fn func(key string, val []byte) bool) {
 	}
 }
 
-// floor returns the last item whose key is not above key.
-func (t *tree) floor(key string) (item, bool) {
+// ascend is like scan, but allocates a string for each key.
+func (t *tree) ascend(key string, fn func(key string, val []byte) bool) {
+	t.scan(key, func(key, val []byte) bool { return fn(string(key), val) })
+}
+
+// scanBack is like scan for the items below key, in descending order.
+func (t *tree) scanBack(key string, fn func(key, val []byte) bool) {
 	n := t.at(key)
-	i, ok := t.leaves[n].find(key)
-	if ok {
-		return t.leaves[n].items[i], true
-	}
-	for i == 0 {
-		if n == 0 {
-			return item{}, false
+	i, _ := t.leaves[n].find(key)
+	for {
+		for i--; i >= 0; i-- {
+			if !fn(t.leaves[n].item(i)) {
+				return
+			}
 		}
-		n--
-		i = len(t.leaves[n].items)
-	}
-	return t.leaves[n].items[i-1], true
-}
-
-func (l *leaf) encode() []byte {
-	b := putU32(make([]byte, 0, l.size), uint32(len(l.items)))
-	for _, it := range l.items {
-		b = putString(b, it.key)
-		b = putBytes(b, it.val)
-	}
-	return b
-}
-
-func decodeLeaf(low string, body []byte) (*leaf, error) {
-	d := &decoder{b: body}
-	n := d.u32()
-	l := &leaf{low: low}
-	for range n {
-		it := item{key: string(d.bytes()), val: slices.Clone(d.bytes())}
-		if d.err != nil {
-			return nil, d.err
+		if n--; n < 0 {
+			return
 		}
-		if it.key < low || (len(l.items) > 0 && it.key <= l.items[len(l.items)-1].key) {
-			return nil, errCorrupt
-		}
-		l.items = append(l.items, it)
-		l.size += it.size()
+		i = len(t.leaves[n].offsets)
 	}
-	return l, d.err
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"quorate/disk"
 )
@@ -17,6 +16,8 @@ type Volume struct {
 	dev   disk.Device
 	label Label
 	epoch uint64
+	// parallel may be nil.
+	parallel Parallel
 
 	tree  *tree
 	space *space
@@ -25,6 +26,8 @@ type Volume struct {
 	gen uint64
 	// index lists the blocks that hold the last root's index.
 	index []uint64
+	// replacedBlocks is the number of blocks that the checkpoint in progress frees when it ends.
+	replacedBlocks uint64
 
 	// log is the journal's write position.
 	log journal
@@ -43,36 +46,53 @@ type Volume struct {
 // root with the caller's epoch. It may only be called once no earlier coordinator can write. It returns
 // ErrNotVolume, ErrSuperseded, or an error that describes the damage.
 func Open(ctx context.Context, dev disk.Device, epoch uint64) (*Volume, error) {
-	l, err := ReadLabel(ctx, dev)
+	v := &Volume{dev: dev, epoch: epoch}
+	return v.open(ctx, func(loadedRoot) error { return v.Checkpoint(ctx) })
+}
+
+// TakeOver is like Open, for a caller that clients are waiting for. It writes no leaves, so the journal
+// stays as full as it was. The volume reads and writes its leaves by means of parallel, also later.
+func TakeOver(ctx context.Context, dev disk.Device, epoch uint64, parallel Parallel) (*Volume, error) {
+	v := &Volume{dev: dev, epoch: epoch, parallel: parallel}
+	return v.open(ctx, func(r loadedRoot) error { return v.renewRoot(ctx, r) })
+}
+
+func (v *Volume) open(ctx context.Context, writeRoot func(loadedRoot) error) (*Volume, error) {
+	l, err := ReadLabel(ctx, v.dev)
 	if err != nil {
-		return nil, fmt.Errorf("open the volume on %s: %w", dev.Info().URL, err)
+		return nil, fmt.Errorf("open the volume on %s: %w", v.dev.Info().URL, err)
 	}
-	v := &Volume{dev: dev, label: l, space: newSpace(l)}
-	if err := v.load(ctx, epoch); err != nil {
-		return nil, fmt.Errorf("open volume %q on %s: %w", l.Name, dev.Info().URL, err)
+	v.label, v.space = l, newSpace(l)
+	r, err := v.load(ctx, v.epoch)
+	if err == nil {
+		err = writeRoot(r)
 	}
-	v.epoch = epoch
-	if err := v.Checkpoint(ctx); err != nil {
-		return nil, fmt.Errorf("open volume %q on %s: %w", l.Name, dev.Info().URL, err)
+	if err != nil {
+		return nil, fmt.Errorf("open volume %q on %s: %w", l.Name, v.dev.Info().URL, err)
 	}
 	return v, nil
 }
 
-func (v *Volume) load(ctx context.Context, epoch uint64) error {
-	r, err := v.readRoot(ctx)
-	if err != nil {
-		return err
+// loadedRoot is a root that was read, with the content of each of its index blocks.
+type loadedRoot struct {
+	root
+	indexContent [][]byte
+}
+
+func (v *Volume) load(ctx context.Context, epoch uint64) (r loadedRoot, err error) {
+	if r.root, err = v.readRoot(ctx); err != nil {
+		return r, err
 	}
 	if r.epoch > epoch {
-		return fmt.Errorf("%w: the LUN has epoch %d, but %d was requested", ErrSuperseded, r.epoch, epoch)
+		return r, fmt.Errorf("%w: the LUN has epoch %d, but %d was requested", ErrSuperseded, r.epoch, epoch)
 	}
-	if err := v.readTree(ctx, r); err != nil {
-		return err
+	if r.indexContent, err = v.readTree(ctx, r.root); err != nil {
+		return r, err
 	}
-	if err := v.replay(ctx, r, epoch); err != nil {
-		return err
+	if err := v.replay(ctx, r.root, epoch); err != nil {
+		return r, err
 	}
-	return v.countSpace()
+	return r, v.countSpace()
 }
 
 // countSpace rebuilds the bitmap of used blocks from the tree.
@@ -95,11 +115,11 @@ func (v *Volume) countSpace() error {
 		}
 	}
 	var fault error
-	v.tree.ascend(prefixExtent, func(key string, val []byte) bool {
-		ino, e, err := decodeExtent(key, val)
-		if !strings.HasPrefix(key, prefixExtent) {
+	v.tree.scan(prefixExtent, func(key, val []byte) bool {
+		if !isExtentKey(key) {
 			return false
 		}
+		ino, e, err := decodeExtent(key, val)
 		if err == nil {
 			err = v.space.take(run{e.Phys, uint64(e.N)})
 		}
@@ -123,7 +143,7 @@ type Usage struct{ Size, Used, Free int64 }
 
 // Usage returns how full the volume is.
 func (v *Volume) Usage() Usage {
-	total, free := int64(v.space.total-v.space.fixed), int64(v.space.free)
+	total, free := int64(v.space.total-v.space.fixed), int64(v.space.free+v.replacedBlocks)
 	forFiles := max(0, free-int64(v.kept()))
 	return Usage{Size: total * BlockSize, Used: (total - free) * BlockSize, Free: forFiles * BlockSize}
 }
@@ -167,6 +187,17 @@ func (v *Volume) session() uint64 {
 		return s.Session()
 	}
 	return 0
+}
+
+// flushSession makes the writes durable that were made since session was read.
+func (v *Volume) flushSession(ctx context.Context, session uint64) error {
+	if err := v.dev.Flush(ctx); err != nil {
+		return err
+	}
+	if v.session() != session {
+		return errSession
+	}
+	return nil
 }
 
 // errSession means that earlier writes may not be durable.
