@@ -5,13 +5,14 @@
 // disk/open calls it. The kernel owns the sessions with the target. Here a session (disk.Sessioned) is one
 // open descriptor of one path. If a path does not respond, it is abandoned, and either the same path or the
 // next path of a dm-multipath device is opened. This package switches paths itself, each time through the
-// gate, instead of leaving that to dm-multipath, because a key is registered for a single path.
+// gate, instead of leaving that to dm-multipath, because a key is registered for a single path. It prefers
+// optimized paths (ALUA).
 //
 // Caveats: data is sent with READ and WRITE (16) through SG_IO and not with pread and pwrite, because the
-// kernel hides UNIT ATTENTION on its own reads and writes, and the gate (disk.Guard) would miss a target
-// restart. The device's page cache is not coherent with these commands, so nothing else may use the device. A
-// command in the kernel cannot be cancelled: an abandoned write may still be sent when the path returns. See
-// queue for how this is handled.
+// kernel retries its own reads and writes, and does not report their status. Even SG_IO does not show every
+// UNIT ATTENTION: see keyWatch for how a target restart is detected anyway. The device's page cache is not
+// coherent with these commands, so nothing else may use the device. A command in the kernel cannot be
+// cancelled: an abandoned write may still be sent when the path returns. See queue for how this is handled.
 package block
 
 import (
@@ -21,6 +22,8 @@ import (
 	"sync"
 	"time"
 
+	"go.uber.org/zap"
+
 	"quorate/disk"
 	"quorate/disk/scsi"
 )
@@ -29,6 +32,8 @@ import (
 type Options struct {
 	// Timeout is how long a command may be outstanding before the path is considered lost; 0 means 5 s.
 	Timeout time.Duration
+	// Log gets the changes of the path. It may be nil.
+	Log *zap.Logger
 }
 
 // Validate returns all errors in the options.
@@ -54,7 +59,11 @@ func Open(ctx context.Context, path string, o Options) (disk.LUN, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
 	}
-	d := newDevice(path, o, linux{}, queueOf(path))
+	return newDevice(path, o, linux{}, queueOf(path)).open(ctx)
+}
+
+func (d *device) open(ctx context.Context) (disk.LUN, error) {
+	path := d.path
 	if err := d.first(); err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
@@ -73,20 +82,29 @@ func newDevice(path string, o Options, k kernel, q *queue) *device {
 	if o.Timeout == 0 {
 		o.Timeout = defaultTimeout
 	}
-	return &device{path: path, o: o, kernel: k, queue: q, slots: make(chan struct{}, maxInFlight), looking: make(chan struct{}, 1)}
+	if o.Log == nil {
+		o.Log = zap.NewNop()
+	}
+	return &device{
+		path: path, o: o, kernel: k, queue: q, slots: make(chan struct{}, maxInFlight), looking: make(chan struct{}, 1),
+		stop: make(chan struct{}), history: map[string]*pathHistory{},
+	}
 }
 
 // first finds the first path.
 func (d *device) first() error {
-	o, limit, err := d.findPath()
+	o, err := d.findPath()
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.limit = limit
-	d.useLocked(o)
+	d.limit = o.limit
+	d.useLocked(o, "")
 	o.fresh = false
+	if o.path != d.path {
+		go d.followAccessStates()
+	}
 	return nil
 }
 
@@ -101,6 +119,7 @@ type device struct {
 	// looking is held during a search for a path; trying holds the paths whose test still hangs.
 	looking chan struct{}
 	trying  sync.Map
+	stop    chan struct{} // closed by Close
 
 	mu sync.Mutex
 	// The fields below are guarded by mu.
@@ -110,6 +129,7 @@ type device struct {
 	looked  time.Time // when the last search found no path,
 	none    error     // the error of that search
 	unit    *disk.Info
+	history map[string]*pathHistory // by path
 	closed  bool
 }
 
@@ -141,8 +161,21 @@ func (d *device) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
 	}
 	cdb := append([]byte(nil), c.CDB...)
 	limit := max(d.o.Timeout, c.Patience)
-	r, err := d.execute(ctx, kindOf(cdb), limit, func(fd int) (scsi.Result, error) {
-		return d.kernel.command(fd, cdb, c.Direction, data, max(kernelTimeout, limit))
+	// A command that has not passed the gate, such as the witness's, is not limited by a lease: its node may have
+	// hung and been fenced before the target restarted.
+	ungated := disk.SessionOf(ctx) == 0 && !readsKeys(cdb)
+	r, err := d.execute(ctx, kindOf(cdb), limit, func(o *opened, session uint64) (scsi.Result, error) {
+		send := func() (scsi.Result, error) {
+			return d.kernel.command(o.fd, cdb, c.Direction, data, max(kernelTimeout, limit))
+		}
+		if needsKey(cdb) || readsKeys(cdb) {
+			send = d.watched(o, session, ungated, send)
+		}
+		r, err := send()
+		if err == nil && r.Status == statusGood {
+			o.keys.observe(cdb, data)
+		}
+		return r, err
 	})
 	if err == nil && c.Direction == scsi.In {
 		copy(c.Data, data)
@@ -153,12 +186,17 @@ func (d *device) Do(ctx context.Context, c scsi.Command) (scsi.Result, error) {
 // ResetUnit sends SG_SCSI_RESET for the device, without escalation to the bus. It first waits for abandoned
 // writes to leave the kernel.
 func (d *device) ResetUnit(ctx context.Context) error {
-	_, err := d.execute(ctx, reset, resetLimit, func(fd int) (scsi.Result, error) { return scsi.Result{}, d.kernel.reset(fd) })
+	_, err := d.execute(ctx, reset, resetLimit, func(o *opened, _ uint64) (scsi.Result, error) {
+		return scsi.Result{}, d.kernel.reset(o.fd)
+	})
 	return err
 }
 
+// operation is a command or a reset on a path, which had the given session when the operation began.
+type operation func(o *opened, session uint64) (scsi.Result, error)
+
 // execute runs do on the current path, and waits for at most limit.
-func (d *device) execute(ctx context.Context, k kind, limit time.Duration, do func(fd int) (scsi.Result, error)) (scsi.Result, error) {
+func (d *device) execute(ctx context.Context, k kind, limit time.Duration, do operation) (scsi.Result, error) {
 	select {
 	case d.slots <- struct{}{}:
 	case <-ctx.Done():
@@ -168,11 +206,11 @@ func (d *device) execute(ctx context.Context, k kind, limit time.Duration, do fu
 		r   scsi.Result
 		err error
 	}
-	t, done, session := &ticket{kind: k}, make(chan answer, 1), disk.SessionOf(ctx)
-	c := &call{began: time.Now(), limit: limit, kind: k, ended: make(chan struct{}), late: make(chan struct{})}
+	t, done := &ticket{kind: k}, make(chan answer, 1)
+	c := &call{began: time.Now(), limit: limit, kind: k, session: disk.SessionOf(ctx), ended: make(chan struct{}), late: make(chan struct{})}
 	go func() {
 		defer func() { <-d.slots }()
-		o, err := d.enter(session)
+		o, err := d.enter(c)
 		if err != nil {
 			done <- answer{err: err}
 			return
@@ -206,7 +244,7 @@ func (d *device) execute(ctx context.Context, k kind, limit time.Duration, do fu
 }
 
 // send passes a command to the kernel and monitors its path, even if the caller has stopped waiting.
-func (d *device) send(o *opened, c *call, do func(fd int) (scsi.Result, error)) (scsi.Result, error) {
+func (d *device) send(o *opened, c *call, do operation) (scsi.Result, error) {
 	first := c.limit
 	if d.patient(c) {
 		first = d.o.Timeout
@@ -216,7 +254,7 @@ func (d *device) send(o *opened, c *call, do func(fd int) (scsi.Result, error)) 
 	watch := time.AfterFunc(first-askLimit-time.Since(c.began), func() { d.monitor(o, c) })
 	defer watch.Stop()
 	defer close(c.ended)
-	r, err := do(o.fd)
+	r, err := do(o, c.session)
 	d.noteReset(o, r, err)
 	err = d.outcome(o, c, err)
 	if errors.Is(err, disk.ErrPathLost) || err == nil && unreachable(r) {
@@ -232,32 +270,31 @@ func (d *device) flushing(o *opened, n int) {
 	o.flushed = time.Now()
 }
 
-// enter registers a command on the current path, and searches for a path if there is none. session is the
-// session to which the command is bound, or 0.
-func (d *device) enter(session uint64) (*opened, error) {
-	if o, err := d.current(session); o != nil || err != nil {
+// enter registers a command on the current path, and searches for a path if there is none.
+func (d *device) enter(c *call) (*opened, error) {
+	if o, err := d.current(c); o != nil || err != nil {
 		return o, err
 	}
 	d.looking <- struct{}{}
 	defer func() { <-d.looking }()
-	if o, err := d.current(session); o != nil || err != nil {
+	if o, err := d.current(c); o != nil || err != nil {
 		return o, err
 	}
-	o, _, err := d.findPath()
+	o, err := d.findPath()
 	d.mu.Lock()
 	if err != nil {
 		d.looked, d.none = time.Now(), fmt.Errorf("%s: no path responds: %w: %w", d.path, disk.ErrPathLost, err)
 		defer d.mu.Unlock()
 		return nil, d.none
 	}
-	d.useLocked(o)
+	d.useLocked(o, "the path was lost")
 	d.mu.Unlock()
-	return d.current(session)
+	return d.current(c)
 }
 
-// current returns the current path and counts a command on it. It returns nil, nil if a new path must be
-// found.
-func (d *device) current(session uint64) (*opened, error) {
+// current returns the current path, counts a command on it, and binds the command to its session. It
+// returns nil, nil if a new path must be found.
+func (d *device) current(c *call) (*opened, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	o := d.now
@@ -268,30 +305,43 @@ func (d *device) current(session uint64) (*opened, error) {
 		return nil, d.none
 	case o == nil:
 		return nil, nil
-	case session != 0 && session != o.session:
+	case c.session != 0 && c.session != o.session:
 		return nil, &disk.AttentionError{ASC: 0x29}
 	case o.fresh:
 		o.fresh = false
 		return nil, &disk.AttentionError{ASC: 0x29}
 	}
 	o.inside++
+	c.session = o.session
 	return o, nil
 }
 
 // useLocked makes o the current path.
-func (d *device) useLocked(o *opened) {
-	d.session++
-	o.session, o.fresh = d.session, true
+func (d *device) useLocked(o *opened, why string) {
+	if d.last != "" && d.last != o.path {
+		d.o.Log.Info("switching to another path to the LUN", zap.String("lun", d.path), zap.String("from", d.last),
+			zap.String("to", o.path), zap.String("reason", why))
+	}
+	d.beginSessionLocked(o)
 	d.now, d.last = o, o.path
 	if d.closed {
 		d.dropLocked(o)
 	}
 }
 
+// beginSessionLocked gives a path a new session, which the next command reports as a unit attention.
+func (d *device) beginSessionLocked(o *opened) {
+	d.session++
+	o.session, o.fresh = d.session, true
+}
+
 // lose abandons a path.
 func (d *device) lose(o *opened) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if !o.lost {
+		o.lost, d.historyLocked(o.path).lost = true, time.Now()
+	}
 	d.dropLocked(o)
 }
 
@@ -300,7 +350,7 @@ func (d *device) dropLocked(o *opened) {
 		d.now = nil
 	}
 	if !o.over && o.inside == 0 {
-		d.kernel.close(o.fd)
+		d.closePath(o)
 	}
 	o.over = true
 }
@@ -310,7 +360,7 @@ func (d *device) leave(o *opened) {
 	defer d.mu.Unlock()
 	o.inside--
 	if o.over && o.inside == 0 {
-		d.kernel.close(o.fd)
+		d.closePath(o)
 	}
 }
 
@@ -319,7 +369,11 @@ func (d *device) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if o := d.now; o != nil {
+		o.lost = true
 		d.dropLocked(o)
+	}
+	if !d.closed {
+		close(d.stop)
 	}
 	d.closed = true
 	return nil

@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"quorate/disk"
+	"quorate/disk/scsi"
 )
 
 func TestHeaderLayout(t *testing.T) {
@@ -37,8 +38,76 @@ func TestResult(t *testing.T) {
 		t.Errorf("result with a host error = %v, want ErrPathLost", err)
 	}
 	h = sgHeader{status: 2, senseLen: 200, residual: 5}
-	if r, err := h.result(make([]byte, 64), 10); err != nil || r.Moved != 5 {
+	if r, err := h.result(append([]byte{0x70}, make([]byte, 63)...), 10); err != nil || r.Moved != 5 {
 		t.Errorf("result = %+v, %v; want 5 bytes moved", r, err)
+	}
+}
+
+// completed is a transport whose first command ends with the given header, and whose later ones succeed.
+type completed struct {
+	onPath
+	header sgHeader
+	sense  []byte
+}
+
+func (c *completed) Do(_ context.Context, command scsi.Command) (scsi.Result, error) {
+	h := c.header
+	h.senseLen = uint8(len(c.sense))
+	r, err := h.result(c.sense, len(command.Data))
+	if err == nil {
+		err = checkWritten(r, len(command.Data))
+	}
+	*c = completed{}
+	return r, err
+}
+
+// TestEveryEndOfAWrite checks that only a complete write succeeds, and that a response of the target is not taken
+// for a lost path.
+func TestEveryEndOfAWrite(t *testing.T) {
+	sense := func(code, key, asc, ascq byte) []byte { return []byte{code, key, asc, ascq, 0, 0, 0, 0} }
+	mediumError := sense(0x72, 3, 0x0c, 0)
+	for name, c := range map[string]struct {
+		header sgHeader
+		sense  []byte
+		want   string
+	}{
+		"GOOD":                            {want: "written"},
+		"GOOD with a recovered error":     {sgHeader{driverStatus: driverSense}, sense(0x72, 1, 0x0c, 1), "written"},
+		"conflict":                        {sgHeader{status: statusConflict, residual: 512}, nil, "conflict"},
+		"conflict with DID_ERROR":         {sgHeader{status: statusConflict, hostStatus: hostError}, nil, "conflict"},
+		"conflict with DID_NEXUS_FAILURE": {sgHeader{status: statusConflict, hostStatus: hostNexusFailure}, nil, "conflict"},
+		"no space with DID_ALLOC_FAILURE": {sgHeader{status: 2, hostStatus: hostAllocFailure}, sense(0x72, 7, 0x27, 7), "no space"},
+		"DID_MEDIUM_ERROR with sense":     {sgHeader{status: 2, hostStatus: hostMediumError}, mediumError, "refused"},
+		"GOOD with a medium error":        {sgHeader{driverStatus: driverSense}, mediumError, "refused"},
+		"deferred error":                  {sgHeader{status: 2}, sense(0x73, 0xb, 0x44, 0), "refused"},
+		"DID_ERROR":                       {sgHeader{hostStatus: hostError}, nil, "unknown"},
+		"DID_TARGET_FAILURE":              {sgHeader{hostStatus: hostTargetFailure}, nil, "unknown"},
+		"stale conflict after a timeout":  {sgHeader{status: statusConflict, hostStatus: hostTimeOut}, nil, "unknown"},
+		"DRIVER_ERROR":                    {sgHeader{driverStatus: 4}, nil, "unknown"},
+		"DRIVER_TIMEOUT":                  {sgHeader{driverStatus: 6}, nil, "unknown"},
+		"underflow":                       {sgHeader{residual: 512}, nil, "unknown"},
+		"overflow":                        {sgHeader{residual: -512}, nil, "unknown"},
+		"CONDITION MET":                   {sgHeader{status: statusConditionMet}, nil, "unknown"},
+		"ACA ACTIVE":                      {sgHeader{status: 0x30}, nil, "unknown"},
+		"missing sense data":              {sgHeader{status: 2}, nil, "unknown"},
+		"empty sense data":                {sgHeader{status: 2}, make([]byte, 18), "unknown"},
+	} {
+		_, err := scsi.Run(t.Context(), &completed{header: c.header, sense: c.sense}, "WRITE (16)",
+			scsi.Command{CDB: []byte{opWrite}, Direction: scsi.Out, Data: make([]byte, 4096)})
+		got := "refused"
+		switch {
+		case err == nil:
+			got = "written"
+		case disk.Uncertain(err):
+			got = "unknown"
+		case errors.Is(err, disk.ErrConflict):
+			got = "conflict"
+		case errors.Is(err, disk.ErrNoSpace):
+			got = "no space"
+		}
+		if got != c.want {
+			t.Errorf("%s: the write is %s (%v), want %s", name, got, err, c.want)
+		}
 	}
 }
 

@@ -94,9 +94,27 @@ func basics(t *testing.T, a, b disk.LUN, ga, gb *disk.Guard) {
 	if !errors.Is(err, disk.ErrConflict) {
 		t.Errorf("WriteAt of the fenced node without its guard = %v, want ErrConflict", err)
 	}
+	countsFailures(t, b)
 	must(t, ga.WriteAt(ctx, want[:4096], 0))
 	must(t, gb.Admit(ctx, 0xb))
 	must(t, gb.WriteAt(ctx, want[:4096], 4096))
+}
+
+// countsFailures checks that the kernel counts a refused write of a fenced node, and not its read.
+func countsFailures(t *testing.T, fenced disk.LUN) {
+	fd, _, err := linux{}.open(scsivm.Path(t, pathB))
+	must(t, err)
+	defer linux{}.close(fd)
+	failures := linux{}.failures(fd)
+	defer failures.close()
+	before, ok := failures.read()
+	must(t, fenced.ReadAt(t.Context(), make([]byte, 512), 0))
+	afterRead, _ := failures.read()
+	err = fenced.WriteAt(t.Context(), make([]byte, 512), 0)
+	if afterWrite, _ := failures.read(); !ok || afterRead != before || afterWrite <= before {
+		t.Errorf("ioerr_cnt (readable: %v) = %d, %d after a read, and %d after a write (%v); want only the write to raise it",
+			ok, before, afterRead, afterWrite, err)
+	}
 }
 
 // heldBack checks that a write in flight when the path was lost overwrites newer data when the path returns,

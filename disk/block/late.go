@@ -16,8 +16,11 @@ type call struct {
 	began time.Time
 	limit time.Duration // the command's timeout
 	kind  kind
-	ended chan struct{} // closed when the kernel has finished it
-	late  chan struct{} // closed when the path was abandoned because this command timed out
+	// session is the session to which the caller has bound the command, or 0. Once the command has a path, it
+	// is that path's session.
+	session uint64
+	ended   chan struct{} // closed when the kernel has finished it
+	late    chan struct{} // closed when the path was abandoned because this command timed out
 }
 
 // patient reports whether a command may take longer than others, like a flush.
@@ -54,7 +57,7 @@ func (d *device) shouldKeepWaiting(o *opened, c *call, answer <-chan struct{}) b
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch {
-	case d.patient(c) && o.over:
+	case d.patient(c) && o.lost:
 		return false // shorter commands have shown that the path is lost
 	case time.Since(c.began) < c.limit:
 		return true
@@ -95,7 +98,7 @@ func (d *device) probe(o *opened) <-chan struct{} {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		o.asked = nil
-		o.fresh = o.fresh || r.Status == 0x02 && r.Key == 6 // this attention is for the user of the unit
+		o.fresh = o.fresh || r.Status == statusCheck && r.Key == 6 // this attention is for the user of the unit
 		if err == nil {
 			close(answer)
 		}
@@ -105,7 +108,7 @@ func (d *device) probe(o *opened) <-chan struct{} {
 
 // noteReset records the time if a response reports a unit reset.
 func (d *device) noteReset(o *opened, r scsi.Result, err error) {
-	if err == nil && r.Status == 0x02 && r.Key == 6 && r.ASC == 0x29 {
+	if err == nil && r.Status == statusCheck && r.Key == 6 && r.ASC == 0x29 {
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		o.reset = time.Now()

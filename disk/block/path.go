@@ -26,6 +26,8 @@ type kernel interface {
 	close(fd int)
 	command(fd int, cdb []byte, dir scsi.Direction, data []byte, timeout time.Duration) (scsi.Result, error)
 	reset(fd int) error
+	// failures opens the count of the commands on a path that have not ended with GOOD.
+	failures(fd int) counter
 }
 
 // linux is the real kernel.
@@ -44,12 +46,16 @@ func (linux) open(path string) (int, int64, error) {
 		_ = unix.Close(fd)
 		return -1, 0, err
 	}
+	return fd, maxTransfer(fd, st.Mode&unix.S_IFMT == unix.S_IFCHR, sysfsOf(&st)), nil
+}
+
+// sysfsOf returns the directory of a device in sysfs.
+func sysfsOf(st *unix.Stat_t) string {
 	class := "block"
 	if st.Mode&unix.S_IFMT == unix.S_IFCHR {
 		class = "char"
 	}
-	sys := fmt.Sprintf("/sys/dev/%s/%d:%d", class, unix.Major(st.Rdev), unix.Minor(st.Rdev))
-	return fd, maxTransfer(fd, class == "char", sys), nil
+	return fmt.Sprintf("/sys/dev/%s/%d:%d", class, unix.Major(st.Rdev), unix.Minor(st.Rdev))
 }
 
 // safeTransfer is the size that every host adapter supports, in bytes.
@@ -94,11 +100,15 @@ func (linux) paths(path string) ([]string, error) {
 	if err := unix.Stat(path, &st); err != nil {
 		return nil, err
 	}
-	sys := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-	return below(sys, path)
+	return below(sysfsOf(&st), path)
 }
 
 func below(sys, path string) ([]string, error) {
+	// A /dev/sg is replaced by the disk of its unit. On the former, a signal restarts SG_IO while the first
+	// command is still in flight (sg_ioctl_common in drivers/scsi/sg.c), which could then land on a later write.
+	if disks, _ := os.ReadDir(filepath.Join(sys, "device/block")); len(disks) == 1 && strings.HasPrefix(sys, "/sys/dev/char/") {
+		return []string{"/dev/" + disks[0].Name()}, nil
+	}
 	uuid, err := os.ReadFile(filepath.Join(sys, "dm/uuid"))
 	if err != nil || !strings.HasPrefix(string(uuid), "mpath-") {
 		return []string{path}, nil //nolint:nilerr // not a dm-multipath device
@@ -118,10 +128,16 @@ func below(sys, path string) ([]string, error) {
 type opened struct {
 	path    string
 	fd      int
-	session uint64
-	fresh   bool // the session change has not been reported to a caller yet; guarded
-	inside  int  // commands in the kernel; the last one to finish closes fd; guarded
-	over    bool // guarded
+	limit   int64 // bytes in one transfer
+	port    scsi.Port
+	keys    *keyWatch
+	access  scsi.Access // guarded
+	polling bool        // the access state is being read; guarded
+	session uint64      // guarded
+	fresh   bool        // the session change has not been reported to a caller yet; guarded
+	inside  int         // commands in the kernel; the last one to finish closes fd; guarded
+	over    bool        // the path gets no new commands; guarded
+	lost    bool        // it is over because it has failed or was closed, and not for a better path; guarded
 	// flushes counts the flushes in progress, flushed is when a flush last began or ended, reset is when the
 	// unit last reported a reset, and asked is closed when the path responds to a probe. All four are
 	// guarded.
@@ -131,65 +147,90 @@ type opened struct {
 	asked   chan struct{}
 }
 
+func (d *device) closePath(o *opened) {
+	o.keys.failures.close()
+	d.kernel.close(o.fd)
+}
+
 // Limits of the search for a path.
 const (
 	pathLimit = 2 * time.Second // timeout for testing one path
-	pathPause = 500 * time.Millisecond
+	// compareLimit replaces pathLimit once a path has been found that works, but is not optimized.
+	compareLimit = 250 * time.Millisecond
+	pathPause    = 500 * time.Millisecond
 )
 
-// findPath finds a responsive path to the same unit as before, starting after the last used path. It spends
-// at most pathLimit per path.
-func (d *device) findPath() (*opened, int64, error) {
+// findPath finds a responsive path to the same unit as before, starting after the last used path. It returns
+// the first optimized path, or else the first that works.
+func (d *device) findPath() (*opened, error) {
 	paths, err := d.kernel.paths(d.path)
 	if err == nil && len(paths) == 0 {
 		err = errors.New("dm-multipath has no path to it")
 	}
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
-	first := 0
-	for i, p := range paths {
-		if p == d.last {
-			first = i + 1
-		}
-	}
-	type found struct {
-		o     *opened
-		limit int64
-		err   error
-	}
+	d.mu.Lock()
+	last := d.last
+	d.mu.Unlock()
+	first := slices.Index(paths, last) + 1
+	var found *opened
 	var errs []error
-	for i := range paths {
-		path := paths[(first+i)%len(paths)]
-		if _, hangs := d.trying.LoadOrStore(path, true); hangs {
-			errs = append(errs, fmt.Errorf("%s: still no response", path))
-			continue
-		}
-		done := make(chan found)
-		left := make(chan struct{})
-		go func() {
-			defer d.trying.Delete(path)
-			o, limit, err := d.try(path)
-			select {
-			case done <- found{o, limit, err}:
-			case <-left:
-				if err == nil {
-					d.kernel.close(o.fd)
-				}
+	for _, path := range slices.Concat(paths[first:], paths[:first]) {
+		limit := pathLimit
+		if found != nil {
+			if optimal(found.access) || d.avoided(path) {
+				continue
 			}
-		}()
-		select {
-		case f := <-done:
-			if f.err == nil {
-				return f.o, f.limit, nil
-			}
-			errs = append(errs, f.err)
-		case <-time.After(pathLimit):
-			errs = append(errs, fmt.Errorf("%s: no response within %v", path, pathLimit))
+			limit = compareLimit
 		}
-		close(left)
+		o, err := d.tryWithin(path, limit)
+		switch {
+		case err != nil:
+			errs = append(errs, err)
+		case found == nil:
+			found = o
+		case optimal(o.access):
+			d.closePath(found)
+			found = o
+		default:
+			d.closePath(o)
+		}
 	}
-	return nil, 0, joinPathErrors(errs)
+	if found == nil {
+		return nil, joinPathErrors(errs)
+	}
+	return found, nil
+}
+
+// tryWithin is try with a timeout. A path is not tested again while an earlier test hangs.
+func (d *device) tryWithin(path string, limit time.Duration) (*opened, error) {
+	if _, hangs := d.trying.LoadOrStore(path, true); hangs {
+		return nil, fmt.Errorf("%s: still no response", path)
+	}
+	type result struct {
+		o   *opened
+		err error
+	}
+	done, left := make(chan result), make(chan struct{})
+	defer close(left)
+	go func() {
+		o, err := d.try(path)
+		d.trying.Delete(path)
+		select {
+		case done <- result{o, err}:
+		case <-left:
+			if err == nil {
+				d.closePath(o)
+			}
+		}
+	}()
+	select {
+	case r := <-done:
+		return r.o, r.err
+	case <-time.After(limit):
+		return nil, fmt.Errorf("%s: no response within %v", path, limit)
+	}
 }
 
 // joinPathErrors joins the errors of all paths. The unit is reported as missing only if every path says so,
@@ -206,16 +247,20 @@ func joinPathErrors(errs []error) error {
 
 // try opens one path, and verifies that it leads to the same unit as the others: names such as sdb
 // may be reassigned.
-func (d *device) try(path string) (*opened, int64, error) {
+func (d *device) try(path string) (*opened, error) {
 	fd, limit, err := d.kernel.open(path)
 	if err != nil {
-		return nil, 0, fmt.Errorf("open %s: %w", path, err)
+		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	if err := d.checkSameUnit(path, fd); err != nil {
-		d.kernel.close(fd)
-		return nil, 0, err
+	o := &opened{path: path, fd: fd, limit: limit, port: scsi.Port{Group: -1}, keys: newKeyWatch(d.kernel.failures(fd))}
+	if err = d.checkSameUnit(path, fd); err == nil && path != d.path {
+		err = d.identifyPort(o)
 	}
-	return &opened{path: path, fd: fd}, limit, nil
+	if err != nil {
+		d.closePath(o)
+		return nil, err
+	}
+	return o, nil
 }
 
 func (d *device) checkSameUnit(path string, fd int) error {
@@ -239,7 +284,7 @@ func (d *device) checkSameUnit(path string, fd int) error {
 	return nil
 }
 
-// onPath is a scsi.Transport for the first commands on a path, which write nothing.
+// onPath is a scsi.Transport for this package's own commands on a path, which write nothing.
 type onPath struct {
 	kernel kernel
 	fd     int

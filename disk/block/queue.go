@@ -144,5 +144,13 @@ func queueOf(path string) *queue {
 // "Incorrect logical unit selection").
 func unreachable(r scsi.Result) bool {
 	standby := r.Key == 2 && r.ASC == 0x04 && r.ASCQ >= 0x0b && r.ASCQ <= 0x0c
-	return r.Status == 0x02 && (standby || r.Key == 5 && r.ASC == 0x25)
+	return r.Status == statusCheck && (standby || r.Key == 5 && r.ASC == 0x25)
+}
+
+// allowsSwitch reports whether a planned change of the path would go smoothly: the key can be registered on the
+// new path at once, and no fence would have to be repeated.
+func (q *queue) allowsSwitch() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.abandoned[write]+q.inside[registration]+q.inside[reset] == 0
 }

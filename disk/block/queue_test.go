@@ -82,6 +82,8 @@ func (h *hanging) command(fd int, cdb []byte, _ scsi.Direction, _ []byte, _ time
 	return scsi.Result{}, nil
 }
 
+func (h *hanging) failures(int) counter { return &fakeCounter{} }
+
 func (h *hanging) reset(fd int) error {
 	h.reach(fd, "reset")
 	return nil

@@ -93,30 +93,89 @@ func sgIO(fd int, cdb []byte, dir scsi.Direction, data []byte, timeout time.Dura
 		return scsi.Result{}, pathError("SG_IO", err)
 	}
 	runtime.KeepAlive(h)
-	return h.result(sense, len(data))
+	r, err := h.result(sense, len(data))
+	if err == nil && kindOf(cdb) == write && dir == scsi.Out {
+		err = checkWritten(r, len(data))
+	}
+	return r, err
 }
 
-// hostTimeOut is DID_TIME_OUT (scsi/scsi_status.h).
-const hostTimeOut = 0x03
+// SCSI status codes (SAM-5 5.3.1).
+const (
+	statusGood         = 0x00
+	statusCheck        = 0x02
+	statusConditionMet = 0x04
+	statusConflict     = 0x18
+)
+
+// The host status (scsi/scsi_status.h) and the driver status (scsi/sg.h).
+const (
+	hostTimeOut       = 0x03 // DID_TIME_OUT
+	hostError         = 0x07 // DID_ERROR
+	hostTargetFailure = 0x10 // DID_TARGET_FAILURE
+	hostNexusFailure  = 0x11 // DID_NEXUS_FAILURE
+	hostAllocFailure  = 0x12 // DID_ALLOC_FAILURE
+	hostMediumError   = 0x13 // DID_MEDIUM_ERROR
+
+	driverSense = 0x08 // DRIVER_SENSE: there is sense data
+)
 
 // errTimedOut means that the kernel got no response in time, and has aborted the command
 // (scmd_eh_abort_handler in Linux's drivers/scsi/scsi_error.c).
 var errTimedOut = fmt.Errorf("SG_IO: the kernel aborted the command after a timeout: %w", disk.ErrPathLost)
 
+// fromTarget reports whether the status is the target's response, according to the host status. Some adapters
+// add DID_ERROR to a RESERVATION CONFLICT, which transfers no data. Linux before 6.1 also derives a host status
+// from the response (scsi_decide_disposition and scsi_check_sense in drivers/scsi/scsi_error.c).
+func (h *sgHeader) fromTarget() bool {
+	switch h.hostStatus {
+	case 0:
+		return true
+	case hostError:
+		return h.status == statusConflict
+	case hostTargetFailure, hostNexusFailure, hostAllocFailure, hostMediumError:
+		return h.status == statusConflict || h.status == statusCheck
+	}
+	return false
+}
+
+// result interprets a completed header. n is the length of the command's data, in bytes.
 func (h *sgHeader) result(sense []byte, n int) (scsi.Result, error) {
 	r := scsi.Result{Status: h.status, Moved: n - int(h.residual)}
-	if h.hostStatus == hostTimeOut {
+	sense = sense[:min(int(h.senseLen), len(sense))]
+	switch driver := h.driverStatus & 0xf; {
+	case h.hostStatus == hostTimeOut:
 		return r, errTimedOut
-	}
-	if h.hostStatus != 0 {
-		// The adapter's result: no connection, timeout, reset.
+	case !h.fromTarget(): // no connection, a reset of the bus, a transport error
 		return r, fmt.Errorf("SG_IO: the host adapter abandoned the command (host status %#x): %w", h.hostStatus, disk.ErrPathLost)
+	case h.status == statusConflict:
+		return r, nil
+	case driver != 0 && driver != driverSense:
+		return r, fmt.Errorf("SG_IO: the driver abandoned the command (driver status %#x): %w", h.driverStatus, disk.ErrPathLost)
 	}
-	if h.driverStatus&0xf == 0x6 { // DRIVER_TIMEOUT
-		return r, fmt.Errorf("SG_IO: timed out: %w", disk.ErrPathLost)
+	r.Key, r.ASC, r.ASCQ = parseSense(sense)
+	// Only the keys NO SENSE, RECOVERED ERROR and COMPLETED are consistent with GOOD (SPC-4 4.5.6).
+	if r.Status == statusGood && r.Key > 1 && r.Key != 0xf {
+		r.Status = statusCheck
 	}
-	r.Key, r.ASC, r.ASCQ = parseSense(sense[:min(int(h.senseLen), len(sense))])
+	switch {
+	case r.Status != statusCheck:
+	case len(sense) < 3 || sense[0]&0x7c != 0x70:
+		return r, fmt.Errorf("SG_IO: the command failed, and its sense data is missing: %w", disk.ErrPathLost)
+	case sense[0]&1 != 0:
+		// A deferred error (SPC-4 4.5.7) concerns a write that was acknowledged earlier. A retry of this command,
+		// such as the flush of that write, would succeed and hide the loss.
+		return r, fmt.Errorf("SG_IO: an earlier write has failed: %w", &disk.SenseError{Key: r.Key, ASC: r.ASC, ASCQ: r.ASCQ})
+	}
 	return r, nil
+}
+
+// checkWritten returns an error if a WRITE of n bytes has a successful status, but was not executed in full.
+func checkWritten(r scsi.Result, n int) error {
+	if r.Status == statusConditionMet || r.Status == statusGood && r.Moved != n {
+		return fmt.Errorf("SG_IO: a write of %d bytes ended with the status %#02x after %d bytes: %w", n, r.Status, r.Moved, disk.ErrPathLost)
+	}
+	return nil
 }
 
 // parseSense reads fixed and descriptor format sense data (SPC-4 4.5).

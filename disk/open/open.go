@@ -44,7 +44,7 @@ func Open(ctx context.Context, name string, o Options) (disk.LUN, error) {
 			URL: name, InitiatorName: o.InitiatorName, Purpose: o.Purpose, CHAP: o.CHAP, Timeout: o.Timeout, Log: o.Log, Portals: o.Portals,
 		})
 	case strings.HasPrefix(name, "/dev/"):
-		return device(ctx, name, o.Timeout)
+		return device(ctx, name, o)
 	case strings.HasPrefix(name, "file:///"):
 		d, err := file.Open(strings.TrimPrefix(name, "file://"), o.FileSize)
 		if err != nil {
