@@ -367,3 +367,19 @@ func TestTakeoverAbortsWritesInFlight(t *testing.T) {
 		}
 	})
 }
+
+// TestTakeoverIsRepeatedOverAnotherPath has a takeover fail after it has reserved the LUN. A kernel device then
+// uses another path, without saying so.
+func TestTakeoverIsRepeatedOverAnotherPath(t *testing.T) {
+	mem, next := newRig(t).mem, quorum.Beat{Generation: 1, Host: 1}
+	if _, err := OnLUN(mem.Nexus("sda"), cluster).Take(t.Context(), next); err != nil {
+		t.Fatal(err)
+	}
+	held, err := OnLUN(mem.Nexus("sdb"), cluster).Take(t.Context(), next)
+	if err == nil {
+		err = held.WriteHead(t.Context(), encodeBeat(next), beatOffset)
+	}
+	if err != nil {
+		t.Errorf("takeover and heartbeat over the second path = %v, want success", err)
+	}
+}

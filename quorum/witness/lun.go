@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"quorate/disk"
 	"quorate/quorum"
@@ -56,8 +57,9 @@ func (p lunPlace) Take(ctx context.Context, next quorum.Beat) (Held, error) {
 			return nil, fmt.Errorf("reserve: %w", err)
 		}
 	}
-	if r.Holder == key && disk.HasPaths(p.lun) {
-		// An attempt that has failed may have reserved the LUN over another path.
+	if r.Holder == key && (disk.HasPaths(p.lun) || registeredTwice(r, key)) {
+		// An attempt that has failed may have reserved the LUN over another path. A kernel device does not expose
+		// its paths.
 		if err := out(disk.ReserveOut{Action: disk.Preempt, Key: key, ServiceKey: key, Type: disk.WriteExclusive}); err != nil {
 			return nil, fmt.Errorf("take the reservation from another path: %w", err)
 		}
@@ -85,6 +87,10 @@ func (p lunPlace) Take(ctx context.Context, next quorum.Beat) (Held, error) {
 		}
 	}
 	return lunHeld{p, key}, nil
+}
+
+func registeredTwice(r disk.Reservations, key disk.Key) bool {
+	return slices.Contains(r.Keys[slices.Index(r.Keys, key)+1:], key)
 }
 
 // WriteHead implements Held. A unit attention is an error like any other: the holder verifies the
