@@ -23,8 +23,8 @@ type call struct {
 	late    chan struct{} // closed when the path was abandoned because this command timed out
 }
 
-// patient reports whether a command may take longer than others, like a flush.
-func (d *device) patient(c *call) bool { return c.kind == other && c.limit > d.o.Timeout }
+// patient reports whether a command may take longer than others, like a flush or an UNMAP.
+func (d *device) patient(c *call) bool { return c.kind != reset && c.limit > d.o.Timeout }
 
 // monitor watches the path of a command that is close to its timeout. It abandons the path if the command is
 // overdue and shouldKeepWaiting finds no reason for the delay.

@@ -16,11 +16,11 @@ const (
 	reset        // of the unit
 )
 
-// kindOf returns the kind by the operation code: WRITE (16), and PERSISTENT RESERVE OUT with
+// kindOf returns the kind by the operation code: WRITE (16) and UNMAP, and PERSISTENT RESERVE OUT with
 // REGISTER or REGISTER AND IGNORE EXISTING KEY.
 func kindOf(cdb []byte) kind {
 	switch {
-	case cdb[0] == 0x8a:
+	case cdb[0] == 0x8a || cdb[0] == 0x42:
 		return write
 	case cdb[0] == 0x5f && (cdb[1] == 0x00 || cdb[1] == 0x06):
 		return registration

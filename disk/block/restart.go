@@ -47,7 +47,7 @@ func newKeyWatch(failures counter) *keyWatch {
 // needsKey reports whether a command relies on the registration or on the target's cache: WRITE (16), UNMAP and
 // SYNCHRONIZE CACHE.
 func needsKey(cdb []byte) bool {
-	return cdb[0] == 0x8a || cdb[0] == 0x42 || cdb[0] == 0x91 || cdb[0] == 0x35
+	return kindOf(cdb) == write || cdb[0] == 0x91 || cdb[0] == 0x35
 }
 
 // readsKeys reports whether a command is PERSISTENT RESERVE IN, READ KEYS.
