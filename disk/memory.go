@@ -27,6 +27,7 @@ type Memory struct {
 	epoch    int            // incremented by Restart, which aborts held writes
 	inFlight int            // writes that passed the reservation check and have not completed
 	resets   int
+	thin     *thinProvisioning // nil unless Thin was called
 }
 
 // NewMemory makes a LUN of size bytes, all zero, with blocks of blockSize
