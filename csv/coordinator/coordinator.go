@@ -38,6 +38,11 @@ type Options struct {
 	// AllowLarge returns an error if the volume may not get version 2 of the format yet, which earlier releases
 	// refuse. It must not block. If it is nil, only the versions of the clients decide.
 	AllowLarge func() error
+	// Node and Incarnation are those of this node's client. OneSession means that the node has a single session
+	// with the target, which its next login ends. They decide when an UNMAP has ended (csv.UnmapSender).
+	Node        csv.NodeID
+	Incarnation uint64
+	OneSession  bool
 	// Now is the clock for file timestamps.
 	Now func() time.Time
 	Log *zap.Logger
@@ -86,6 +91,7 @@ type Coordinator struct {
 	provisional map[uint64]volume.Provisional // by inode
 	sessions    map[csv.NodeID]*session
 	awaited     map[csv.NodeID]uint64 // nodes that the grace period waits for, with their incarnations
+	unmap       unmapper
 	// seq counts the executed changes; durable is the number of the last change that is in the journal.
 	seq, durable      uint64
 	durableAtLastPoll uint64 // the value of durable at the last call of Owing
@@ -111,6 +117,7 @@ func New(ctx context.Context, o Options) (*Coordinator, error) {
 		opens: map[uint64]map[csv.NodeID]bool{}, orphans: map[uint64]bool{}, provisional: v.Provisionals(),
 		sessions: map[csv.NodeID]*session{}, awaited: map[csv.NodeID]uint64{},
 	}
+	c.unmap.changed = make(chan struct{}, 1)
 	c.cond = sync.NewCond(&c.mu)
 	for _, s := range v.Sessions() {
 		if slices.Contains(o.Evicted, csv.NodeID(s.Node)) {
@@ -126,6 +133,7 @@ func New(ctx context.Context, o Options) (*Coordinator, error) {
 	c.ctx, c.cancel = run, cancel
 	c.work.Go(func() { c.commit(run) })
 	c.work.Go(c.reap)
+	c.work.Go(c.returnFreeSpace)
 	c.Status() // cache a first status, for calls made while the volume is busy
 	c.log.Info("coordinating", zap.Int("awaited", len(c.awaited)))
 	return c, nil
@@ -147,6 +155,8 @@ type Status struct {
 	// Holders is the union of Awaited and Sessions: all nodes that may hold leases or locks. Each maps to the
 	// node's epoch at the time it connected, or 0 if unknown.
 	Holders map[csv.NodeID]uint64
+	// Unmap is how free space is returned to the SAN.
+	Unmap UnmapStatus
 	// Fault is the error that stopped the coordinator, or nil.
 	Fault error
 }
@@ -161,7 +171,7 @@ func (c *Coordinator) Status() Status {
 		c.mu.Lock()
 	}
 	defer c.mu.Unlock()
-	s := Status{Epoch: c.o.Epoch, Usage: c.v.Usage(), Fault: c.fault, Holders: map[csv.NodeID]uint64{}}
+	s := Status{Epoch: c.o.Epoch, Usage: c.v.Usage(), Unmap: c.unmapStatusLocked(), Fault: c.fault, Holders: map[csv.NodeID]uint64{}}
 	for n := range c.awaited {
 		s.Awaited = append(s.Awaited, n)
 		s.Holders[n] = 0

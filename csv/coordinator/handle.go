@@ -36,6 +36,9 @@ func (c *Coordinator) handle(s *session, m *csvpb.Request) {
 	resp, err := r.dispatch(m)
 	if errors.Is(err, syscall.ENOSPC) && needsSpace(m) {
 		if err = r.awaitFreeing(freeingWaitForSpace); err == nil {
+			err = r.awaitUnmap()
+		}
+		if err == nil {
 			resp, err = r.dispatch(m)
 		}
 	}

@@ -38,6 +38,7 @@ func TestFormatIsAsDocumented(t *testing.T) {
 	for name, prefix := range map[string]string{
 		"directory entry": prefixDirent, "extent": prefixExtent, "inode": prefixInode, "orphan": prefixOrphan,
 		"result": prefixResult, "session": prefixSession, "extended attribute": prefixXattr, "next inode": keyNextIno,
+		"claim": prefixClaim, "sweep": keySweep,
 	} {
 		if row := fmt.Sprintf("| %s | `%s` |", name, prefix); !strings.Contains(doc, row) {
 			t.Errorf("the documentation lacks the row %q", row)

@@ -18,6 +18,8 @@ type space struct {
 	// kept is the number of blocks that are reserved for checkpoints, and unavailable for file data.
 	kept uint64
 	hint uint64 // where the last search ended
+	// freed collects the regions in which blocks were released. It is nil unless space is returned to the SAN.
+	freed *regionSet
 }
 
 func newSpace(l Label) *space {
@@ -66,6 +68,7 @@ func (s *space) take(r run) error {
 }
 
 func (s *space) release(r run) {
+	s.freed.add(r)
 	for b, end := r.block, r.block+r.n; b < end; {
 		mask, next := wordMask(b, end)
 		s.free += uint64(bits.OnesCount64(s.bits[b/64] & mask))

@@ -21,6 +21,7 @@ type Volume struct {
 
 	tree  *tree
 	space *space
+	unmap unmapping
 
 	// gen is the generation of the last root that is on the LUN.
 	gen uint64
@@ -92,7 +93,11 @@ func (v *Volume) load(ctx context.Context, epoch uint64) (r loadedRoot, err erro
 	if err := v.replay(ctx, r.root, epoch); err != nil {
 		return r, err
 	}
-	return r, v.countSpace()
+	if err := v.countSpace(); err != nil {
+		return r, err
+	}
+	v.loadClaims()
+	return r, nil
 }
 
 // countSpace rebuilds the bitmap of used blocks from the tree.
@@ -143,7 +148,7 @@ type Usage struct{ Size, Used, Free int64 }
 
 // Usage returns how full the volume is.
 func (v *Volume) Usage() Usage {
-	total, free := int64(v.space.total-v.space.fixed), int64(v.space.free+v.replacedBlocks)
+	total, free := int64(v.space.total-v.space.fixed), int64(v.space.free+v.replacedBlocks+v.unmap.activeBlocks())
 	forFiles := max(0, free-int64(v.kept()))
 	return Usage{Size: total * BlockSize, Used: (total - free) * BlockSize, Free: forFiles * BlockSize}
 }
