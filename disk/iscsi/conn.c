@@ -1,8 +1,6 @@
 //go:build cgo
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
@@ -12,6 +10,7 @@
 #include <iscsi/scsi-lowlevel.h>
 
 #include "conn.h"
+#include "wire.h"
 
 struct q_req {
 	struct q_req *next, *prev; // in live
@@ -21,6 +20,7 @@ struct q_req {
 	struct scsi_iovec data; // the caller's memory, or own
 	unsigned char *own;
 	int direction;
+	uint32_t transferred; // bytes of data in the PDUs that were sent or received
 	struct q_result r;
 };
 
@@ -30,7 +30,8 @@ struct q_conn {
 	struct q_req *done, **done_tail;
 	struct q_req *retired; // sent data that libiscsi may still refer to
 	int state, ending, logged_out;
-	int unsent; // send calls needed for the commands queued since the last q_send
+	int login_status;
+	struct wire wire;
 	char error[256];
 	char *found;
 	size_t found_len, found_cap;
@@ -39,13 +40,8 @@ struct q_conn {
 enum { MAX_PINGS = 3, MAX_FOUND = 1 << 20 };
 // Directions of data, as in package scsi.
 enum { DATA_IN = 1, DATA_OUT = 2 };
-
-// no_memory aborts the process when memory runs out, as the Go runtime does.
-static void no_memory(void)
-{
-	fputs("out of memory for I/O\n", stderr);
-	abort();
-}
+// The least sense data with a sense key, in descriptor format, and its two bytes of length (SPC-4 4.5.2).
+enum { SHORTEST_SENSE = 2 + 8 };
 
 static void lose(struct q_conn *c, const char *why)
 {
@@ -62,6 +58,30 @@ static void lose(struct q_conn *c, const char *why)
 			*p = ' ';
 }
 
+static struct q_req *find_by_tag(struct q_conn *c, uint32_t tag)
+{
+	struct q_req *q = c->live;
+	while (q && !(q->task && q->task->itt == tag))
+		q = q->next;
+	return q;
+}
+
+// observe counts the data of each command. libiscsi trusts the target's residual count instead.
+static void observe(void *owner, const unsigned char *header)
+{
+	struct q_conn *c = owner;
+	int op = header_opcode(header);
+	uint32_t length = header_data_length(header);
+	if (op == OP_LOGIN_RESPONSE)
+		c->login_status = header_word(header, AT_LOGIN_STATUS) >> 16;
+	if (length == 0 || (op != OP_COMMAND && op != OP_DATA_OUT && op != OP_DATA_IN))
+		return;
+	struct q_req *q = find_by_tag(c, header_word(header, AT_TASK_TAG));
+	// libiscsi negotiates DataPDUInOrder and DataSequenceInOrder, so data at another offset leaves a gap.
+	if (q && (op != OP_DATA_IN || header_word(header, AT_BUFFER_OFFSET) == q->transferred))
+		q->transferred += length;
+}
+
 struct q_conn *q_new(const char *initiator, const char *target, uint32_t isid, uint32_t qualifier,
 		     const char *user, const char *password, const char *peer_user, const char *peer_password,
 		     int timeout_ms)
@@ -70,12 +90,17 @@ struct q_conn *q_new(const char *initiator, const char *target, uint32_t isid, u
 	if (!c)
 		return NULL;
 	c->done_tail = &c->done;
+	c->login_status = -1;
+	c->wire = (struct wire){.observe = observe, .owner = c};
 	c->i = iscsi_create_context(initiator);
 	if (!c->i) {
 		free(c);
 		return NULL;
 	}
+	// Without reconnects, libiscsi meets its first error by cancelling all commands, and reports success and a
+	// live session. Only later errors fail iscsi_service (iscsi_reconnect in lib/connect.c). This uses up the first.
 	iscsi_set_noautoreconnect(c->i, 1);
+	iscsi_reconnect(c->i);
 	iscsi_set_tcp_user_timeout(c->i, timeout_ms);
 	iscsi_set_isid_random(c->i, isid, qualifier);
 	int bad = 0;
@@ -94,27 +119,41 @@ struct q_conn *q_new(const char *initiator, const char *target, uint32_t isid, u
 	return c;
 }
 
+static void logged_in(struct iscsi_context *i, int status, void *data, void *priv)
+{
+	struct q_conn *c = priv;
+	if (c->ending || c->state == Q_LOST)
+		return;
+	if (status != SCSI_STATUS_GOOD)
+		lose(c, "connection or login");
+	else if (c->login_status != 0)
+		lose(c, "this build of libiscsi bypasses the checks of its responses: use Quorate's package");
+	else
+		c->state = Q_UP;
+}
+
 static void connected(struct iscsi_context *i, int status, void *data, void *priv)
 {
 	struct q_conn *c = priv;
-	if (c->ending)
-		return;
-	if (status == SCSI_STATUS_GOOD)
-		c->state = Q_UP;
-	else
+	if (!c->ending && (status != SCSI_STATUS_GOOD || iscsi_login_async(i, logged_in, c) != 0))
 		lose(c, "connection or login");
 }
 
+// q_connect does not use iscsi_full_connect_async, which follows only temporary redirections, looks up their
+// names without a time limit, and continues there in the middle of CHAP (iscsi_login_cb in lib/connect.c).
 int q_connect(struct q_conn *c, const char *portal)
 {
 	if (c->state == Q_LOST)
 		return -1;
-	if (iscsi_full_connect_async(c->i, portal, -1, connected, c) != 0) {
+	if (iscsi_connect_async(c->i, portal, connected, c) != 0) {
 		lose(c, "connect");
 		return -1;
 	}
 	return 0;
 }
+
+int q_login_status(struct q_conn *c) { return c->login_status; }
+const char *q_redirection(struct q_conn *c) { return iscsi_get_target_address(c->i); }
 
 static void note(struct q_conn *c, const char *s)
 {
@@ -187,7 +226,10 @@ static void reap(struct q_conn *c)
 // turn passes the poll events to libiscsi, and updates the state of the connection.
 static void turn(struct q_conn *c, int events)
 {
-	if (iscsi_service(c->i, events) < 0)
+	wire_enter(&c->wire, iscsi_get_fd(c->i));
+	int failed = iscsi_service(c->i, events) < 0;
+	wire_leave();
+	if (failed)
 		lose(c, "connection");
 	else if (iscsi_get_fd(c->i) < 0)
 		lose(c, "connection closed by the target");
@@ -197,67 +239,73 @@ static void turn(struct q_conn *c, int events)
 		reap(c);
 }
 
-// ready polls for the events that libiscsi wants, and returns those that occurred.
-static int ready(struct q_conn *c, int timeout_ms)
+static int has_queued(struct q_conn *c) { return iscsi_which_events(c->i) & POLLOUT; }
+
+static int left(struct q_conn *c)
 {
-	struct pollfd p = {.fd = iscsi_get_fd(c->i), .events = iscsi_which_events(c->i)};
-	if (p.events == 0) // libiscsi asks not to be called for now
-		p.fd = -1;
-	int n = poll(&p, 1, timeout_ms);
-	if (n < 0 && errno != EINTR)
-		lose(c, "poll");
-	return n > 0 ? p.revents : 0;
+	int news = c->done || c->state == Q_LOST ? Q_NEWS : 0;
+	return c->state != Q_LOST && (has_queued(c) || wire_has_unsent(&c->wire)) ? news | Q_ROOM : news;
+}
+
+// prepare_immediate must precede each immediate PDU. libiscsi 1.19 gives that PDU the CmdSN of the first one in
+// its queue. If that is a Data-Out, the number is stale, and libiscsi fails the connection (corrected by its
+// commit 7e59b9b). So the wire first takes all PDUs that can be sent, which includes every Data-Out.
+static void prepare_immediate(struct q_conn *c)
+{
+	c->wire.unbounded = 1;
+	if (c->state != Q_LOST && has_queued(c))
+		turn(c, POLLOUT);
+	c->wire.unbounded = 0;
+}
+
+static void flush(struct q_conn *c)
+{
+	if (c->state == Q_LOST || wire_flush(&c->wire) == 0)
+		return;
+	c->state = Q_LOST;
+	snprintf(c->error, sizeof c->error, "connection: %m");
+}
+
+int q_send(struct q_conn *c)
+{
+	if (c->state != Q_LOST && has_queued(c))
+		turn(c, POLLOUT);
+	flush(c);
+	return left(c);
+}
+
+// receive processes PDUs until the socket is empty: its caller is woken only by new data.
+static void receive(struct q_conn *c, int events)
+{
+	do {
+		if (c->wire.held) {
+			prepare_immediate(c);
+			c->wire.held = 0;
+			c->wire.released = 1;
+		}
+		c->wire.more = 0;
+		if (c->state != Q_LOST)
+			turn(c, events);
+	} while (c->state != Q_LOST && (c->wire.more || c->wire.held));
+}
+
+int q_serve(struct q_conn *c, int events)
+{
+	if (events & ~POLLOUT)
+		receive(c, events & ~POLLOUT);
+	return q_send(c);
 }
 
 void q_poll(struct q_conn *c, int timeout_ms)
 {
 	if (c->state == Q_LOST)
 		return;
-	int events = ready(c, timeout_ms);
-	if (c->state != Q_LOST)
-		turn(c, events);
-}
-
-static int left(struct q_conn *c)
-{
-	int news = c->done || c->state == Q_LOST ? Q_NEWS : 0;
-	return c->state != Q_LOST && (iscsi_which_events(c->i) & POLLOUT) ? news | Q_ROOM : news;
-}
-
-// cork makes the socket collect what is sent, or send it (TCP_CORK in tcp(7)). A failure costs only
-// time: the kernel sends after 200 ms in any case.
-static void cork(struct q_conn *c, int on)
-{
-	setsockopt(iscsi_get_fd(c->i), IPPROTO_TCP, TCP_CORK, &on, sizeof on);
-}
-
-// libiscsi calls send once for each header and once for its data (iscsi_write_to_socket in
-// lib/socket.c). With the cork they leave in one segment, and the target is woken once.
-int q_send(struct q_conn *c)
-{
-	if (c->state == Q_LOST || !(iscsi_which_events(c->i) & POLLOUT))
-		return left(c);
-	int several = c->unsent != 1;
-	c->unsent = 0;
-	if (several)
-		cork(c, 1);
-	turn(c, POLLOUT);
-	if (several && c->state != Q_LOST)
-		cork(c, 0);
-	return left(c);
-}
-
-int q_serve(struct q_conn *c, int events)
-{
-	while (c->state != Q_LOST && events) {
-		if (events & ~POLLOUT)
-			turn(c, events & ~POLLOUT);
-		if (events & POLLOUT)
-			q_send(c);
-		if (c->state != Q_LOST)
-			events = ready(c, 0);
-	}
-	return left(c);
+	struct pollfd p = {.fd = iscsi_get_fd(c->i), .events = iscsi_which_events(c->i) | (wire_has_unsent(&c->wire) ? POLLOUT : 0)};
+	int n = poll(&p, 1, timeout_ms);
+	if (n < 0 && errno != EINTR)
+		lose(c, "poll");
+	if (n > 0)
+		q_serve(c, p.revents);
 }
 
 int q_fd(struct q_conn *c) { return iscsi_get_fd(c->i); }
@@ -289,8 +337,8 @@ static void detach(struct q_req *q)
 }
 
 // give_back ends the use of the caller's memory. A write that failed may still have data in the
-// queue of libiscsi. A target that reports success before it has all data loses its connection:
-// libiscsi fails without a vector (iscsi_write_to_socket in lib/socket.c).
+// queue of libiscsi. A target that reports success in the middle of the last PDU loses its
+// connection: libiscsi fails without a vector (iscsi_write_to_socket in lib/socket.c).
 static void give_back(struct q_req *q, int outcome)
 {
 	if (!q->task)
@@ -319,21 +367,66 @@ static void finish(struct q_req *q, int outcome)
 	c->done_tail = &q->after;
 }
 
-static void answered(struct iscsi_context *i, int status, void *data, void *priv)
+// rejected handles the Reject of a command. A command that the target has not counted leaves a gap in CmdSN,
+// behind which it executes nothing (RFC 7143 section 7.3), so the session must end.
+static void rejected(struct q_req *q, const unsigned char *header)
 {
-	struct q_req *q = priv;
-	if (q->c->ending || status >= SCSI_STATUS_REDIRECT) {
-		finish(q, Q_GONE);
-		return;
-	}
+	q->r.status = header[AT_RESPONSE];
+	if ((int32_t)(header_word(header, AT_EXPECTED_CMDSN) - q->task->cmdsn) <= 0)
+		lose(q->c, "the target rejected a command");
+	finish(q, Q_REJECTED);
+}
+
+// read_status fills in the result of a command that has a valid status.
+static void read_status(struct q_req *q, int status, const unsigned char *header)
+{
 	struct scsi_task *t = q->task;
 	q->r.status = status;
-	q->r.key = t->sense.key;
-	q->r.ascq = t->sense.ascq;
+	// libiscsi parses the sense data even if there is none.
+	if (status == SCSI_STATUS_CHECK_CONDITION && header_data_length(header) >= SHORTEST_SENSE) {
+		q->r.key = t->sense.key;
+		q->r.ascq = t->sense.ascq;
+		// RECOVERED ERROR means success, unless it is deferred: then it is about an earlier command (SPC-4 4.5.6, 4.5.7).
+		int current = t->sense.error_type == SCSI_SENSE_FIXED_CURRENT || t->sense.error_type == SCSI_SENSE_DESCRIPTOR_CURRENT;
+		if (current && q->r.key == SCSI_SENSE_RECOVERED_ERROR)
+			q->r.status = SCSI_STATUS_GOOD;
+	}
 	q->r.moved = t->expxferlen;
 	if (t->residual_status == SCSI_RESIDUAL_UNDERFLOW)
 		q->r.moved = t->residual <= (size_t)t->expxferlen ? t->expxferlen - (int)t->residual : 0;
-	finish(q, Q_ANSWERED);
+	if (q->transferred < (uint32_t)q->r.moved)
+		q->r.moved = q->transferred;
+}
+
+// incomplete reports whether a command with the status GOOD has moved other data than it should (RFC 7143
+// section 11.4.5). Only commands that ask for a description may get less than they have space for, or a part.
+static int incomplete(const struct q_req *q)
+{
+	const struct scsi_task *t = q->task;
+	if (q->r.status != SCSI_STATUS_GOOD || (q->direction != DATA_OUT && t->cdb[0] != SCSI_OPCODE_READ16))
+		return 0;
+	return q->r.moved != t->expxferlen || (t->residual_status == SCSI_RESIDUAL_OVERFLOW && t->residual > 0);
+}
+
+static void answered(struct iscsi_context *i, int status, void *data, void *priv)
+{
+	struct q_req *q = priv;
+	const unsigned char *header = q->c->wire.received;
+	int op = header_opcode(header);
+	if (q->c->ending || status == SCSI_STATUS_CANCELLED) {
+		finish(q, Q_GONE);
+	} else if (op == OP_REJECT) {
+		rejected(q, header);
+	} else if (op == OP_RESPONSE && header[AT_RESPONSE] != 0) {
+		// The status is valid only if the Response is 0, which libiscsi does not check (RFC 7143 section 11.4.2).
+		q->r.status = header[AT_RESPONSE];
+		finish(q, Q_TARGET_FAILURE);
+	} else if (status >= SCSI_STATUS_REDIRECT || header_word(header, AT_TASK_TAG) != q->task->itt) {
+		finish(q, Q_GONE);
+	} else {
+		read_status(q, status, header);
+		finish(q, incomplete(q) ? Q_INCOMPLETE : Q_ANSWERED);
+	}
 }
 
 void q_submit(struct q_conn *c, uint64_t id, int lun, unsigned char *cdb, int cdb_len,
@@ -350,7 +443,6 @@ void q_submit(struct q_conn *c, uint64_t id, int lun, unsigned char *cdb, int cd
 		scsi_task_set_iov_out(q->task, &q->data, 1);
 	if (!q->task || iscsi_scsi_command_async(c->i, lun, q->task, answered, NULL, q) != 0)
 		finish(q, Q_GONE);
-	c->unsent += direction == DATA_OUT ? 2 : 1;
 }
 
 static void managed(struct iscsi_context *i, int status, void *data, void *priv)
@@ -368,6 +460,7 @@ static void managed(struct iscsi_context *i, int status, void *data, void *priv)
 // cancel every command of the context, those of other units too.
 void q_reset(struct q_conn *c, uint64_t id, int lun)
 {
+	prepare_immediate(c);
 	struct q_req *q = take(c, id);
 	if (iscsi_task_mgmt_async(c->i, lun, ISCSI_TM_LUN_RESET, 0xffffffff, 0, managed, q) != 0)
 		finish(q, Q_GONE);
@@ -390,6 +483,7 @@ void q_detach(struct q_conn *c, uint64_t id)
 
 void q_abort(struct q_conn *c, uint64_t id, uint64_t victim)
 {
+	prepare_immediate(c);
 	struct q_req *v = find(c, victim), *q = take(c, id);
 	if (!v || iscsi_task_mgmt_async(c->i, v->task->lun, ISCSI_TM_ABORT_TASK, v->task->itt, v->task->cmdsn, managed, q) != 0)
 		finish(q, Q_GONE);
@@ -402,11 +496,18 @@ void q_forget(struct q_conn *c, uint64_t id)
 		iscsi_scsi_cancel_task(c->i, q->task); // which calls answered
 }
 
+// pinged ends the session if the target rejects a NOP-Out, which has a CmdSN like a command.
+static void pinged(struct iscsi_context *i, int status, void *data, void *priv)
+{
+	if (status == SCSI_STATUS_ERROR)
+		lose(priv, "NOP-OUT");
+}
+
 int q_ping(struct q_conn *c)
 {
 	if (iscsi_get_nops_in_flight(c->i) >= MAX_PINGS)
 		lose(c, "the target answers no NOP-OUT");
-	else if (iscsi_nop_out_async(c->i, NULL, NULL, 0, NULL) != 0)
+	else if (iscsi_nop_out_async(c->i, pinged, NULL, 0, c) != 0)
 		lose(c, "NOP-OUT");
 	return q_send(c);
 }
@@ -421,7 +522,7 @@ int q_collect(struct q_conn *c, struct q_result *out, int max)
 			c->done_tail = &c->done;
 		out[n] = q->r;
 		n++;
-		if (c->i && (q->direction == DATA_OUT || q->r.outcome == Q_GONE)) {
+		if (c->i && (q->direction == DATA_OUT || q->r.outcome != Q_ANSWERED)) {
 			q->after = c->retired;
 			c->retired = q;
 		} else {
@@ -443,6 +544,7 @@ int q_logout(struct q_conn *c)
 	if (c->state != Q_UP)
 		return -1;
 	c->logged_out = 1;
+	prepare_immediate(c);
 	return iscsi_logout_async(c->i, parted, c);
 }
 
@@ -470,6 +572,7 @@ void q_free(struct q_conn *c)
 		release(q);
 	}
 	reap(c);
+	wire_free(&c->wire);
 	free(c->found);
 	free(c);
 }

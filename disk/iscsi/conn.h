@@ -8,7 +8,14 @@
 #include <stdlib.h>
 
 enum { Q_CONNECTING = 0, Q_UP = 1, Q_LOST = -1 };
-enum { Q_ANSWERED = 0, Q_GONE = 1 };
+// Outcomes of a request. With any but Q_ANSWERED, a command may or may not have been executed.
+enum {
+	Q_ANSWERED = 0,
+	Q_GONE = 1,           // there was no response
+	Q_TARGET_FAILURE = 2, // the response has no valid status
+	Q_REJECTED = 3,       // the target sent a Reject
+	Q_INCOMPLETE = 4,     // the status is GOOD, but the amount of data was not the command's
+};
 // Flags for the follow-up work after a call: Q_ROOM, data is waiting for a writable socket; Q_NEWS,
 // requests have finished, or the connection was lost.
 enum { Q_ROOM = 1, Q_NEWS = 2 };
@@ -17,8 +24,8 @@ struct q_conn;
 
 struct q_result {
 	uint64_t id;
-	int outcome;        // Q_ANSWERED or Q_GONE
-	int status;         // SCSI status, or a task management response
+	int outcome;
+	int status; // SCSI status, task management response, Response code of a failure, or reason of a Reject
 	int key, ascq;
 	int moved;
 };
@@ -27,6 +34,10 @@ struct q_conn *q_new(const char *initiator, const char *target, uint32_t isid, u
 		     const char *user, const char *password, const char *peer_user, const char *peer_password,
 		     int timeout_ms);
 int q_connect(struct q_conn *c, const char *portal);
+// q_login_status returns the class and detail of the target's last Login Response, or -1 if there was none.
+// After a redirection, q_redirection returns its TargetAddress.
+int q_login_status(struct q_conn *c);
+const char *q_redirection(struct q_conn *c);
 int q_discover(struct q_conn *c);
 const char *q_discovered(struct q_conn *c);
 int q_state(struct q_conn *c);

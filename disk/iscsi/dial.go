@@ -6,10 +6,12 @@ package iscsi
 import "C"
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"time"
 	"unsafe"
 
@@ -70,11 +72,57 @@ func hangUp(c *C.struct_q_conn) {
 	C.q_free(c)
 }
 
+// Classes and details of a Login Response's status (RFC 7143 section 11.13.5).
+const (
+	classSuccess     = 0x00
+	classRedirection = 0x01
+	classRefusal     = 0x02
+	movedPermanently = 0x0102
+)
+
+// maxRedirections limits a chain of redirections, which may be a loop.
+const maxRedirections = 8
+
+// loginError is a login that failed after the target had responded.
+type loginError struct {
+	error
+	status int
+	// address is the TargetAddress of a redirection.
+	address string
+}
+
+func (e *loginError) Unwrap() error { return e.error }
+
+func (e *loginError) class() int { return e.status >> 8 }
+
 // login creates a session, and aborts when goOn returns false. Without a target it creates a discovery
-// session.
+// session. It follows redirections, each with a new connection and new authentication.
 func login(o Options, goOn func() bool) (*C.struct_q_conn, error) {
-	limit := time.Now().Add(o.Timeout)
-	addr, err := resolve(o.Portal, o.Timeout)
+	limit, portal, permanent := time.Now().Add(o.Timeout), o.Portal, true
+	for range 1 + maxRedirections {
+		c, err := loginAt(o, portal, limit, goOn)
+		var response *loginError
+		if errors.As(err, &response) && response.class() == classRedirection {
+			permanent = permanent && response.status == movedPermanently
+			if portal, err = ReadPortal(response.address); err != nil {
+				return nil, fmt.Errorf("the target redirects the login: %w: %w", err, disk.ErrPathLost)
+			}
+			continue
+		}
+		switch {
+		case portal == o.Portal:
+		case err != nil:
+			err = fmt.Errorf("redirected to %s: %w", portal, err)
+		case permanent && o.Portals != nil && o.Target != "":
+			_ = o.Portals.Add(o.Target, portal) // the old portal may disappear; the next login repeats a failed write
+		}
+		return c, err
+	}
+	return nil, fmt.Errorf("the target redirected the login more than %d times, last to %s: %w", maxRedirections, portal, disk.ErrPathLost)
+}
+
+func loginAt(o Options, portal string, limit time.Time, goOn func() bool) (*C.struct_q_conn, error) {
+	addr, err := resolve(portal, time.Until(limit))
 	if err != nil {
 		return nil, err
 	}
@@ -94,6 +142,9 @@ func login(o Options, goOn func() bool) (*C.struct_q_conn, error) {
 	}
 	if C.q_state(c) == C.Q_LOST {
 		err = lost(c)
+		if status := int(C.q_login_status(c)); status >= 0 {
+			err = &loginError{err, status, C.GoString(C.q_redirection(c))}
+		}
 	}
 	if err != nil {
 		hangUp(c)
@@ -102,11 +153,31 @@ func login(o Options, goOn func() bool) (*C.struct_q_conn, error) {
 	return c, nil
 }
 
+// loginForDiscovery creates a discovery session. Arrays authenticate discovery separately from their targets,
+// and usually less strictly, so it retries a failed authentication with one-way CHAP, and then without CHAP.
+// What discovery returns needs no trust: each login to a target still demands all of o.CHAP.
+func loginForDiscovery(o Options, goOn func() bool) (*C.struct_q_conn, error) {
+	var first error
+	for _, o.CHAP = range slices.Compact([]CHAP{o.CHAP, {User: o.CHAP.User, Password: o.CHAP.Password}, {}}) {
+		c, err := login(o, goOn)
+		if err == nil {
+			return c, nil
+		}
+		first = cmp.Or(first, err)
+		// With classSuccess, libiscsi has ended the login because the target did not authenticate itself.
+		var response *loginError
+		if !errors.As(err, &response) || response.class() != classRefusal && response.class() != classSuccess {
+			break
+		}
+	}
+	return nil, first
+}
+
 // discover is SendTargets (RFC 7143 appendix C) on a session of its own.
 func discover(ctx context.Context, o Options) ([]Target, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	c, err := login(o, func() bool { return ctx.Err() == nil })
+	c, err := loginForDiscovery(o, func() bool { return ctx.Err() == nil })
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func (s *session) collect(conn *C.struct_q_conn) {
 			case r.dropped:
 				o.err = &disk.AttentionError{ASC: 0x29, ASCQ: 0x03}
 			case c.outcome != C.Q_ANSWERED:
-				o.err = fmt.Errorf("no response: %w", disk.ErrPathLost)
+				o.err = fmt.Errorf("%s: %w", describeFailure(c), disk.ErrPathLost)
 			default:
 				over = append(over, s.applyResponse(id, r, o)...)
 			}
@@ -133,6 +133,19 @@ func (s *session) collect(conn *C.struct_q_conn) {
 			return
 		}
 	}
+}
+
+// describeFailure explains an outcome with which a command may or may not have been executed.
+func describeFailure(r *C.struct_q_result) string {
+	switch r.outcome {
+	case C.Q_TARGET_FAILURE:
+		return fmt.Sprintf("the target reports a failure of its own (iSCSI response %#02x)", int(r.status))
+	case C.Q_REJECTED:
+		return fmt.Sprintf("the target rejected the command (iSCSI reason %#02x)", int(r.status))
+	case C.Q_INCOMPLETE:
+		return fmt.Sprintf("the target reports success, but for another amount of data than the command's (%d bytes moved)", int(r.moved))
+	}
+	return "no response"
 }
 
 // Responses to a task management function (RFC 7143 section 11.6.1).

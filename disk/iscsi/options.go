@@ -11,6 +11,9 @@
 // detached from the connection, so that a caller whose context is done can return immediately, whatever
 // libiscsi still does.
 //
+// libiscsi's socket I/O goes through this package (wire.h), which checks each response that libiscsi would
+// take on trust. The package also follows the redirections of a login itself.
+//
 // Caveats: libiscsi's own reconnect is disabled, because it would resend writes with another ISID. Two
 // sessions with the same initiator name, target, LUN and purpose terminate each other (session
 // reinstatement), so each user of a LUN on a node needs its own Purpose, and each is a nexus with its own
