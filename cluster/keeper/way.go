@@ -17,8 +17,9 @@ import (
 // This file implements both sides, and the return to direct access.
 //
 // With Quorate's own iSCSI initiator and one portal, the other node takes over the session. A kernel session
-// cannot be taken over, and with several portals a session may exist at a portal that no node reaches. In
-// those cases the node shuts its gate and its key is removed, with the same steps as in a fence. It is
+// cannot be taken over, with several portals a session may exist at a portal that no node reaches, and with
+// CHAP the target may accept a node's name only with that node's own user. In those cases the node
+// shuts its gate and its key is removed, with the same steps as in a fence. It is
 // readmitted either by the coordinator that does its I/O, or by the cluster making it the coordinator once
 // the previous one can no longer write. It then registers the same key again, because that is the key that
 // the cluster removes if the node fails.
@@ -27,7 +28,9 @@ func overISCSI(url string) bool { return strings.HasPrefix(url, "iscsi://") }
 
 // byKey reports whether this node's access to the LUN is ended by removing its key rather than by taking over
 // its session.
-func (a *attached) byKey() bool { return !overISCSI(a.lun.Url) || disk.HasPaths(a.gate.LUN()) }
+func (a *attached) byKey() bool {
+	return !overISCSI(a.lun.Url) || a.lun.ChapUser != "" || disk.HasPaths(a.gate.LUN())
+}
 
 // session describes how another node can end this node's path to the LUN. It contains no passwords:
 // the other node has its own.

@@ -1,6 +1,7 @@
 package iscsi
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -41,6 +42,8 @@ type entry struct {
 	Portals map[string]bool `json:"portals"`
 	// Units has the identity that each LUN had when it was last used, by its number.
 	Units map[int]string `json:"units,omitempty"`
+	// Aliases has, by a LUN's number, its URLs at other targets, and for each whether this node has ever reached it.
+	Aliases map[int]map[string]bool `json:"aliases,omitempty"`
 }
 
 func (b *Book) file(target string) string {
@@ -53,10 +56,15 @@ func (b *Book) read(target string) entry {
 	if text, err := bounded.ReadFile(b.file(target), bounded.Settings); err != nil || json.Unmarshal(text, &stored) != nil {
 		stored = entry{}
 	}
-	e := entry{Target: target, Portals: map[string]bool{}, Units: map[int]string{}}
+	e := entry{Target: target, Portals: map[string]bool{}, Units: map[int]string{}, Aliases: map[int]map[string]bool{}}
 	maps.Copy(e.Units, stored.Units)
 	for _, portal := range slices.Sorted(maps.Keys(stored.Portals)) {
 		e.add(portal, stored.Portals[portal])
+	}
+	for lun, aliases := range stored.Aliases {
+		for _, url := range slices.Sorted(maps.Keys(aliases)) {
+			e.addAlias(lun, url, aliases[url])
+		}
 	}
 	return e
 }
@@ -71,12 +79,12 @@ func (e entry) add(portal string, reached bool) {
 // change modifies and stores a target's entry. It returns the modified entry even if storing fails.
 func (b *Book) change(target string, do func(entry)) (entry, error) {
 	e := b.read(target)
-	portals, units := maps.Clone(e.Portals), maps.Clone(e.Units)
+	before, _ := json.Marshal(e) // the second call reports an error
 	do(e)
-	if maps.Equal(portals, e.Portals) && maps.Equal(units, e.Units) {
+	text, err := json.Marshal(e)
+	if err == nil && bytes.Equal(before, text) {
 		return e, nil
 	}
-	text, err := json.Marshal(e)
 	if err == nil {
 		err = os.MkdirAll(b.dir, 0o700)
 	}
@@ -99,11 +107,12 @@ func (b *Book) Add(target string, portals ...string) error {
 	return err
 }
 
-// Set replaces the portals of a target, and forgets which of them were reached, so that a portal that was
-// removed from the SAN is no longer considered lost.
+// Set replaces the portals of a target, and forgets its aliases and which portals were reached, so that a
+// portal that was removed from the SAN is no longer considered lost.
 func (b *Book) Set(target string, portals ...string) error {
 	_, err := b.change(target, func(e entry) {
 		clear(e.Portals)
+		clear(e.Aliases)
 		for _, p := range portals {
 			e.add(p, false)
 		}

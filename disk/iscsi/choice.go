@@ -37,6 +37,7 @@ const (
 
 // health holds the probe results of one path. It has no clock: times are passed as arguments.
 type health struct {
+	// portal is the path's address: a portal, or an alias.
 	portal string
 	// fault is the reason why the path does not lead to the LUN. It is nil if the path works, or has not been
 	// probed yet.

@@ -85,7 +85,7 @@ func victim(urls string) int {
 	ctx := context.Background()
 	var luns []disk.LUN
 	for url := range strings.FieldsSeq(urls) {
-		l, err := Open(ctx, Options{URL: url, InitiatorName: testName + "victim"})
+		l, err := Open(ctx, node(Options{URL: url}, "victim"))
 		if err != nil {
 			fmt.Println("failed", err)
 			return 1

@@ -117,9 +117,24 @@ func TestKeyOfAnotherPath(t *testing.T) {
 	}
 }
 
-// TestFenceOfASilentNode fences a node that lost power or hangs during large writes. The target would wait
-// minutes for their data before completing a reset, so the fence must terminate the node's session.
+// TestFenceOfASilentNode fences a node that lost power or hangs during large writes. The target waits for their data
+// before it completes a reset, so the fence is quick only if it terminates the node's session.
 func TestFenceOfASilentNode(t *testing.T) {
+	fenceSilentNodes(t, func(l disk.LUN) disk.LUN { return l }, 10*time.Second)
+}
+
+// withoutTakeover is a LUN whose target refuses a login under another node's name.
+type withoutTakeover struct {
+	disk.LUN
+	disk.Sessioned
+}
+
+func TestFenceOfASilentNodeWhoseSessionStays(t *testing.T) {
+	fenceSilentNodes(t, func(l disk.LUN) disk.LUN { return withoutTakeover{l, l.(disk.Sessioned)} }, time.Minute)
+}
+
+func fenceSilentNodes(t *testing.T, through func(disk.LUN) disk.LUN, limit time.Duration) {
+	t.Helper()
 	_, o, g := onLIO(t)
 	ctx := testContext(t)
 	must(t, g.Admit(ctx, 0xa)) // 0xb is the victim's
@@ -129,12 +144,12 @@ func TestFenceOfASilentNode(t *testing.T) {
 		defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 		must(t, cmd.Process.Signal(syscall.SIGSTOP))
 		begin := time.Now()
-		_, err := disk.Fence(ctx, g.LUN(), disk.FenceRequest{Own: 0xa, Victim: 0xb, Type: disk.WriteExclusiveRegistrantsOnly})
+		_, err := disk.Fence(ctx, through(g.LUN()), disk.FenceRequest{Own: 0xa, Victim: 0xb, Type: disk.WriteExclusiveRegistrantsOnly})
 		must(t, err)
 		took := time.Since(begin)
 		t.Logf("the fence took %v", took)
-		if took > 10*time.Second {
-			t.Errorf("Fence of a silent node took %v, want at most 10s", took)
+		if took > limit {
+			t.Errorf("Fence of a silent node took %v, want at most %v", took, limit)
 		}
 		must(t, g.WriteAt(ctx, make([]byte, 4096), 0))
 	}

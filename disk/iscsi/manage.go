@@ -54,12 +54,12 @@ func (p path) EndSession(ctx context.Context, name string) error {
 	return reinstate(ctx, o)
 }
 
-// endAt terminates another initiator's session at each of the portals. It works sequentially, because two
+// endAt terminates another initiator's session on each of the paths. It works sequentially, because two
 // portals may be in the same group.
-func (p path) endAt(ctx context.Context, name string, portals []string) (err error) {
-	for _, portal := range portals {
+func (p path) endAt(ctx context.Context, name string, paths []destination) (err error) {
+	for _, to := range paths {
 		o := p.options()
-		o.InitiatorName, o.Portal, o.route = name, portal, nil
+		o.InitiatorName, o.Portal, o.Target, o.LUN, o.route = name, to.portal, to.target, to.lun, nil
 		err = errors.Join(err, reinstate(ctx, o))
 	}
 	return err

@@ -32,6 +32,8 @@ import (
 	"strings"
 	"time"
 
+	"quorate/disk/scsi"
+
 	"go.uber.org/zap"
 )
 
@@ -77,21 +79,30 @@ type Options struct {
 	ResetTimeout time.Duration
 	// Log receives session events. Nil disables logging.
 	Log *zap.Logger
-	// Portals makes Open use all of the target's portals that are in the Book or that discovery returns. With
-	// more than one, the LUN is a disk.Multipath. Nil uses only Portal.
+	// Portals makes Open use all of the target's portals that are in the Book or that discovery returns, and
+	// those of the targets that Book.Join has joined to it. With more than one, the LUN is a disk.Multipath.
+	// Nil uses only Portal.
 	Portals *Book
 
 	route route // set for the data session of a disk.Multipath
 }
 
-// route selects the portal at which a session logs in.
+// route selects the path on which a session logs in.
 type route interface {
-	// next returns the portal for the next login.
-	next() string
-	// wants reports whether a portal is still the selected one.
-	wants(portal string) bool
-	// working returns all portals that respond.
-	working() []string
+	// next returns the path for the next login.
+	next() destination
+	// wants reports whether the path with an address is still the selected one.
+	wants(address string) bool
+	// working returns all paths that respond.
+	working() []destination
+}
+
+// destination is where a path leads.
+type destination struct {
+	address        string
+	portal, target string
+	lun            int
+	unit           scsi.Address // of lun
 }
 
 // EnsureDefaults resolves the URL and sets defaults for unset options.

@@ -86,7 +86,7 @@ func (u unitSeen) String() string { return u.id + "/" + u.serial }
 // openPaths is Open for a node with a Book.
 func openPaths(ctx context.Context, o Options) (disk.LUN, error) {
 	known := o.Portals.read(o.Target)
-	if portals := distinct(o.Portal, known); len(portals) > 1 {
+	if portals := distinct(o, known); len(portals) > 1 {
 		return openSeveral(ctx, o, portals, known)
 	}
 	if !o.Portals.due(o.Target, o.Portal) {
@@ -98,7 +98,7 @@ func openPaths(ctx context.Context, o Options) (disk.LUN, error) {
 	for _, portal := range <-named {
 		known.add(portal, false)
 	}
-	portals := distinct(o.Portal, known)
+	portals := distinct(o, known)
 	if len(portals) == 1 {
 		if err == nil { // record the discovery only now, so that concurrently opened LUNs all get their paths
 			o.Portals.discovered(o.Target, o.Portal, time.Now())
@@ -128,16 +128,19 @@ func alternativesAt(ctx context.Context, o Options, portal string) []string {
 	return Alternatives(portal, named)
 }
 
-// distinct returns first and the known portals, without aliases that resolve to the same address.
-func distinct(first string, known entry) []string {
-	all := slices.DeleteFunc(slices.Sorted(maps.Keys(known.Portals)), func(p string) bool { return p == first })
+// distinct returns the addresses of a LUN's paths, beginning with the URL's portal, and with one for each address that
+// their portals resolve to.
+func distinct(o Options, known entry) []string {
+	all := slices.Concat(slices.Sorted(maps.Keys(known.Portals)), slices.Sorted(maps.Keys(known.Aliases[o.LUN])))
+	all = slices.DeleteFunc(all, func(p string) bool { return p == o.Portal })
 	if len(all) == 0 {
-		return []string{first}
+		return []string{o.Portal}
 	}
 	seen := map[string]bool{}
-	return slices.DeleteFunc(slices.Insert(all, 0, first), func(portal string) bool {
-		if address, err := resolve(portal, discoverLimit); err == nil {
-			portal = address
+	return slices.DeleteFunc(slices.Insert(all, 0, o.Portal), func(address string) bool {
+		portal := portalOf(address)
+		if resolved, err := resolve(portal, discoverLimit); err == nil {
+			portal = resolved
 		}
 		twice := seen[portal]
 		seen[portal] = true
@@ -146,7 +149,7 @@ func distinct(first string, known entry) []string {
 }
 
 func openSeveral(ctx context.Context, o Options, portals []string, known entry) (disk.LUN, error) {
-	r := &router{o: o, name: URL(o.Portal, o.Target, o.LUN), seen: map[*health]unitSeen{}, reached: known.Portals}
+	r := &router{o: o, name: URL(o.Portal, o.Target, o.LUN), seen: map[*health]unitSeen{}, reached: known.reached(o.LUN)}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.add(portals)
 	u, err := r.open(ctx, known.Units[o.LUN])
@@ -248,7 +251,7 @@ func (r *router) selectFirstPath(now, began time.Time, first *time.Time, remembe
 // leads reports whether a path is known to lead to a unit. A unit without an identity is recognized only at
 // the URL's portal. The caller holds mu.
 func (r *router) leads(h *health, u unitSeen) bool {
-	return r.seen[h] == u && (u.id != "" || u.serial != "" || h == r.paths[0])
+	return r.seen[h].String() == u.String() && (u.id != "" || u.serial != "" || h == r.paths[0])
 }
 
 func (r *router) foreign(h *health) error {
@@ -273,9 +276,9 @@ func (r *router) faults() error {
 	return errors.Join(errs...)
 }
 
-// next returns the portal for the data session's next login. If the router has not requested that login, the
+// next returns the path for the data session's next login. If the router has not requested that login, the
 // last session or login has failed.
-func (r *router) next() string {
+func (r *router) next() destination {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := time.Now(); !r.planned {
@@ -285,14 +288,20 @@ func (r *router) next() string {
 		}
 	}
 	r.planned = false
-	return r.used.portal
+	return r.destination(r.used)
 }
 
-// wants reports whether a login in progress is still at the selected portal.
-func (r *router) wants(portal string) bool {
+// destination returns where a path leads. The caller holds mu.
+func (r *router) destination(h *health) destination {
+	o := r.o.at(h.portal)
+	return destination{h.portal, o.Portal, o.Target, o.LUN, r.seen[h].address}
+}
+
+// wants reports whether a login in progress is still on the selected path.
+func (r *router) wants(address string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.used.portal == portal
+	return r.used.portal == address
 }
 
 // use records a path switch. The caller holds mu.
@@ -336,15 +345,22 @@ func (r *router) refresh() {
 	for told := false; ; {
 		working := r.working()
 		var named []string
-		for _, portal := range working {
-			if r.o.Portals.due(r.o.Target, portal) {
-				named = append(named, alternativesAt(r.ctx, r.o, portal)...)
-				r.o.Portals.discovered(r.o.Target, portal, time.Now())
+		for _, to := range working {
+			if !isAlias(to.address) && r.o.Portals.due(r.o.Target, to.portal) {
+				named = append(named, alternativesAt(r.ctx, r.o, to.portal)...)
+				r.o.Portals.discovered(r.o.Target, to.portal, time.Now())
 			}
 		}
 		known, err := r.o.Portals.change(r.o.Target, func(e entry) {
-			for _, portal := range slices.Concat(working, named) {
-				e.add(portal, slices.Contains(working, portal))
+			for _, to := range working {
+				if isAlias(to.address) {
+					e.addAlias(r.o.LUN, to.address, true)
+				} else {
+					e.add(to.portal, true)
+				}
+			}
+			for _, portal := range named {
+				e.add(portal, false)
 			}
 			e.Units[r.o.LUN] = r.unit.String()
 		})
@@ -353,25 +369,25 @@ func (r *router) refresh() {
 			r.o.Log.Warn("failed to save the portals of a target", zap.Error(err))
 		}
 		r.mu.Lock()
-		r.reached = maps.Clone(known.Portals)
+		r.reached = known.reached(r.o.LUN)
 		r.mu.Unlock()
-		r.add(distinct(r.o.Portal, known))
+		r.add(distinct(r.o, known))
 		if !sleep(r.ctx, refreshEvery) {
 			return
 		}
 	}
 }
 
-// working returns the portals that respond and lead to the LUN.
-func (r *router) working() (portals []string) {
+// working returns the paths that respond and lead to the LUN.
+func (r *router) working() (paths []destination) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, h := range r.paths {
 		if h.works() && !h.silent(time.Now(), silentFor) {
-			portals = append(portals, h.portal)
+			paths = append(paths, r.destination(h))
 		}
 	}
-	return portals
+	return paths
 }
 
 // Reachable implements disk.Multipath.
@@ -390,7 +406,7 @@ func (r *router) Paths() (out []disk.Path) {
 	defer r.mu.Unlock()
 	now := time.Now()
 	for _, h := range r.paths {
-		p := disk.Path{LUN: r.unit.id, Portal: h.portal, State: disk.PathLost}
+		p := disk.Path{LUN: r.unit.id, Portal: portalOf(h.portal), State: disk.PathLost}
 		switch {
 		case h.fault != nil:
 			p.Reason = reason(h.fault)

@@ -26,13 +26,17 @@ import (
 // twoCables is a target with two portals, each behind a cable, in two portal groups or in one.
 func twoCables(t *testing.T, groups bool, change ...func(*tgt.Options)) (tgttest.Target, Options, map[string]*tgttest.Cable) {
 	t.Helper()
+	if currentQuirk().Moves {
+		skip.NotApplicable(t, "a permanent redirection adds a path")
+	}
 	var second string
-	target, o := startTarget(t, append(change, tgttest.SecondPortal(t, &second), func(o *tgt.Options) { o.OneGroup = !groups })...)
+	target, o := startTargetWithoutRelay(t, append(change, tgttest.SecondPortal(t, &second), func(o *tgt.Options) { o.OneGroup = !groups })...)
 	group := byte(0)
 	if groups && !tgttest.LIO() {
 		group = 1
 	}
 	a, b := tgttest.NewCable(t, o.Portal, 0), tgttest.NewCable(t, second, group)
+	a.Portal, b.Portal = currentQuirk().Before(t, a.Portal), currentQuirk().Before(t, b.Portal)
 	o.Portal, o.Portals = a.Portal, NewBook(t.TempDir())
 	must(t, o.Portals.Add(testIQN, a.Portal, b.Portal))
 	for _, c := range []*tgttest.Cable{a, b} { // a discovery would bypass the cables

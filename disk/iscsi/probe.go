@@ -28,8 +28,8 @@ var errSilent = fmt.Errorf("it does not respond: %w", disk.ErrPathLost)
 
 // watch probes one path until the LUN is closed.
 func (r *router) watch(h *health) {
-	o := r.o
-	o.Portal, o.Purpose, o.Log = h.portal, o.Purpose+"/probe/"+h.portal, zap.NewNop()
+	o := r.o.at(h.portal)
+	o.Purpose, o.Log = o.Purpose+"/probe/"+h.portal, zap.NewNop()
 	for pause := lostPause; ; pause = min(2*pause, unreachedPause) {
 		r.ask(h)
 		s, err := newSession(r.ctx, o)
@@ -101,11 +101,11 @@ func (r *router) probe(h *health, s *session) error {
 
 // identify finds the unit at a portal, without waiting for it to be ready.
 func (r *router) identify(ctx context.Context, s *session) (path, scsi.Port, error) {
-	p := path{s, scsi.AddressOf(r.o.LUN)}
+	p := path{s, scsi.AddressOf(s.o.LUN)}
 	port, err := scsi.IdentifyPort(ctx, p)
 	var sense *disk.SenseError
 	if errors.Is(err, disk.ErrNoUnit) || errors.As(err, &sense) {
-		if p, err = unit(ctx, s, r.o.LUN); err == nil {
+		if p, err = unit(ctx, s, s.o.LUN); err == nil {
 			port, err = scsi.IdentifyPort(ctx, p)
 		}
 	}
@@ -165,11 +165,11 @@ func (s *session) prepareLogin() (goOn func() bool) {
 	if r == nil {
 		return func() bool { return s.watch(time.Now()) }
 	}
-	portal := r.next()
+	to := r.next()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.o.Portal = portal
-	return func() bool { return s.watch(time.Now()) && r.wants(portal) }
+	s.to, s.o.Portal, s.o.Target, s.o.LUN = to, to.portal, to.target, to.lun
+	return func() bool { return s.watch(time.Now()) && r.wants(to.address) }
 }
 
 // progress returns a counter that changes with every response, and whether the session is idle.
@@ -183,7 +183,7 @@ func (s *session) progress() (answers uint64, idle bool) {
 func (s *session) leave(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.link != nil && !s.o.route.wants(s.o.Portal) {
+	if s.link != nil && !s.o.route.wants(s.to.address) {
 		s.discard()
 		s.lose(why)
 	}

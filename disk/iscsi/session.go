@@ -27,9 +27,10 @@ type session struct {
 
 	mu sync.Mutex
 	// The fields below are guarded by mu.
-	link    *link  // nil while there is no session
-	number  uint64 // number of the current or last session; 0 before the first
-	fresh   bool   // the next command gets unit attention 29/00
+	link    *link       // nil while there is no session
+	to      destination // of a session with a route
+	number  uint64      // number of the current or last session; 0 before the first
+	fresh   bool        // the next command gets unit attention 29/00
 	closed  bool
 	pending map[uint64]*request // sent
 	waits   []*request          // arrived while there was no session
@@ -140,6 +141,9 @@ func (s *session) transmit(r *request) {
 	s.lastID++
 	r.id, s.pending[s.lastID] = s.lastID, r
 	conn, id := s.link.conn, C.uint64_t(r.id)
+	if s.o.route != nil {
+		r.unit = s.to.unit // each target may have its own number for the LUN
+	}
 	switch {
 	case r.reset:
 		C.q_reset(conn, id, C.int(r.unit))

@@ -97,7 +97,7 @@ func (s *session) connect() (*link, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.established(l)
-	if r := s.o.route; r != nil && s.link == l && !r.wants(s.o.Portal) {
+	if r := s.o.route; r != nil && s.link == l && !r.wants(s.to.address) {
 		s.lose("another path was chosen during the login")
 	}
 	return l, nil

@@ -92,6 +92,7 @@ type San struct {
 		favourites []favourite
 		probes     map[string]*probe
 		opened     map[string]*opened
+		joinTried  map[string]time.Time // by URL
 		closed     bool
 	}
 	// fakeOpen opens the devices of a test's fake kernel tree.
@@ -107,7 +108,7 @@ func Open(o Options) (*San, error) {
 		o.Holds = disk.ReadSignature
 	}
 	s := &San{opt: o, idle: ProbeIdle, book: iscsi.NewBook(o.StateDir)}
-	s.mu.probes, s.mu.opened = map[string]*probe{}, map[string]*opened{}
+	s.mu.probes, s.mu.opened, s.mu.joinTried = map[string]*probe{}, map[string]*opened{}, map[string]time.Time{}
 	var err error
 	if s.name, err = initiatorName(o); err != nil {
 		return nil, err
@@ -194,7 +195,9 @@ func (s *San) Login(ctx context.Context, portal, target string, chap iscsi.CHAP)
 	if err := s.keep(keep); err != nil {
 		return chosen, err
 	}
-	return chosen, s.renewPortals(portal, chosen)
+	err = s.renewPortals(portal, chosen)
+	s.rejoinPaths(ctx)
+	return chosen, err
 }
 
 // Logout forgets a target. Open LUNs of that target keep working until they are closed.

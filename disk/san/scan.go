@@ -32,11 +32,17 @@ type scan struct {
 }
 
 func (s *San) list(ctx context.Context, holds bool) []Target {
+	return s.withKernel(ctx, s.listFavourites(ctx, holds), holds)
+}
+
+func (s *San) listFavourites(ctx context.Context, holds bool) []Target {
 	var scans []scan
 	for _, f := range s.favourites() {
 		scans = append(scans, scan{f, []string{f.Portal}, true})
 	}
-	return s.withKernel(ctx, s.scanAll(ctx, scans, holds), holds)
+	targets := s.scanAll(ctx, scans, holds)
+	s.joinPaths(ctx, targets)
+	return targets
 }
 
 // scanAll lists targets, several at once, in the order given.
@@ -84,12 +90,17 @@ func (s *San) scanOne(ctx context.Context, sc scan, holds bool) Target {
 
 var scansBegun atomic.Uint64
 
+// openForScan opens a LUN at one portal, on a session that ends no other.
+func (s *San) openForScan(ctx context.Context, url string, chap iscsi.CHAP) (disk.LUN, error) {
+	return iscsi.Open(ctx, iscsi.Options{
+		URL: url, InitiatorName: s.name, Purpose: fmt.Sprintf("scan/%d/%d", os.Getpid(), scansBegun.Add(1)),
+		CHAP: chap, Timeout: scanCommand, Log: s.opt.Log,
+	})
+}
+
 // holds identifies the contents of a LUN.
 func (s *San) holds(ctx context.Context, url string, c secret) (string, error) {
-	lun, err := iscsi.Open(ctx, iscsi.Options{
-		URL: url, InitiatorName: s.name, Purpose: fmt.Sprintf("scan/%d/%d", os.Getpid(), scansBegun.Add(1)),
-		CHAP: c.chap(), Timeout: scanCommand, Log: s.opt.Log,
-	})
+	lun, err := s.openForScan(ctx, url, c.chap())
 	if err != nil {
 		return "", err
 	}
