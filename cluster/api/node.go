@@ -188,6 +188,7 @@ func (h *API) SanList(ctx context.Context, r *connect.Request[apipb.SanListReque
 func (h *API) ProbeLun(ctx context.Context, r *connect.Request[apipb.ProbeLunRequest]) (*connect.Response[apipb.ProbeLunResponse], error) {
 	res, err := h.SAN.Probe(ctx, san.ProbeRequest{
 		URL: r.Msg.Url, Step: r.Msg.Step, Key: r.Msg.Key, Victim: r.Msg.Victim, Type: uint8(r.Msg.Type), Session: r.Msg.Session,
+		Initiator: r.Msg.Initiator,
 	})
 	if errors.Is(err, san.ErrUnknownStep) {
 		return nil, rpcerr.WithReason(connect.CodeUnimplemented, rpcerr.UnknownStep, err)

@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/trust"
 	"quorate/disk"
 	"quorate/internal/testkit/wait"
+	"quorate/test/lab/tgt/tgttest"
 )
 
 var background = context.Background()
@@ -82,16 +83,17 @@ const (
 
 // rig is a cluster of keepers with one LUN.
 type rig struct {
-	t      *testing.T
-	base   string
-	auth   *trust.Authority
-	lun    *disk.Memory
-	leader *leader
-	peer   string // the leader's address
-	nodes  map[uint64]*testNode
-	url    string            // URL of a real LUN, if any
-	urls   map[uint64]string // URL by node, if the nodes reach the LUN differently
-	suffix string            // of initiator names
+	t         *testing.T
+	base      string
+	auth      *trust.Authority
+	lun       *disk.Memory
+	leader    *leader
+	peer      string // the leader's address
+	nodes     map[uint64]*testNode
+	url       string            // URL of a real LUN, if any
+	urls      map[uint64]string // URL by node, if the nodes reach the LUN differently
+	chapUsers map[uint64]string // for urls
+	suffix    string            // of initiator names
 	// services are the nodes' services, or nil.
 	services services
 	adjust   func(*Options) // changes the options of each keeper; may be nil
@@ -251,7 +253,7 @@ func (r *rig) at() *keeperpb.Lun {
 // from returns the LUN as a node reaches it.
 func (r *rig) from(n *testNode) *keeperpb.Lun {
 	if url := r.urls[n.id]; url != "" {
-		return &keeperpb.Lun{Url: url}
+		return &keeperpb.Lun{Url: url, ChapUser: r.chapUsers[n.id], ChapPassword: tgttest.CHAPPassword}
 	}
 	return r.at()
 }

@@ -64,7 +64,8 @@ func pair() (*fake, *fake) {
 		out = append(out, &fake{
 			desc: &apipb.NodeDescription{
 				Name: name, Version: "1", Os: "Debian 12", Kernel: "6.1", CpuVendor: "GenuineIntel", CpuFamily: "6", CpuModel: "Xeon",
-				Accelerator: "kvm", QemuVersion: "7.2.22", ApiPort: 7400, KeeperPort: 7401, GossipPort: 7402,
+				Initiator: "iqn.2026-11.test:" + name, Accelerator: "kvm", QemuVersion: "7.2.22",
+				ApiPort: 7400, KeeperPort: 7401, GossipPort: 7402,
 				CpuModels: []*apipb.CpuModel{{Name: "x86-64-v2"}, {Name: "Haswell-noTSX"}},
 				Bridges:   &apipb.Bridges{Bridges: []*apipb.Bridge{{Name: fmt.Sprintf("br%d", i), Up: true}}},
 				Addresses: []*apipb.Address{
@@ -181,7 +182,7 @@ func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 	f.gone = f.gone || f.hang == q.Step
 	gone := f.gone
 	f.mu.Unlock()
-	if f.older && slices.Contains([]string{"fence", "mark", "check", "unmark", "flush", "fua"}, q.Step) {
+	if f.older && slices.Contains([]string{"fence", "mark", "check", "unmark", "flush", "fua", "log-in-as"}, q.Step) {
 		return fmt.Errorf("probe %s: %q is not a step", q.Url, q.Step)
 	}
 	if gone {
@@ -192,7 +193,7 @@ func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 	}
 	have, err := f.luns[q.Url].Nexus("look").Reservations(ctx)
 	if other := foreignKey(keysOf(have)); err == nil && other != 0 &&
-		!slices.Contains([]string{"latency", "capabilities", "read-keys", "check", "close"}, q.Step) {
+		!slices.Contains([]string{"latency", "capabilities", "read-keys", "check", "log-in-as", "close"}, q.Step) {
 		return fmt.Errorf("the LUN is in use: key 0x%x is registered there", other)
 	}
 	return ctx.Err()

@@ -81,6 +81,7 @@ func (r *run) testLUN(ctx context.Context, l *lun) {
 	able := r.checkAbilities(ctx, t)
 	l.able = able
 	r.checkResets(l, able)
+	r.checkSessions(ctx, t)
 	c := &apipb.Check{Category: Storage, Name: "Reservations", Subject: l.name(), Result: Skipped}
 	switch use := r.usedAs(l.id); {
 	case use != "" && able != nil && able.Reservations:

@@ -226,6 +226,9 @@ var general = []finding{
 	{"resets without an answer", func(a, _ *fake) {
 		a.answer = answering("capabilities", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { *r.TaskAborted = false })
 	}, "Resets", Warning, "TAS=0", nil},
+	{"a CHAP user for each node", func(a, _ *fake) {
+		a.answer = answering("log-in-as", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.Error = "Authentication failure" })
+	}, "Sessions", Warning, "s1 cannot log in under the iSCSI name of s2: Authentication failure", nil},
 	{"no reservations", func(a, _ *fake) {
 		a.answer = answering("capabilities", func(_ *apipb.ProbeLunRequest, r *apipb.ProbeLunResponse) { r.Reservations = false })
 	}, "Abilities", Failed, "does not support persistent reservations", []string{"Reservations", "Volume", "Witness"}},

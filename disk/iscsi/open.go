@@ -132,6 +132,19 @@ func List(ctx context.Context, o Options) ([]disk.Info, error) {
 	return found, errors.Join(faults...)
 }
 
+// CheckLogin logs in to a target and out again. It sends no command, and ends no other session.
+func CheckLogin(ctx context.Context, o Options) error {
+	o.Purpose += unique()
+	if err := o.check(true); err != nil {
+		return err
+	}
+	s, err := newSession(ctx, o)
+	if err != nil {
+		return err
+	}
+	return s.Close()
+}
+
 var calls atomic.Uint64
 
 // unique returns a purpose for a one-off session, so that concurrent sessions do not terminate each other.

@@ -390,6 +390,14 @@ func (r *router) working() (paths []destination) {
 	return paths
 }
 
+// ActiveURL returns the LUN's URL on the path that carries its commands.
+func (r *router) ActiveURL() string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	to := r.destination(r.used)
+	return URL(to.portal, to.target, to.lun)
+}
+
 // Reachable implements disk.Multipath.
 func (r *router) Reachable() bool {
 	r.mu.Lock()

@@ -4,6 +4,7 @@ package iscsi
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -239,4 +240,22 @@ func TestLoopOfRedirectionsEnds(t *testing.T) {
 	if _, err := Open(testContext(t), o); !errors.Is(err, disk.ErrPathLost) || !strings.Contains(err.Error(), "more than 8 times") {
 		t.Errorf("Open behind 9 redirections = %v, want ErrPathLost that names the limit", err)
 	}
+}
+
+func TestAbandonedWriteLingers(t *testing.T) {
+	_, o := startTarget(t)
+	cable := tgttest.NewCable(t, o.Portal, 0)
+	o.Portal, o.Timeout = cable.Portal, time.Minute
+	l := admitted(t, o, 0xa).LUN()
+	cable.Hold()
+	ctx, abandon := context.WithCancel(t.Context())
+	failed := make(chan error, 1)
+	go func() { failed <- l.WriteAt(ctx, make([]byte, 4096), 0) }()
+	wait.For(t, "the cable holds the write", func() bool { waiting, _ := cable.Writes(); return waiting == 1 })
+	abandon()
+	if err := <-failed; !errors.Is(err, context.Canceled) || !l.(disk.Lingerer).Lingers() {
+		t.Errorf("abandoned WriteAt = %v, lingers: %v; want context.Canceled, and true", err, l.(disk.Lingerer).Lingers())
+	}
+	cable.Mend()
+	wait.For(t, "the write has ended", func() bool { return !l.(disk.Lingerer).Lingers() })
 }

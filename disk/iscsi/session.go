@@ -14,6 +14,7 @@ import (
 	"unsafe"
 
 	"quorate/disk"
+	"quorate/disk/scsi"
 )
 
 // session is a session with a target, which is re-established when it is lost. Callers send their commands
@@ -69,6 +70,18 @@ func (s *session) Session() uint64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.number
+}
+
+// Lingers implements disk.Lingerer. A write whose caller has given up stays on its connection.
+func (s *session) Lingers() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, r := range s.pending {
+		if r.dir == scsi.Out && r.state.Load() == abandoned {
+			return true
+		}
+	}
+	return false
 }
 
 // Close logs out, fails outstanding requests with disk.ErrClosed, and waits for the session's goroutines to

@@ -20,3 +20,6 @@ func Discover(context.Context, string, Options) ([]Target, error) { return nil, 
 
 // List returns an error: there is no initiator without cgo.
 func List(context.Context, Options) ([]disk.Info, error) { return nil, errNoCgo }
+
+// CheckLogin returns an error: there is no initiator without cgo.
+func CheckLogin(context.Context, Options) error { return errNoCgo }

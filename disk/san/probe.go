@@ -12,6 +12,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/disk"
+	"quorate/disk/iscsi"
 )
 
 const (
@@ -54,6 +55,7 @@ type ProbeRequest struct {
 	//   - "load": repeats that write, with a flush after each, while reading.
 	//   - "mark" (Key): writes a mark to the last block of an empty LUN. "check" (Victim) verifies the mark,
 	//     and "unmark" erases it.
+	//   - "log-in-as" (Initiator): logs in to the iSCSI target under another name, and out again.
 	//   - "close": unregisters the key and ends the session.
 	Step string
 	// Key and Victim have ProbeKeys as their upper half.
@@ -61,6 +63,8 @@ type ProbeRequest struct {
 	Type        uint8
 	// Session names the login that steps share.
 	Session string
+	// Initiator is the iSCSI name of another node.
+	Initiator string
 }
 
 // ProbeResult is the result of a step, including a rejection by the target. A failure to attempt the step is
@@ -89,6 +93,7 @@ type probe struct {
 	mu    sync.Mutex // one step at a time
 	lun   disk.LUN   // nil before the first step and after the end
 	url   string
+	chap  iscsi.CHAP
 	key   uint64 // registered here, or 0
 	holds string
 	ended bool
@@ -199,7 +204,7 @@ func (s *San) readyLocked(ctx context.Context, p *probe, r ProbeRequest) error {
 		lun.Close()
 		return err
 	}
-	p.lun, p.url, p.holds = lun, r.URL, holds
+	p.lun, p.url, p.holds, p.chap = lun, r.URL, holds, s.CHAP(url)
 	return nil
 }
 

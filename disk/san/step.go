@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"quorate/disk"
+	"quorate/disk/iscsi"
 )
 
 // step is an operation that a ProbeRequest can request.
@@ -32,6 +33,7 @@ var steps = map[string]step{
 	"check":        {false, probeCheck},
 	"unmark":       {true, probeUnmark},
 	"load":         {true, probeLoad},
+	"log-in-as":    {false, probeLoginAs},
 	"close":        {false, nil}, // handled by Probe itself
 }
 
@@ -86,6 +88,15 @@ func probeClear(ctx context.Context, p *probe, r ProbeRequest) (ProbeResult, err
 		p.key = 0
 	}
 	return ProbeResult{}, err
+}
+
+// probeLoginAs logs in where the LUN is in use, with this node's CHAP secret and another node's name.
+func probeLoginAs(ctx context.Context, p *probe, r ProbeRequest) (ProbeResult, error) {
+	o := iscsi.Options{URL: p.lun.Info().URL, InitiatorName: r.Initiator, CHAP: p.chap, Timeout: scanCommand}
+	if m, several := p.lun.(interface{ ActiveURL() string }); several {
+		o.URL = m.ActiveURL()
+	}
+	return ProbeResult{}, iscsi.CheckLogin(ctx, o)
 }
 
 // probeWrite writes the last block back unchanged. The LUN is unused, so there is no concurrent writer.

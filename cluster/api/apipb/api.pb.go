@@ -1805,12 +1805,13 @@ type ProbeLunRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Url   string                 `protobuf:"bytes,1,opt,name=url,proto3" json:"url,omitempty"`
 	// step: "capabilities", "register", "reserve", "read-keys", "write", "preempt", "fence", "clear",
-	// "latency", "load", "flush", "fua", "mark", "check", "unmark", "close".
+	// "latency", "load", "flush", "fua", "mark", "check", "unmark", "log-in-as", "close".
 	Step          string `protobuf:"bytes,2,opt,name=step,proto3" json:"step,omitempty"`
 	Key           uint64 `protobuf:"varint,3,opt,name=key,proto3" json:"key,omitempty"`
 	Victim        uint64 `protobuf:"varint,4,opt,name=victim,proto3" json:"victim,omitempty"`
 	Type          uint32 `protobuf:"varint,5,opt,name=type,proto3" json:"type,omitempty"`
-	Session       string `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"` // steps with one session id share a login
+	Session       string `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`        // steps with one session id share a login
+	Initiator     string `protobuf:"bytes,1540,opt,name=initiator,proto3" json:"initiator,omitempty"` // for "log-in-as": the iSCSI name of another node
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1883,6 +1884,13 @@ func (x *ProbeLunRequest) GetType() uint32 {
 func (x *ProbeLunRequest) GetSession() string {
 	if x != nil {
 		return x.Session
+	}
+	return ""
+}
+
+func (x *ProbeLunRequest) GetInitiator() string {
+	if x != nil {
+		return x.Initiator
 	}
 	return ""
 }
@@ -27586,14 +27594,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eSanListRequest\x12\x17\n" +
 	"\x06device\x18\xfc\x02 \x01(\tR\x06device\"F\n" +
 	"\x0fSanListResponse\x123\n" +
-	"\atargets\x18\x01 \x03(\v2\x19.quorate.api.v1.SanTargetR\atargets\"\x8f\x01\n" +
+	"\atargets\x18\x01 \x03(\v2\x19.quorate.api.v1.SanTargetR\atargets\"\xae\x01\n" +
 	"\x0fProbeLunRequest\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\tR\x04step\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\x04R\x03key\x12\x16\n" +
 	"\x06victim\x18\x04 \x01(\x04R\x06victim\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\rR\x04type\x12\x18\n" +
-	"\asession\x18\x06 \x01(\tR\asession\"\xd0\x03\n" +
+	"\asession\x18\x06 \x01(\tR\asession\x12\x1d\n" +
+	"\tinitiator\x18\x84\f \x01(\tR\tinitiator\"\xd0\x03\n" +
 	"\x10ProbeLunResponse\x12\x1a\n" +
 	"\bconflict\x18\x01 \x01(\bR\bconflict\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x12\n" +
