@@ -59,6 +59,11 @@ package: deps ## build the packages: bin/quorate_VERSION_amd64.deb and bin/quora
 	@cluster/console/web/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 
+.PHONY: sources
+sources: deps ## the archive of sources that must be published beside the packages
+	@mkdir -p $(BIN)
+	@packaging/sources '$(VERSION)' '$(abspath $(BIN))'
+
 .PHONY: demo
 demo: lab-deps build ## a live demo on this host: create a cluster, migrate a VM, cut the power
 	@$(GO) build -o $(BIN)/demo ./test/demo

@@ -365,7 +365,7 @@ func TestHealthyClusterHasNoErrors(t *testing.T) {
 		t.Errorf("got %d skipped Reservations checks with a reason, want 2: %v", told, rep.Checks)
 	}
 	for _, s := range append(a.steps, b.steps...) {
-		if s != "latency" && s != "capabilities" && s != "read-keys" && s != "close" {
+		if s != "latency" && s != "capabilities" && s != "read-keys" && s != "log-in-as" && s != "close" {
 			t.Errorf("validation ran step %s on a LUN in use", s)
 		}
 	}

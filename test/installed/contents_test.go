@@ -46,6 +46,7 @@ var files = []string{
 	"/usr/share/man/man8/noded.8.gz",
 	"/usr/share/bash-completion/completions/clusterctl", "/usr/share/doc/quorate/copyright",
 	"/usr/share/doc/quorate/licenses/libiscsi_LGPL-2.1",
+	"/usr/share/doc/quorate/licenses/libiscsi_NOTICE",
 	"/usr/share/doc/quorate/licenses/novnc_MPL-2.0", "/usr/share/doc/quorate/licenses/xterm.js_LICENSE",
 	"/usr/lib/quorate/drain", "/etc/needrestart/conf.d/quorate.conf", "/usr/lib/systemd/network/50-quorate-tap.link",
 }
