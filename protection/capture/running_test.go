@@ -225,9 +225,14 @@ func (l *lab) dyingAfter(last func(command string) bool) dying {
 				fds, _ := unix.ParseUnixRights(&messages[0])
 				unix.Close(fds[0])
 			}
-			for answer = `"event"`; strings.Contains(answer, `"event"`); {
-				if answer, err = answers.ReadString('\n'); err != nil {
+			answer = ""
+			for owed := strings.Count(command, "\n"); owed > 0; { // two goroutines may have sent a command each
+				line, err := answers.ReadString('\n')
+				if err != nil {
 					return
+				}
+				if !strings.Contains(line, `"event"`) {
+					answer, owed = answer+line, owed-1
 				}
 			}
 			if last(command) {
