@@ -10,7 +10,7 @@ VERSION ?= $(RELEASE)$(shell git describe --exact-match --match 'v$(RELEASE)' --
 	TZ=UTC git show -s --date=format-local:%Y%m%d%H%M%S --format=-%cd.g%h 2>/dev/null)
 LDFLAGS := -X quorate/cluster.Version=$(VERSION) -X main.version=$(VERSION)
 # Packages whose tests start a lab. They run one at a time and not beside others, because a lab can fail from load alone.
-# Only their tests are retried.
+# Only their tests are retried, and those of test/trio, whose lab is three nodes in one process.
 LAB     := ./test/e2e ./test/scenarios ./test/chaos ./test/lab
 # Packages whose tests compute for long and do not depend on time. They use the CPU time that the labs leave idle.
 COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./resources ./quorum ./migration
@@ -19,7 +19,7 @@ LONGEST := ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./clust
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
-SIM_FRESH ?= 6
+SIM_FRESH ?= 3
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
 # The linter is pinned here and not by a tool line in go.mod, where its modules would choose versions for the product's own.
 LINT    := github.com/golangci/golangci-lint/v2/cmd/golangci-lint@v2.15.0
@@ -76,12 +76,13 @@ quick: deps ## the tests that need neither root nor QEMU
 .PHONY: test
 test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	@.ci/packages --tests
-	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab)$$' -- \
+	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab|trio)$$' -- \
 	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
 
 .PHONY: test-all
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
+	$(MAKE) check
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
 	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-nvme test-lio test-package test-servers
 
@@ -109,7 +110,7 @@ race: deps ## the packages with goroutines under the race detector, without the 
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: check
-check: deps ## format, vet, lint, types of scripts, import directions, package docs, generated code
+check: deps ## format, vet, lint, types of scripts, accessibility, import directions, package docs, generated code
 	@.ci/packages --tests $(NPM)
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
@@ -117,6 +118,7 @@ check: deps ## format, vet, lint, types of scripts, import directions, package d
 	@$(MAKE) --no-print-directory fresh
 	$(GO) run $(LINT) run ./...
 	cd cluster/console/web && npm ci --ignore-scripts --silent && npm run --silent check
+	QUORATE_ALL=1 $(GO) test -count=1 ./cluster/console -run TestPagesAreAccessible
 
 .PHONY: sim
 sim: ## simulate clusters: the fixed seeds, or SEED=n with its event log
@@ -136,7 +138,7 @@ comma := ,
 cover: ## coverage of the decision logic by its tests and the simulator: at least 90 %; MISSING=1 lists uncovered lines
 	@mkdir -p $(BIN)
 	$(GO) test -coverprofile=$(BIN)/cover-own.out $(PURE)
-	$(GO) test -run '^TestSeeds$$' -coverpkg=$(subst $(space),$(comma),$(PURE)) -coverprofile=$(BIN)/cover-sim.out ./test/sim
+	QUORATE_ALL=1 $(GO) test -run '^TestSeeds$$' -coverpkg=$(subst $(space),$(comma),$(PURE)) -coverprofile=$(BIN)/cover-sim.out ./test/sim
 	$(GO) run ./test/cover $(if $(MISSING),-missing) $(BIN)/cover-own.out $(BIN)/cover-sim.out
 
 .PHONY: sim-soak

@@ -31,6 +31,7 @@ func signedIn(t *testing.T, c *Console, s *httptest.Server) *chromium.Browser {
 
 // TestPagesAreAccessible runs axe-core on every page and on the steps of a wizard.
 func TestPagesAreAccessible(t *testing.T) {
+	skip.Slow(t) // `make check` runs it
 	axe, err := os.ReadFile("web/node_modules/axe-core/axe.min.js")
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")

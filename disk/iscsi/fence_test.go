@@ -36,7 +36,7 @@ const (
 	victimEnv = "QUORATE_TEST_VICTIM" // the URL of the LUN; makes the test binary a victim
 	sizeEnv   = "QUORATE_TEST_WRITES" // bytes of each of the victim's writes instead of lateSize
 	urlEnv    = "QUORATE_TEST_LUN"    // the URL of a LUN that may be overwritten, for TestBystander
-	runsEnv   = "QUORATE_FENCE_RUNS"  // runs of each kind instead of 20
+	runsEnv   = "QUORATE_FENCE_RUNS"  // number of runs of each kind
 )
 
 // noReset is a LUN that only pretends to reset. It is the control, which shows that the test would detect a
@@ -140,7 +140,10 @@ func startVictim(t *testing.T, url string) (*exec.Cmd, *bufio.Scanner) {
 
 func TestLateWrites(t *testing.T) {
 	skip.IfShort(t)
-	runs := 20
+	runs := 6
+	if skip.All() {
+		runs = 20
+	}
 	if tgttest.LIO() {
 		runs = 5 // each run takes seconds
 	}

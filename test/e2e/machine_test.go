@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
 
@@ -28,6 +29,7 @@ func sh(s *stage.Stage, line string) {
 // TestVMFollowsItsSettings checks that an imported image boots, that the VM's memory is accounted
 // correctly however its settings change, and that a stop reports whether the guest shut down.
 func TestVMFollowsItsSettings(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	s.Create()

@@ -5,12 +5,14 @@ import (
 	"syscall"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
 
 // TestNodeLocalISOBlocksMigration checks that a VM with a node-local ISO image cannot migrate, with an explanation.
 // After a live eject it can, even after a clusterd crash or a restart.
 func TestNodeLocalISOBlocksMigration(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	const own, shared = "/own.iso", "/ClusterStorage/Volume1/shared.iso"
 	s := stage.Raise(t, 2)

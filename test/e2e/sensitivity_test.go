@@ -6,12 +6,14 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
 
 // TestSensitivityChangesAtRuntime checks that a running cluster can change its timing profile and back without
 // declaring a node dead, and that the fast profile replaces a dead leader sooner.
 func TestSensitivityChangesAtRuntime(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Create()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/stage"
 )
 
@@ -57,6 +58,7 @@ func awaitNodesReconnected(s *stage.Stage, subnet string) {
 // TestNodesReconnectOnNewSubnets checks that renumbered nodes reconnect once an administrator gives one the
 // other's address, or automatically if their names resolve to the new addresses.
 func TestNodesReconnectOnNewSubnets(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	s := stage.Raise(t, 3)
 	s.Must("s1", "create", "--name", "c", "--node", "s1", "--node", "s2", "--node", "s3")

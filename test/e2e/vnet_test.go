@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"quorate/internal/testkit/skip"
 	"quorate/test/lab"
 	"quorate/test/lab/box"
 	"quorate/test/lab/guest"
@@ -27,6 +28,7 @@ const (
 // configured, the cluster reports the missing bridge and migrates nothing. Afterwards a VM migrates and keeps
 // responding to ping.
 func TestVMMigratesBetweenBridges(t *testing.T) {
+	skip.Slow(t)
 	t.Parallel()
 	s := stage.Raise(t, 2)
 	if out, code := s.Sh("s2", "ip link set br0 down && ip link set br0 name "+ownBridge+" && ip link set "+ownBridge+" up"); code != 0 {

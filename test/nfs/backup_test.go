@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -38,7 +39,7 @@ func (d oneDisk) Read(_ context.Context, b []byte, offset int64) error {
 func backups(t *testing.T, a, b *client) {
 	ctx, folder := t.Context(), "/mounted/копии 1"
 	must(t, os.Mkdir(filepath.Join(a.dir, "share", "копии 1"), 0o700))
-	if s, _ := share.Parse("nfs://" + a.server + "/other"); !strings.Contains(s.Mount(ctx, folder).Error(), "does not export") {
+	if s, _ := share.Parse("nfs://" + a.server + "/other"); !strings.Contains(fmt.Sprint(s.Mount(ctx, folder)), "does not export") {
 		t.Errorf("Mount of an unexported path = %v, want an error containing \"does not export\"", s.Mount(ctx, folder))
 	}
 	s, err := share.Parse("nfs://" + a.server + "/копии 1")

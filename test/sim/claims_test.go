@@ -3,11 +3,7 @@ package sim
 import "testing"
 
 func TestClaimsHoldUnderFaults(t *testing.T) {
-	var all Done
-	for seed := range uint64(3) {
-		all.add(check(t, Options{Seed: seed + 1, Theme: claimsTheme.name}).Done)
-	}
-	if all.Replaced == 0 || all.Starts == 0 || all.NodesDown == 0 {
-		t.Errorf("the seeds had %d restores, %d starts and %d lost nodes, want some of each", all.Replaced, all.Starts, all.NodesDown)
-	}
+	checkSeeds(t, Options{Theme: claimsTheme.name}, 3, "restores, starts and node failures", func(all Done) bool {
+		return all.Replaced > 0 && all.Starts > 0 && all.NodesDown > 0
+	})
 }

@@ -7,13 +7,9 @@ import "testing"
 func TestPartialLosses(t *testing.T) {
 	for _, part := range Parts() {
 		t.Run(part, func(t *testing.T) {
-			var all Done
-			for seed := range uint64(3) {
-				all.add(check(t, Options{Seed: seed + 1, Part: part}).Done)
-			}
-			if all.Partial == 0 || all.Settled == 0 || all.NodesDown == 0 || all.Starts == 0 {
-				t.Fatalf("activity = %+v, want partial losses, settled states, node failures and VM starts", all)
-			}
+			checkSeeds(t, Options{Part: part}, 3, "partial losses, settled states, node failures and VM starts", func(all Done) bool {
+				return all.Partial > 0 && all.Settled > 0 && all.NodesDown > 0 && all.Starts > 0
+			})
 		})
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"quorate/internal/testkit/skip"
 )
 
-// fixed is the number of seeds that always run, starting from 1. found lists the seeds that have exposed bugs
-// before.
-const fixed = 12
+// The seeds from 1 to fixed always run, and those to fixedInAll if all tests were asked for.
+const fixed, fixedInAll = 4, 12
 
+// found lists the seeds that have exposed bugs before.
 var found = []uint64{1795530901471301803}
 
 // check runs a seed and reports any violation, with the shortest event log that reproduces it.
@@ -29,12 +29,25 @@ func check(t *testing.T, opt Options) Result {
 	return r
 }
 
+// checkSeeds runs the seeds from 1 to most, which together must have the wanted activity. Unless all tests were asked
+// for, it stops as soon as they have had it.
+func checkSeeds(t *testing.T, opt Options, most uint64, want string, had func(all Done) bool) {
+	t.Helper()
+	var all Done
+	for opt.Seed = 1; opt.Seed <= most && (skip.All() || !had(all)); opt.Seed++ {
+		all.add(check(t, opt).Done)
+	}
+	if !had(all) {
+		t.Errorf("activity of %d seeds = %+v, want %s", most, all, want)
+	}
+}
+
 // TestSeeds runs the fixed seeds, and checks that they exercise every kind of activity.
 func TestSeeds(t *testing.T) {
 	var all Done
 	seeds := slices.Clone(found)
-	for i := range uint64(fixed) {
-		seeds = append(seeds, i+1)
+	for seed := uint64(1); seed <= fixed || skip.All() && seed <= fixedInAll; seed++ {
+		seeds = append(seeds, seed)
 	}
 	var runs []Options
 	for _, seed := range seeds {
