@@ -154,7 +154,7 @@ func (p *pacemaker) online(ctx context.Context) (m monitor, err error) {
 		return m, err
 	}
 	if len(m.Nodes) != len(p.Lab.Nodes()) {
-		return m, fmt.Errorf("Pacemaker reports %d nodes", len(m.Nodes))
+		return m, fmt.Errorf("the status of Pacemaker has %d nodes", len(m.Nodes))
 	}
 	for _, n := range m.Nodes {
 		if !n.Online {

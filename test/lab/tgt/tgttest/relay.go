@@ -15,16 +15,28 @@ type PDU []byte
 
 // Opcodes (RFC 7143 section 11.2.1.2).
 const (
-	OpNopOut, OpCommand, OpLogin, OpDataOut, OpLogout = 0x00, opCommand, opLogin, 0x05, 0x06
-	OpNopIn, OpResponse, OpLoginResponse, OpText      = 0x20, opResponse, 0x23, 0x24
-	OpDataIn, OpR2T, OpAsync, OpReject                = opDataIn, 0x31, 0x32, 0x3f
+	OpNopOut        = 0x00
+	OpCommand       = opCommand
+	OpLogin         = opLogin
+	OpDataOut       = 0x05
+	OpNopIn         = 0x20
+	OpResponse      = opResponse
+	OpLoginResponse = 0x23
+	OpText          = 0x24
+	OpDataIn        = opDataIn
+	OpR2T           = 0x31
+	OpAsync         = 0x32
+	OpReject        = 0x3f
 )
 
 // Offsets of fields that most PDUs have, and the tag that means none.
 const (
-	AtTaskTag, AtTransferTag, AtStatSN, AtExpCmdSN = 16, 20, 24, 28
-	NoTag                                          = 0xffffffff
-	headerSize                                     = 48
+	AtTaskTag     = 16
+	AtTransferTag = 20
+	AtStatSN      = 24
+	AtExpCmdSN    = 28
+	NoTag         = 0xffffffff
+	headerSize    = 48
 )
 
 // Opcode returns the kind of the PDU.
