@@ -399,12 +399,15 @@ static void read_status(struct q_req *q, int status, const unsigned char *header
 }
 
 // incomplete reports whether a command with the status GOOD has moved other data than it should (RFC 7143
-// section 11.4.5). Only commands that ask for a description may get less than they have space for, or a part.
+// section 11.4.5). A command that asks for a description may get less than it has space for, or a part. For
+// a parameter list the residual count says nothing: tgt reports the whole list of an UNMAP as unused.
 static int incomplete(const struct q_req *q)
 {
 	const struct scsi_task *t = q->task;
-	if (q->r.status != SCSI_STATUS_GOOD || (q->direction != DATA_OUT && t->cdb[0] != SCSI_OPCODE_READ16))
+	if (q->r.status != SCSI_STATUS_GOOD)
 		return 0;
+	if (t->cdb[0] != SCSI_OPCODE_READ16 && t->cdb[0] != SCSI_OPCODE_WRITE16)
+		return q->direction == DATA_OUT && q->transferred < (uint32_t)t->expxferlen;
 	return q->r.moved != t->expxferlen || (t->residual_status == SCSI_RESIDUAL_OVERFLOW && t->residual > 0);
 }
 
