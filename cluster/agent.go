@@ -92,6 +92,8 @@ type Local struct {
 	// KeeperLease and KeeperBeat are noded's configured lease duration and renewal interval. LeaseSpan is the
 	// duration of the current lease, or 0 if there is none.
 	KeeperLease, KeeperBeat, LeaseSpan time.Duration
+	// KeeperRefusesLarge is true if noded knows Configure.LargeVolumes, and has not been given it.
+	KeeperRefusesLarge bool
 	// Ticked is how long the node's raft voters have ticked no faster than the cluster's sensitivity setting.
 	Ticked  time.Duration
 	Lease   bool
@@ -125,6 +127,8 @@ type (
 		Epoch       uint64
 		Peers       []string
 		Beat, Lease time.Duration
+		// LargeVolumes allows volumes to get version 2 of their format.
+		LargeVolumes bool
 	}
 	// Release makes noded stop everything for the rest of this epoch; then the node reports that it
 	// stopped. Leaving: the node is being removed from the cluster.
@@ -403,7 +407,7 @@ func localGroups(s *pb.State, h *Holdings, l Local) []*pb.Group {
 
 // configuration returns the settings that noded must have.
 func configuration(s *pb.State, me *pb.Node) Configure {
-	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s)}
+	c := Configure{Epoch: me.Epoch, Peers: LeasePeers(s), LargeVolumes: FormatOf(s) >= LargeVolumeFormat}
 	if p, err := ProfileOf(s); err == nil {
 		c.Beat, c.Lease = p.LeaseBeat, p.Lease
 	}
@@ -413,7 +417,7 @@ func configuration(s *pb.State, me *pb.Node) Configure {
 // configOutdated reports whether noded's settings differ from c. Settings that noded does not report are not
 // compared.
 func configOutdated(l Local, c Configure) bool {
-	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) ||
+	return len(l.KeeperPeers) > 0 && !slices.Equal(c.Peers, l.KeeperPeers) || c.LargeVolumes && l.KeeperRefusesLarge ||
 		l.KeeperLease > 0 && c.Lease > 0 && (c.Lease != l.KeeperLease || c.Beat != l.KeeperBeat)
 }
 

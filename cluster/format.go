@@ -25,6 +25,10 @@ import (
 // command differently would have different databases.
 const Format = 16
 
+// LargeVolumeFormat is the format from which all nodes read version 2 of the volume format, which volumes of
+// more than 16 TiB and files of more than 8 TiB need.
+const LargeVolumeFormat = 16
+
 // AddressFormat is the first database format that records the owner of a removed address.
 const AddressFormat = 15
 

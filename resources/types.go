@@ -350,10 +350,11 @@ func DiskSize(value string) (int64, error) {
 
 // readDiskSize converts a size to whole MiB, rounded up, in the largest unit without a fraction.
 func readDiskSize(value string) (string, error) {
-	if _, err := DiskSize(value); err == nil {
+	bytes, err := quantity.Size(value, quantity.Disk)
+	// DiskSize wraps around at 8 EiB. It must stay so, because it decides which commands the database accepts.
+	if _, invalid := DiskSize(value); invalid == nil && (err == nil || !strings.HasSuffix(value, "TiB")) {
 		return value, nil
 	}
-	bytes, err := quantity.Size(value, quantity.Disk)
 	if err != nil {
 		return "", err
 	}

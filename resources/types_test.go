@@ -92,7 +92,9 @@ func TestSettingsAsPeopleTypeThem(t *testing.T) {
 		}
 	}
 	disk, _ := TypeNamed(TypeDisk)
-	for value, want := range map[string]string{"1,500GB": "1.5GB or 1500GB", "20": "20GiB", "large": "not a size"} {
+	for value, want := range map[string]string{
+		"1,500GB": "1.5GB or 1500GB", "20": "20GiB", "large": "not a size", "16777217TiB": "not a possible size",
+	} {
 		if _, err := disk.ReadSettings(map[string]string{"size": value}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("size=%s: %v, want %q", value, err, want)
 		}

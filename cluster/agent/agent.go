@@ -320,6 +320,7 @@ func (a *Agent) pollNoded(ctx context.Context, l *cluster.Local) {
 	}
 	l.KeeperPeers, l.Addresses = st.LeasePeers, st.Addresses
 	l.KeeperLease, l.KeeperBeat = time.Duration(st.LeaseMs)*time.Millisecond, time.Duration(st.HeartbeatMs)*time.Millisecond
+	l.KeeperRefusesLarge = st.RefusesLargeVolumes
 	l.LeaseSpan = time.Duration(st.Lease.GetSpanMs()) * time.Millisecond
 	a.Roles.checkFailedDisks(st.Disks)
 	a.reportTakenAddresses(st.TakenAddresses)

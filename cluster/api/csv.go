@@ -80,6 +80,9 @@ func (h *API) CsvAdd(ctx context.Context, r *connect.Request[apipb.CsvAddRequest
 	if err := checkAddable(s, d, name, m.ID.NodeID); err != nil {
 		return nil, err
 	}
+	if err := member.CheckVolumeSize(s, d.Name, d.Size); err != nil && !r.Msg.Keep { // an existing volume may be smaller than its LUN
+		return nil, err
+	}
 	claim, end, err := m.Claim(ctx, d, "volume "+name)
 	if err != nil {
 		return nil, err

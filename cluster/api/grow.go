@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/cluster/member"
 	"quorate/internal/rpcerr"
 )
 
@@ -50,6 +51,9 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 	res := &apipb.CsvGrowResponse{}
 	lun, err := h.growVolume(ctx, v.Coordinator, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
 	if err != nil {
+		return nil, err
+	}
+	if err := member.CheckVolumeSize(s, v.Name, lun.LunSize); err != nil {
 		return nil, err
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {

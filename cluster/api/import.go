@@ -70,7 +70,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 				return nil, agent.Unfit(err)
 			}
 		}
-		if err := member.Fits(volumeOf(m, on), s.Disks[i].Size); err != nil {
+		if err := m.DiskSizeCheck(on)(s.Disks[i].Size); err != nil {
 			return nil, err
 		}
 		res.Disks = append(res.Disks, &apipb.ImportedDisk{File: img.Name, Size: s.Disks[i].Size, Bus: s.Disks[i].Bus})
@@ -147,11 +147,6 @@ func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
 		}
 	}
 	return nil
-}
-
-func volumeOf(m *member.Member, name string) (v *pb.Volume) {
-	m.DB.View(func(s *pb.State) { v = s.Volumes[name] })
-	return v
 }
 
 // placeFor determines the volume and the name of an imported VM.

@@ -133,8 +133,7 @@ func (h *API) ResourceSet(
 		return nil, rpcerr.Refusedf("%s: %w", r.Msg.Name, err)
 	}
 	if size, err := resources.DiskSize(r.Msg.Settings["size"]); err == nil {
-		m.DB.View(func(s *pb.State) { err = member.Fits(s.Volumes[r.Msg.Settings["volume"]], size) })
-		if err != nil {
+		if err := m.DiskSizeCheck(r.Msg.Settings["volume"])(size); err != nil {
 			return nil, err
 		}
 	}

@@ -59,7 +59,8 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 	m.DB.View(func(s *pb.State) {
 		format = cluster.FormatOf(s)
 		if on, err = member.VolumeFor(s, r.Msg.Volume); err == nil {
-			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()), member.Fits(s.Volumes[on], r.Msg.DiskSize))
+			err = cmp.Or(agent.NotDirect(on, s.Volumes[on].Status[m.ID.NodeID].GetState()),
+				member.CheckDiskSize(s, s.Volumes[on], r.Msg.DiskSize))
 		}
 		if err == nil && s.Groups[r.Msg.Name] != nil {
 			err = rpcerr.Refusedf("there is already a VM %s", r.Msg.Name)
@@ -77,6 +78,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 	spec := vm.Spec{
 		Name: r.Msg.Name, MemoryMiB: r.Msg.MemoryMib, CPUs: int(r.Msg.Cpus), DiskSize: r.Msg.DiskSize,
 		Networks: networks, CPUModel: model, MachineType: m.Types.ForNew(ctx, m.Host.Program()),
+		CheckImageSize: func(size int64) error { return agent.Plain(m.DiskSizeCheck(on)(size)) },
 	}
 	m.DB.View(func(s *pb.State) {
 		if spec.Hardware, err = hardwareOf(r.Msg.Hardware, s); err == nil {

@@ -39,6 +39,8 @@ type attached struct {
 	// the other state that the next noded needs, and is guarded by mu.
 	opened *handover.File
 	hand   handoverState
+	// allowLarge is Keeper.allowLarge.
+	allowLarge func() error
 	// unhold makes the holder forget the mount.
 	unhold func()
 	log    *zap.Logger
@@ -98,6 +100,7 @@ func (a *attached) reset(ctx context.Context) error {
 func (a *attached) options(epoch uint64, evicted []csv.NodeID) coordinator.Options {
 	return coordinator.Options{
 		Device: a.gate, Epoch: epoch, Evicted: evicted, Settle: a.settleWrites, Supplant: a.supplant, Now: time.Now, Log: a.plain,
+		AllowLarge: a.allowLarge,
 	}
 }
 

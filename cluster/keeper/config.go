@@ -28,6 +28,8 @@ type config struct {
 	LeasePeers []string `json:"lease_peers"`
 	Lease      int64    `json:"lease_ms"`
 	Heartbeat  int64    `json:"heartbeat_ms"`
+	// LargeVolumes allows version 2 of the volume format.
+	LargeVolumes bool `json:"large_volumes,omitempty"`
 	// FencedEpoch is the last epoch whose lease was lost or given back.
 	FencedEpoch uint64 `json:"fenced_epoch"`
 	// LUNs holds, by volume, the LUNs on which this node may have writes in flight. After a crash or a power
@@ -116,7 +118,7 @@ func configOf(m *keeperpb.ConfigureRequest) (config, error) {
 	}
 	c := config{
 		ClusterID: m.ClusterId, NodeID: m.NodeId, NodeName: m.NodeName, NodeEpoch: m.NodeEpoch,
-		LeasePeers: m.LeasePeers, Lease: m.LeaseMs, Heartbeat: m.HeartbeatMs,
+		LeasePeers: m.LeasePeers, Lease: m.LeaseMs, Heartbeat: m.HeartbeatMs, LargeVolumes: m.LargeVolumes,
 	}
 	return c, errors.Join(errs...)
 }

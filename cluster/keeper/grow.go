@@ -8,9 +8,18 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/csv/coordinator"
 	"quorate/csv/volume"
 	"quorate/internal/rpcerr"
 )
+
+// allowLarge returns an error unless all nodes can read version 2 of the volume format.
+func (k *Keeper) allowLarge() error {
+	if !k.largeVolumes.Load() {
+		return errors.New("the cluster's database has an earlier format: run `clusterctl cluster upgrade` when all nodes are upgraded")
+	}
+	return nil
+}
 
 // grow reads the size of a volume's LUN again, and extends the volume if this node coordinates it.
 func (k *Keeper) grow(ctx context.Context, m *keeperpb.GrowRequest) (*keeperpb.GrowResponse, error) {
@@ -34,7 +43,7 @@ func (k *Keeper) grow(ctx context.Context, m *keeperpb.GrowRequest) (*keeperpb.G
 	}
 	res.From, res.To, err = c.Extend(ctx)
 	switch {
-	case errors.Is(err, volume.ErrNotGrown):
+	case errors.Is(err, volume.ErrNotGrown), errors.Is(err, coordinator.ErrUpgradeRefused):
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	case err != nil:
 		return nil, connect.NewError(connect.CodeUnavailable, err)

@@ -73,6 +73,7 @@ func (k *Keeper) configure(c config) error {
 		return fmt.Errorf("configure noded: %w", err)
 	}
 	k.conf = &c
+	k.largeVolumes.Store(c.LargeVolumes)
 	if !same || c.NodeEpoch != old.NodeEpoch {
 		k.lease = fence.Lease{}
 		k.until.Store(0)
@@ -248,7 +249,7 @@ func (k *Keeper) status() *keeperpb.StatusResponse {
 	}
 	if k.conf != nil {
 		r.NodeId, r.NodeEpoch, r.LeasePeers = k.conf.NodeID, k.conf.NodeEpoch, k.conf.LeasePeers
-		r.LeaseMs, r.HeartbeatMs = k.conf.Lease, k.conf.Heartbeat
+		r.LeaseMs, r.HeartbeatMs, r.RefusesLargeVolumes = k.conf.Lease, k.conf.Heartbeat, !k.conf.LargeVolumes
 	}
 	volumes := make([]*attached, 0, len(k.volumes))
 	for _, a := range k.volumes {

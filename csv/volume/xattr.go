@@ -36,16 +36,16 @@ func checkXattr(name string, value []byte, flags uint32) error {
 }
 
 // xattrs calls fn with each attribute of an inode, in the order of their names.
-func (v *Volume) xattrs(ino uint64, fn func(name string, value []byte) bool) {
+func (v *Volume) xattrs(ino uint64, fn func(name, value []byte) bool) {
 	prefix := key(prefixXattr, ino)
-	v.tree.ascend(prefix, func(k string, val []byte) bool {
-		return strings.HasPrefix(k, prefix) && fn(k[len(prefix):], val)
+	v.tree.scan(prefix, func(k, val []byte) bool {
+		return len(k) >= len(prefix) && string(k[:len(prefix)]) == prefix && fn(k[len(prefix):], val)
 	})
 }
 
 // HasXattrs reports whether an inode has extended attributes.
 func (v *Volume) HasXattrs(ino uint64) (has bool) {
-	v.xattrs(ino, func(string, []byte) bool {
+	v.xattrs(ino, func(_, _ []byte) bool {
 		has = true
 		return false
 	})
@@ -57,8 +57,8 @@ func (v *Volume) Xattrs(ino uint64) (names []string, err error) {
 	if _, err := v.Stat(ino); err != nil {
 		return nil, err
 	}
-	v.xattrs(ino, func(name string, _ []byte) bool {
-		names = append(names, name)
+	v.xattrs(ino, func(name, _ []byte) bool {
+		names = append(names, string(name))
 		return true
 	})
 	return names, nil
@@ -91,8 +91,8 @@ func (v *Volume) SetXattr(ino uint64, name string, value []byte, flags uint32, n
 		return Inode{}, err
 	}
 	total, exists := xattrCost+len(name)+len(value), false
-	v.xattrs(ino, func(n string, val []byte) bool {
-		if n == name {
+	v.xattrs(ino, func(n, val []byte) bool {
+		if string(n) == name {
 			exists = true
 		} else {
 			total += xattrCost + len(n) + len(val)
@@ -136,8 +136,8 @@ func (v *Volume) RemoveXattr(ino uint64, name string, now int64) (Inode, error) 
 // dropXattrs removes all extended attributes of an inode that is about to be removed.
 func (v *Volume) dropXattrs(ino uint64) {
 	var names []string
-	v.xattrs(ino, func(name string, _ []byte) bool {
-		names = append(names, name)
+	v.xattrs(ino, func(name, _ []byte) bool {
+		names = append(names, string(name))
 		return true
 	})
 	for _, name := range names {

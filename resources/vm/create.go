@@ -38,6 +38,8 @@ type Spec struct {
 	Image string
 	// Opened is the image if it is already open; Image is then its name.
 	Opened *os.File
+	// CheckImageSize may refuse the size of the disk in Image, in bytes, before it is copied. It may be nil.
+	CheckImageSize func(size int64) error
 	// ISO is an ISO image to install from; it is not copied.
 	ISO string
 	// Networks are the networks of the VM's NICs.
@@ -153,6 +155,11 @@ func Create(ctx context.Context, volumeRoot string, spec Spec) (Settings, error)
 			return Settings{}, err
 		}
 		defer src.Close()
+		if spec.CheckImageSize != nil {
+			if err := spec.CheckImageSize(src.Size()); err != nil {
+				return Settings{}, fmt.Errorf("%w: the image %s: %w", ErrSpec, spec.Image, err)
+			}
+		}
 		d.Disks[0].Size, d.sources[0] = max(d.Disks[0].Size, src.Size()), src
 	}
 	return d.make(ctx, volumeRoot)

@@ -34,6 +34,7 @@ type ConfigureRequest struct {
 	LeasePeers    []string               `protobuf:"bytes,5,rep,name=lease_peers,json=leasePeers,proto3" json:"lease_peers,omitempty"` // host:port of every clusterd
 	LeaseMs       int64                  `protobuf:"varint,6,opt,name=lease_ms,json=leaseMs,proto3" json:"lease_ms,omitempty"`         // the lease duration until a response sets another
 	HeartbeatMs   int64                  `protobuf:"varint,7,opt,name=heartbeat_ms,json=heartbeatMs,proto3" json:"heartbeat_ms,omitempty"`
+	LargeVolumes  bool                   `protobuf:"varint,1520,opt,name=large_volumes,json=largeVolumes,proto3" json:"large_volumes,omitempty"` // the database format allows version 2 of the volume format
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -115,6 +116,13 @@ func (x *ConfigureRequest) GetHeartbeatMs() int64 {
 		return x.HeartbeatMs
 	}
 	return 0
+}
+
+func (x *ConfigureRequest) GetLargeVolumes() bool {
+	if x != nil {
+		return x.LargeVolumes
+	}
+	return false
 }
 
 type ConfigureResponse struct {
@@ -1849,10 +1857,11 @@ type StatusResponse struct {
 	Disks       []*DiskStatus          `protobuf:"bytes,380,rep,name=disks,proto3" json:"disks,omitempty"`        // the attached disks of groups
 	Listen      string                 `protobuf:"bytes,760,opt,name=listen,proto3" json:"listen,omitempty"`      // the configured address on which noded serves other nodes
 	// Cluster addresses that something other than noded removed recently.
-	TakenAddresses []*TakenAddress `protobuf:"bytes,720,rep,name=taken_addresses,json=takenAddresses,proto3" json:"taken_addresses,omitempty"`
-	Paths          []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"` // the paths to LUNs that have several paths
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	TakenAddresses      []*TakenAddress `protobuf:"bytes,720,rep,name=taken_addresses,json=takenAddresses,proto3" json:"taken_addresses,omitempty"`
+	Paths               []*LunPath      `protobuf:"bytes,1260,rep,name=paths,proto3" json:"paths,omitempty"`                                                           // the paths to LUNs that have several paths
+	RefusesLargeVolumes bool            `protobuf:"varint,1520,opt,name=refuses_large_volumes,json=refusesLargeVolumes,proto3" json:"refuses_large_volumes,omitempty"` // configured without large_volumes
+	unknownFields       protoimpl.UnknownFields
+	sizeCache           protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -2002,6 +2011,13 @@ func (x *StatusResponse) GetPaths() []*LunPath {
 		return x.Paths
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetRefusesLargeVolumes() bool {
+	if x != nil {
+		return x.RefusesLargeVolumes
+	}
+	return false
 }
 
 // LunPath is a disk.Path.
@@ -3407,7 +3423,7 @@ var File_cluster_keeper_keeperpb_keeper_proto protoreflect.FileDescriptor
 
 const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\n" +
-	"$cluster/keeper/keeperpb/keeper.proto\x12\x11quorate.keeper.v1\x1a$cluster/access/accesspb/access.proto\"\xe5\x01\n" +
+	"$cluster/keeper/keeperpb/keeper.proto\x12\x11quorate.keeper.v1\x1a$cluster/access/accesspb/access.proto\"\x8b\x02\n" +
 	"\x10ConfigureRequest\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x17\n" +
@@ -3418,7 +3434,8 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\vlease_peers\x18\x05 \x03(\tR\n" +
 	"leasePeers\x12\x19\n" +
 	"\blease_ms\x18\x06 \x01(\x03R\aleaseMs\x12!\n" +
-	"\fheartbeat_ms\x18\a \x01(\x03R\vheartbeatMs\"\x13\n" +
+	"\fheartbeat_ms\x18\a \x01(\x03R\vheartbeatMs\x12$\n" +
+	"\rlarge_volumes\x18\xf0\v \x01(\bR\flargeVolumes\"\x13\n" +
 	"\x11ConfigureResponse\"\xaf\x01\n" +
 	"\fTrustRequest\x12F\n" +
 	"\amembers\x18\x01 \x03(\v2,.quorate.keeper.v1.TrustRequest.MembersEntryR\amembers\x12\x1b\n" +
@@ -3540,7 +3557,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x0fReleaseResponse\x12\x16\n" +
 	"\x06killed\x18\x01 \x01(\x05R\x06killed\x12\x1c\n" +
 	"\tunsettled\x18\x02 \x03(\tR\tunsettled\"\x0f\n" +
-	"\rStatusRequest\"\xa8\x05\n" +
+	"\rStatusRequest\"\xdd\x05\n" +
 	"\x0eStatusResponse\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\tR\x05state\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reason\x124\n" +
@@ -3560,7 +3577,8 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x05disks\x18\xfc\x02 \x03(\v2\x1d.quorate.keeper.v1.DiskStatusR\x05disks\x12\x17\n" +
 	"\x06listen\x18\xf8\x05 \x01(\tR\x06listen\x12I\n" +
 	"\x0ftaken_addresses\x18\xd0\x05 \x03(\v2\x1f.quorate.keeper.v1.TakenAddressR\x0etakenAddresses\x121\n" +
-	"\x05paths\x18\xec\t \x03(\v2\x1a.quorate.keeper.v1.LunPathR\x05paths\"\x98\x01\n" +
+	"\x05paths\x18\xec\t \x03(\v2\x1a.quorate.keeper.v1.LunPathR\x05paths\x123\n" +
+	"\x15refuses_large_volumes\x18\xf0\v \x01(\bR\x13refusesLargeVolumes\"\x98\x01\n" +
 	"\aLunPath\x12\x10\n" +
 	"\x03lun\x18\x01 \x01(\tR\x03lun\x12\x16\n" +
 	"\x06portal\x18\x02 \x01(\tR\x06portal\x12\x14\n" +

@@ -1,0 +1,57 @@
+package member
+
+import (
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/csv/volume"
+	"quorate/internal/rpcerr"
+)
+
+// maxDiskSize is the largest disk on a volume, in bytes. The rest of the longest file is for the tables of a
+// qcow2 image.
+const maxDiskSize = 62 << 40
+
+// CheckDiskSize refuses a disk that is too large for its volume, which may be nil. A directory volume has the
+// limits of its own file system, which are not known here.
+func CheckDiskSize(s *pb.State, v *pb.Volume, size int64) error {
+	if v == nil || v.Directory != "" || size <= volume.MaxFileSize {
+		return nil
+	}
+	if size > maxDiskSize {
+		return rpcerr.Invalidf("a disk of %d bytes is too large for %s, whose disks can have at most %d bytes (62 TiB): use several disks",
+			size, v.Name, int64(maxDiskSize))
+	}
+	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
+		return rpcerr.Refusedf("a disk of %d bytes on %s has more than 8 TiB: %w", size, v.Name, err)
+	}
+	return nil
+}
+
+// CheckVolumeSize refuses a volume that would fill a LUN of size bytes. name is that of the disk or volume.
+func CheckVolumeSize(s *pb.State, name string, size int64) error {
+	if !volume.NeedsLarge(size) {
+		return nil
+	}
+	if err := volume.CheckSize(size); err != nil {
+		return rpcerr.Refusedf("%s: %w: make the LUN smaller, and use several volumes", name, err)
+	}
+	if err := cluster.Has(s, cluster.LargeVolumeFormat); err != nil {
+		return rpcerr.Refusedf("%s: a volume of %d bytes has more than 16 TiB: %w", name, size, err)
+	}
+	return nil
+}
+
+// DiskSizeCheck returns CheckDiskSize for the volume with this name, and the database as it is at each call.
+func (m *Member) DiskSizeCheck(volume string) func(size int64) error {
+	return func(size int64) (err error) {
+		m.DB.View(func(s *pb.State) { err = CheckDiskSize(s, s.Volumes[volume], size) })
+		return err
+	}
+}
+
+// Fits is CheckDiskSize for a database of the newest format.
+//
+// Deprecated: use CheckDiskSize.
+func Fits(v *pb.Volume, size int64) error {
+	return CheckDiskSize(&pb.State{Cluster: &pb.Cluster{Format: cluster.Format}}, v, size)
+}
