@@ -19,6 +19,10 @@ const changesBitmap = "backup-changes"
 // compares the data.
 const maxBits = 1 << 18
 
+// maxGranularity is the most that one bit covers, in bytes. It takes precedence for disks of more than 8 TiB,
+// whose bitmaps have up to 256 KiB: otherwise each changed block would cost up to 256 MiB of reads.
+const maxGranularity = 32 << 20
+
 func bitmapName(series, mark string) string {
 	id := sha256.Sum256([]byte(series))
 	return fmt.Sprintf("%s%x-%s", qmp.OwnBitmap, id[:8], mark)
@@ -28,7 +32,7 @@ func inSeries(name, series string) bool { return strings.HasPrefix(name, bitmapN
 
 func newBitmap(name string, size int64) qmp.Bitmap {
 	b := qmp.Bitmap{Name: name, Granularity: protection.BlockSize, Recording: true}
-	for min(size, protection.MaxDiskSize)/b.Granularity > maxBits {
+	for size/b.Granularity > maxBits && b.Granularity < maxGranularity {
 		b.Granularity *= 2
 	}
 	return b

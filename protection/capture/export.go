@@ -22,8 +22,8 @@ import (
 const (
 	// releaseEvery is the number of bytes read after which QEMU is allowed to stop preserving them.
 	releaseEvery = 64 << 20
-	// maxExtents limits the memory for a disk's extents to 64 MiB. Beyond that many extents, the rest of the
-	// disk is read in full.
+	// maxExtents limits the memory for a disk's extents to 64 MiB. Beyond that many extents, the smallest
+	// gaps between them are read too.
 	maxExtents = 4 << 20
 	// statusSize is the number of bytes that QEMU scans for holes in one request. It serves no disk I/O
 	// meanwhile.
@@ -197,6 +197,22 @@ func appendBlocks(list []protection.Extent, from, to, size int64) []protection.E
 	return protection.AppendExtent(list, protection.Extent{Offset: from, Length: to - from})
 }
 
+// closeGaps joins the extents that are nearest to each other, until at most limit are left.
+func closeGaps(list []protection.Extent, limit int) []protection.Extent {
+	for gap := int64(protection.BlockSize); len(list) > limit; gap *= 2 {
+		joined, excess := list[:1], len(list)-limit
+		for _, e := range list[1:] {
+			if last := &joined[len(joined)-1]; excess > 0 && e.Offset-last.End() <= gap {
+				last.Length, excess = e.End()-last.Offset, excess-1
+			} else {
+				joined = append(joined, e)
+			}
+		}
+		list = joined
+	}
+	return list
+}
+
 // Extents implements protection.Disk.
 func (d *disk) Extents(ctx context.Context) (list []protection.Extent, changed bool, err error) {
 	changed = d.changesOn != ""
@@ -230,8 +246,7 @@ func (d *disk) scan(ctx context.Context, changed bool) (list []protection.Extent
 	most := map[bool]int64{true: nbd.MaxRequest, false: statusSize}[changed]
 	for at := d.nextData(0); at < d.size && err == nil; {
 		if len(list) >= maxExtents {
-			add(at, d.size-at, nbd.Dirty)
-			break
+			list = closeGaps(list, maxExtents*3/4)
 		}
 		at, err = cmp.Or(d.live, d.client).Status(ctx, at, min(most, d.size-at), add)
 		if d.scratch != "" {

@@ -126,8 +126,8 @@ func withPreserved(ctx context.Context, list []protection.Extent, scratch *nbd.C
 				preserved = appendBlocks(preserved, offset, offset+length, scratch.Size)
 			}
 		})
-		if err == nil && len(preserved) > maxExtents {
-			return []protection.Extent{{Length: scratch.Size}}, nil
+		if len(preserved) >= maxExtents {
+			preserved = closeGaps(preserved, maxExtents*3/4)
 		}
 		if err != nil {
 			return nil, err
