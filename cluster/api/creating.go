@@ -9,6 +9,8 @@ import (
 	"os"
 	"strings"
 
+	"connectrpc.com/connect"
+
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
@@ -54,7 +56,7 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 	onDisk := r.Quorum != "" && quorum.Mode(r.Quorum).OnDisk()
 	switch none := len(r.Portals) == 0 && !san.OfKernel(r.Witness) && !h.SAN.HasKernelLUNs(ctx); {
 	case none && (r.Witness != "" || onDisk):
-		return invalid("a witness on a disk needs a SAN: name its portal with --portal")
+		return invalid("a witness on a disk needs a SAN: name its portal with --portal%s", h.withheldLUNs(ctx))
 	case none || r.Share != "" || r.Quorum != "" && !onDisk:
 		return nil
 	}
@@ -67,6 +69,9 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 		return err
 	}
 	chosen, err := chosenWitness(luns, len(members), r)
+	if refusal, ok := errors.AsType[*connect.Error](err); ok {
+		return connect.NewError(refusal.Code(), fmt.Errorf("%w%s", refusal.Unwrap(), h.withheldLUNs(ctx)))
+	}
 	if err != nil || chosen == nil || r.Force {
 		return err
 	}
@@ -85,6 +90,18 @@ func (h *API) checkWitness(ctx context.Context, r *apipb.CreateRequest, others [
 				"or name another LUN with --witness", chosen.LUN.Url, o)
 	}
 	return err
+}
+
+// withheldLUNs returns a line for each LUN that this node's kernel has but does not offer, to append to a refusal.
+func (h *API) withheldLUNs(ctx context.Context) string {
+	var lines strings.Builder
+	targets, _ := h.SAN.List(ctx) // the refusal stands without the lines
+	for _, t := range targets {
+		for _, why := range t.Withheld {
+			lines.WriteString("\nthis node does not offer " + why)
+		}
+	}
+	return lines.String()
 }
 
 // chosenWitness returns the LUN that will be the witness, or nil if there will be none.

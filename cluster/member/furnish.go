@@ -15,6 +15,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/cluster/vacate"
+	"quorate/disk/san"
 	"quorate/internal/choice"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -36,6 +37,9 @@ func (m *Member) setUpStorage(ctx context.Context, r *apipb.CreateRequest, tell 
 		var c quorum.Choice
 		m.DB.View(func(s *pb.State) { c = quorum.Choose(len(s.Nodes), witnessCandidates(s)) })
 		mode, why, disk = string(c.Mode), c.Why, c.Witness
+		if disk == "" {
+			m.explainMissingWitness(ctx, tell)
+		}
 	}
 	tell.Say("quorum", "%s: %s", mode, why)
 	return m.SetQuorum(ctx, WitnessWish{Mode: mode, Disk: disk, Share: r.Share, Force: r.Force}, why)
@@ -84,14 +88,11 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 		return nil, nil, rpcerr.Refusedf("%s is not up, and every node must see a disk: "+
 			"start %s first, or remove it with `clusterctl node evict %s`", down, down, shell.Quote(down))
 	}
-	device := ""
-	if strings.HasPrefix(which, "/dev/") {
-		device = which
-	}
-	found, holds, skipped, err := m.discoverLUNs(ctx, nodes, names, device)
+	seen, err := m.discoverLUNs(ctx, nodes, names, which)
 	if err != nil {
 		return nil, nil, err
 	}
+	found, holds, skipped := seen.disks, seen.holds, seen.skipped
 	ids := make([]string, 0, len(found))
 	for id := range found {
 		ids = append(ids, id)
@@ -107,7 +108,7 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 			continue
 		}
 		if which == "" {
-			if why := m.checkUnnamedLUN(d, holds[id]); why != "" {
+			if why := m.checkUnnamedLUN(d, holds[id], seen.overISCSI[id]); why != "" {
 				skipped = append(skipped, why)
 				continue
 			}
@@ -127,40 +128,53 @@ func (m *Member) AddDisks(ctx context.Context, which string) (added []*pb.Disk, 
 	return added, skipped, nil
 }
 
-// discoverLUNs asks the nodes for their LUNs, or for one device, and returns the LUNs and their contents by
-// ID.
-func (m *Member) discoverLUNs(
-	ctx context.Context, nodes []uint64, names map[uint64]string, device string,
-) (found map[string]*pb.Disk, holds map[string]string, skipped []string, err error) {
-	found, holds = map[string]*pb.Disk{}, map[string]string{}
+// seenLUNs is the LUNs that the nodes see. The maps are by ID.
+type seenLUNs struct {
+	disks     map[string]*pb.Disk
+	holds     map[string]string // the contents
+	overISCSI map[string]bool   // a node has logged in to a target with the LUN
+	skipped   []string
+}
+
+// discoverLUNs asks the nodes for their LUNs or, if which names a kernel device, for that device.
+func (m *Member) discoverLUNs(ctx context.Context, nodes []uint64, names map[uint64]string, which string) (seenLUNs, error) {
+	seen := seenLUNs{disks: map[string]*pb.Disk{}, holds: map[string]string{}, overISCSI: map[string]bool{}}
 	hosts := distinctHosts{}
+	device := ""
+	if san.OfKernel(which) {
+		device = which
+	}
 	for _, id := range nodes {
 		luns, err := m.lunsOf(ctx, id, device)
 		if err != nil {
-			return nil, nil, nil, fmt.Errorf("list the LUNs of %s: %w", names[id], err)
+			return seen, fmt.Errorf("list the LUNs of %s: %w", names[id], err)
 		}
 		for _, l := range luns {
 			key := l.Id
 			if key == "" {
-				skipped = append(skipped, fmt.Sprintf("%s was not added: it has no identity (VPD page 0x83)", l.Url))
+				seen.skipped = append(seen.skipped, fmt.Sprintf("%s was not added: it has no identity (VPD page 0x83)", l.Url))
+				continue
+			}
+			seen.overISCSI[key] = seen.overISCSI[key] || !san.OfKernel(l.Url)
+			if m.prefersOtherRoute(l, luns, which) {
 				continue
 			}
 			if err := hosts.add(l, names[id]); err != nil {
-				return nil, nil, nil, err
+				return seen, err
 			}
-			if found[key] == nil {
-				found[key] = &pb.Disk{
+			if seen.disks[key] == nil {
+				seen.disks[key] = &pb.Disk{
 					Id: key, Serial: l.Serial, Size: l.Size, Url: l.Url, Product: strings.TrimSpace(l.Vendor + " " + l.Product),
 					NodeUrls: map[uint64]string{},
 				}
 			}
-			found[key].NodeUrls[id] = l.Url
+			seen.disks[key].NodeUrls[id] = l.Url
 			if l.Holds != "" {
-				holds[key] = l.Holds
+				seen.holds[key] = l.Holds
 			}
 		}
 	}
-	return found, holds, skipped, nil
+	return seen, nil
 }
 
 // diskInUse reports whether the cluster already uses a disk, and thus knows its contents.
@@ -172,26 +186,29 @@ func (m *Member) diskInUse(disk string) (is bool) {
 	return is
 }
 
-// lunsOf asks a node, which may be this one, for the LUNs that it sees, or for one kernel block device.
-func (m *Member) lunsOf(ctx context.Context, id uint64, device string) ([]*apipb.Lun, error) {
-	var targets []*apipb.SanTarget
+// targetsOf asks a node, which may be this one, for the targets that it sees, or for one kernel block device.
+func (m *Member) targetsOf(ctx context.Context, id uint64, device string) ([]*apipb.SanTarget, error) {
 	if id == m.ID.NodeID {
 		list, err := m.Server.Targets(ctx, device)
-		if err != nil {
-			return nil, err
-		}
-		targets = TargetsOf(list)
-	} else {
-		r, done, err := m.RemoteTo(id)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-		res, err := r.SanList(ctx, connect.NewRequest(&apipb.SanListRequest{Device: device}))
-		if err != nil {
-			return nil, err
-		}
-		targets = res.Msg.Targets
+		return TargetsOf(list), err
+	}
+	r, done, err := m.RemoteTo(id)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	res, err := r.SanList(ctx, connect.NewRequest(&apipb.SanListRequest{Device: device}))
+	if err != nil {
+		return nil, err
+	}
+	return res.Msg.Targets, nil
+}
+
+// lunsOf returns the LUNs of targetsOf.
+func (m *Member) lunsOf(ctx context.Context, id uint64, device string) ([]*apipb.Lun, error) {
+	targets, err := m.targetsOf(ctx, id, device)
+	if err != nil {
+		return nil, err
 	}
 	var out []*apipb.Lun
 	var errs []error

@@ -10,6 +10,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/disk/san"
@@ -47,6 +48,52 @@ func (m *Member) newDisks(ctx context.Context, r *apipb.CreateRequest, tell Tell
 	return nil
 }
 
+// explainMissingWitness warns of the LUNs that the nodes' kernels have but do not offer, if the cluster needs a
+// witness. The errors of the nodes are left out, because AddDisks reports them.
+func (m *Member) explainMissingWitness(ctx context.Context, tell Teller) {
+	var nodes []uint64
+	names := map[uint64]string{}
+	m.DB.View(func(s *pb.State) {
+		for _, n := range cluster.SortedNodes(s) {
+			nodes, names[n.Id] = append(nodes, n.Id), n.Name
+		}
+	})
+	if len(nodes)%2 == 1 {
+		return
+	}
+	withheld := false
+	for _, id := range nodes {
+		targets, _ := m.targetsOf(ctx, id, "")
+		for _, t := range targets {
+			for _, why := range t.Withheld {
+				withheld = true
+				tell.Warn("quorum", "%s does not offer %s", names[id], why)
+			}
+		}
+	}
+	if withheld {
+		tell.Warn("quorum", "the cluster has no witness: when every node offers a LUN for it, run `clusterctl disk add`, and then "+
+			"`clusterctl quorum set node-and-disk-majority`")
+	}
+}
+
+// prefersOtherRoute reports whether a node lists a LUN both through its kernel and through iSCSI, and l is not the
+// one to use. The route that the user has named comes first, then the one by which the cluster has the disk, and
+// then the kernel's, which is listed in addition only if it has more paths.
+func (m *Member) prefersOtherRoute(l *apipb.Lun, all []*apipb.Lun, named string) bool {
+	ofKernel := san.OfKernel(l.Url)
+	if !slices.ContainsFunc(all, func(o *apipb.Lun) bool { return o.Id == l.Id && san.OfKernel(o.Url) != ofKernel }) {
+		return false
+	}
+	if i := slices.IndexFunc(all, func(o *apipb.Lun) bool { return o.Id == l.Id && IsLUN(named, "", "", o.Url) }); i >= 0 {
+		return san.OfKernel(all[i].Url) != ofKernel
+	}
+	if have := m.disk(l.Id); have != nil {
+		return san.OfKernel(have.Url) != ofKernel
+	}
+	return !ofKernel
+}
+
 // AddFormerDisks adds all disks, and explicitly the kernel LUNs that the cluster had before.
 func (m *Member) AddFormerDisks(ctx context.Context, former map[string]*pb.Disk) error {
 	if _, _, err := m.AddDisks(ctx, ""); err != nil {
@@ -73,13 +120,14 @@ func (m *Member) disk(id string) (d *pb.Disk) {
 }
 
 // checkUnnamedLUN handles a LUN that was discovered rather than named. It returns why a kernel LUN is not
-// added, or "". A disk that the cluster already has keeps its URLs, which may be in use.
-func (m *Member) checkUnnamedLUN(d *pb.Disk, holds string) (why string) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(d.NodeUrls)), san.OfKernel) {
+// added, or "". A disk that the cluster already has keeps its URLs, which may be in use or have been chosen.
+// overISCSI means that a node has logged in to a target with the LUN, which shows that it is meant for the cluster.
+func (m *Member) checkUnnamedLUN(d *pb.Disk, holds string, overISCSI bool) (why string) {
+	have := m.disk(d.Id)
+	if !slices.ContainsFunc(slices.Collect(maps.Values(d.NodeUrls)), san.OfKernel) && !san.OfKernel(have.GetUrl()) {
 		return ""
 	}
-	have := m.disk(d.Id)
-	if have == nil && holds != "" {
+	if have == nil && holds != "" && !overISCSI {
 		return fmt.Sprintf("%s was not added: it contains %s. If it is meant for the cluster, name it: `clusterctl disk add %[1]s`", d.Url, holds)
 	}
 	if have != nil {

@@ -85,3 +85,26 @@ func TestServersWithOneNVMeHostID(t *testing.T) {
 		t.Errorf("Shared = %q, want only the NVMe host ID 2", got)
 	}
 }
+
+// withBothRoutes is a server that lists its LUN through iSCSI and through its kernel.
+type withBothRoutes struct{ *fake }
+
+const byISCSI = "iscsi://san/q/1"
+
+func (withBothRoutes) SanDiscover(context.Context, string) ([]*apipb.SanTarget, error) {
+	return []*apipb.SanTarget{{Iqn: "q", Luns: []*apipb.Lun{{Id: "naa.1", Url: byISCSI}}}}, nil
+}
+
+func (f withBothRoutes) SanList(ctx context.Context) ([]*apipb.SanTarget, error) {
+	targets, err := f.SanDiscover(ctx, "")
+	return append(targets, &apipb.SanTarget{Luns: []*apipb.Lun{{Id: "naa.1", Url: byKernel}}}), err
+}
+
+func TestLUNWithBothRoutesIsShownAsItWillBeUsed(t *testing.T) {
+	for named, want := range map[string]string{"": byKernel, byISCSI: byISCSI} {
+		luns, err := LUNs(t.Context(), []Member{{"s1", withBothRoutes{}}}, []string{"san"}, named)
+		if err != nil || len(luns) != 1 || luns[0].LUN.Url != want {
+			t.Errorf("LUNs with %q named = %+v, %v; want only %s", named, luns, err, want)
+		}
+	}
+}

@@ -26,6 +26,7 @@ type Shown struct {
 func LUNs(ctx context.Context, members []Member, portals []string, named ...string) ([]Shown, error) {
 	disks := slices.DeleteFunc(slices.Clone(named), func(name string) bool { return !san.OfKernel(name) })
 	r := &run{opt: Options{Portals: portals, Disks: disks}, report: &apipb.Report{}, update: func(*apipb.ValidateUpdate) {}}
+	r.namedISCSI = slices.ContainsFunc(named, func(name string) bool { return strings.HasPrefix(strings.ToLower(name), "iscsi://") })
 	for _, m := range members {
 		r.nodes = append(r.nodes, &node{Member: m, luns: map[string]*apipb.Lun{}, twins: map[string]*apipb.Lun{}})
 	}

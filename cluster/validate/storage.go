@@ -94,6 +94,7 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 			defer mu.Unlock()
 			faults[n] = append(faults[n], what+": "+err)
 		}
+		bothWays := map[string]bool{} // LUNs that the node lists through iSCSI and then through its kernel
 		take := func(what string, targets []*apipb.SanTarget, err error) {
 			if err != nil {
 				fault(what, oneLine(err))
@@ -108,7 +109,11 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 						n.luns[id] = l
 					case twins(n.luns[id], l):
 						n.twins[id] = l
-					case san.OfKernel(n.luns[id].Url): // prefer the name that the user gave, or Quorate's own iSCSI
+					case san.OfKernel(l.Url):
+						if r.prefersKernel(l) {
+							n.luns[id], bothWays[id] = l, true
+						}
+					case san.OfKernel(n.luns[id].Url) && !bothWays[id]: // the user has named the portal
 						n.luns[id] = l
 					}
 				}
@@ -129,6 +134,12 @@ func (r *run) listLUNs(ctx context.Context) map[*node][]string {
 		}
 	})
 	return faults
+}
+
+// prefersKernel reports whether a kernel device replaces the name by which a LUN was listed before: if the user
+// has named it, or if a new disk would use it. A node lists it after an iSCSI URL only if it has more paths.
+func (r *run) prefersKernel(l *apipb.Lun) bool {
+	return slices.Contains(r.opt.Disks, l.Url) || !r.namedISCSI && r.usedAs(l.Id) == ""
 }
 
 // kernelLUN inspects a kernel-attached LUN of a node. It refuses cluster members: their volumes may use the

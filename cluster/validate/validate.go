@@ -106,6 +106,8 @@ type run struct {
 	nodes  []*node
 	report *apipb.Report
 	update func(*apipb.ValidateUpdate)
+	// namedISCSI means that the user has named a LUN by its iSCSI URL.
+	namedISCSI bool
 }
 
 // node is a node that has answered.

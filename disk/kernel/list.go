@@ -25,6 +25,9 @@ type LUN struct {
 	Device Device
 }
 
+// Paths returns the number of paths of a dm-multipath device, and 1 for any other device.
+func (l LUN) Paths() int { return len(l.Device.paths()) }
+
 // LUNs lists the LUNs of Fibre Channel, of SAS arrays, of the kernel's iSCSI and of NVMe over Fabrics,
 // each once however many paths it has, in the order of their names.
 func (t Tree) LUNs() (out []LUN) {

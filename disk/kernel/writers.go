@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -22,6 +23,9 @@ type Writers map[string]string
 // volume.
 const writersLimit = 3 * time.Second
 
+// ErrUnknownUse means that nothing is known to use a device, but that a process could not be inspected.
+var ErrUnknownUse = errors.New("try again when it has resumed or exited")
+
 // anyDevice is the key of a process whose open files could not be read in time.
 const anyDevice = ""
 
@@ -29,7 +33,7 @@ const anyDevice = ""
 // one thread however often it is searched for.
 var inspections singleflight.Group
 
-// Writers scans the open files of all processes. If a process hangs, no device is Free.
+// Writers scans the open files of all processes. If a process hangs, Free returns ErrUnknownUse for unused devices.
 func (t Tree) Writers() Writers { return t.writers(writersLimit) }
 
 func (t Tree) writers(limit time.Duration) Writers {
@@ -96,5 +100,5 @@ func (d Device) Free(w Writers) error {
 	if err := d.Unclaimed(); err != nil || w[anyDevice] == "" {
 		return err
 	}
-	return fmt.Errorf("%s hangs, and may have /dev/%s open for writing: try again when it has resumed or exited", w[anyDevice], d.Name)
+	return fmt.Errorf("%s hangs, and may have /dev/%s open for writing: %w", w[anyDevice], d.Name, ErrUnknownUse)
 }

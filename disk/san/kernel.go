@@ -1,6 +1,7 @@
 package san
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -32,18 +33,19 @@ func (s *San) HasKernelLUNs(ctx context.Context) bool {
 	return len(t) > 0 && len(t[0].LUNs) > 0
 }
 
-// withKernel appends the kernel's LUNs to targets, as an unnamed target. A LUN that an iSCSI target also has
-// is listed only under that target.
+// withKernel appends the kernel's LUNs to targets, as an unnamed target. A LUN that an iSCSI target also has is
+// offered there only if the kernel has several paths to it, and iSCSI has one. So the kernel's device is the
+// better choice for a LUN that is listed both ways.
 func (s *San) withKernel(ctx context.Context, targets []Target, holds bool) []Target {
 	if s.opt.Kernel == "" {
 		return targets
 	}
-	listed, _ := unique(targets)
-	found := slices.DeleteFunc(s.opt.Kernel.LUNs(), func(k kernel.LUN) bool {
-		return slices.ContainsFunc(listed, func(l LUN) bool { return l.ID == k.ID })
-	})
-	if len(found) == 0 {
+	found, passedOver := s.compareRoutes(ctx, s.opt.Kernel.LUNs(), targets)
+	t := Target{Favourite: true, Withheld: passedOver}
+	if len(found) == 0 && len(passedOver) == 0 {
 		return targets
+	} else if len(found) == 0 {
+		return append(targets, t)
 	}
 	ctx, cancel := context.WithTimeout(ctx, scanTimeout)
 	defer cancel()
@@ -59,7 +61,6 @@ func (s *San) withKernel(ctx context.Context, targets []Target, holds bool) []Ta
 		})
 	}
 	wg.Wait()
-	t := Target{Favourite: true}
 	for i, err := range faults {
 		if err != nil {
 			t.Withheld = append(t.Withheld, found[i].URL+": "+strings.ReplaceAll(err.Error(), "\n", "; "))
@@ -79,14 +80,14 @@ func (s *San) inspectKernelLUN(ctx context.Context, k kernel.LUN, writers kernel
 			return LUN{Info: k.Info, Holds: use, HostID: k.Device.HostID()}, nil
 		}
 	}
-	if err := k.Device.Free(writers); err != nil || !holds {
-		return LUN{Info: k.Info}, err
+	use := k.Device.Free(writers)
+	if use != nil && !errors.Is(use, kernel.ErrUnknownUse) {
+		return LUN{}, use
 	}
-	open := s.Open
-	if s.fakeOpen != nil {
-		open = s.fakeOpen
+	if !holds {
+		return LUN{Info: k.Info}, nil
 	}
-	lun, err := open(ctx, k.URL, "scan")
+	lun, err := s.openDevice(ctx, k.URL)
 	if err != nil {
 		return LUN{}, err
 	}
@@ -105,18 +106,49 @@ func (s *San) inspectKernelLUN(ctx context.Context, k kernel.LUN, writers kernel
 	if l.Holds == "" && slices.ContainsFunc(r.Keys, func(k disk.Key) bool { return !isProbeKey(uint64(k)) }) {
 		l.Holds = Reserved
 	}
+	return l, cmp.Or(err, refuseUnknownUse(use, l.Holds))
+}
+
+// refuseUnknownUse refuses a LUN with contents that a hung process may have open: use is the result of Free. An
+// empty LUN has nothing to lose, so one process that hangs does not keep the cluster from its new LUNs.
+func refuseUnknownUse(use error, holds string) error {
+	if use == nil || holds == "" {
+		return nil
+	}
+	return fmt.Errorf("it contains %s, and %w", holds, use)
+}
+
+// Device inspects a LUN that is attached to this node's kernel. It rejects a device that this server uses, even
+// if a process merely has it open for writing.
+func (s *San) Device(ctx context.Context, path string) (LUN, error) {
+	if !OfKernel(path) {
+		return LUN{}, fmt.Errorf("%q is not a device of the kernel: its name must begin with /dev/", path)
+	}
+	var l LUN
+	var use error
+	tree := cmp.Or(s.opt.Kernel, kernel.Server)
+	if d, ok := tree.DeviceAt(path); ok { // otherwise Open reports the error
+		l.HostID, use = d.HostID(), d.Free(tree.Writers())
+	}
+	if use != nil && !errors.Is(use, kernel.ErrUnknownUse) {
+		return LUN{}, fmt.Errorf("%s cannot be used: %w", path, use)
+	}
+	lun, err := s.openDevice(ctx, path)
+	if err != nil {
+		return LUN{}, err
+	}
+	defer lun.Close()
+	l.Info = lun.Info()
+	l.Holds, err = retried(func() (string, error) { return s.opt.Holds(ctx, lun) })
+	if refused := refuseUnknownUse(use, l.Holds); refused != nil {
+		return LUN{}, fmt.Errorf("%s cannot be used: %w", path, refused)
+	}
 	return l, err
 }
 
-// checkNamedDevice rejects a device that this server uses, even if a process merely has it open for writing.
-// For an NVMe namespace it returns the host ID.
-func checkNamedDevice(path string) (hostID string, err error) {
-	d, ok := kernel.Server.DeviceAt(path)
-	if !ok {
-		return "", nil // Open will report the error
+func (s *San) openDevice(ctx context.Context, path string) (disk.LUN, error) {
+	if s.fakeOpen != nil {
+		return s.fakeOpen(ctx, path, "scan")
 	}
-	if err := d.Free(kernel.Server.Writers()); err != nil {
-		return "", fmt.Errorf("%s cannot be used: %w", path, err)
-	}
-	return d.HostID(), nil
+	return s.Open(ctx, path, "scan")
 }

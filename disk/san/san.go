@@ -208,24 +208,6 @@ func (s *San) List(ctx context.Context) ([]Target, error) {
 	return s.list(ctx, true), nil
 }
 
-// Device inspects a LUN that is attached to this node's kernel.
-func (s *San) Device(ctx context.Context, path string) (LUN, error) {
-	if !strings.HasPrefix(path, "/dev/") {
-		return LUN{}, fmt.Errorf("%q is not a device of the kernel: its name must begin with /dev/", path)
-	}
-	host, err := checkNamedDevice(path)
-	if err != nil {
-		return LUN{}, err
-	}
-	lun, err := s.Open(ctx, path, "scan")
-	if err != nil {
-		return LUN{}, err
-	}
-	defer lun.Close()
-	holds, err := retried(func() (string, error) { return s.opt.Holds(ctx, lun) })
-	return LUN{Info: lun.Info(), Holds: holds, HostID: host}, err
-}
-
 // LUNs lists the LUNs of all favourites, deduplicated by identity and ordered by URL. If a target cannot be
 // listed, LUNs returns an error along with the other targets' LUNs.
 func (s *San) LUNs(ctx context.Context) ([]LUN, error) {
