@@ -64,6 +64,8 @@ type Options struct {
 	SAN string `json:"san"`
 	// TwoPaths adds a second storage network with a second portal. It needs SANTgt.
 	TwoPaths bool `json:"two_paths,omitempty"`
+	// BlockSize is the size of the LUNs' logical blocks in bytes: 0 for 512, or 4096, which needs SANTgt.
+	BlockSize int `json:"block_size,omitempty"`
 	// Bin is the directory of clusterd and noded, by default that of the running program. It is added to the
 	// nodes' PATH.
 	Bin string `json:"bin"`
@@ -126,6 +128,9 @@ func (o *Options) Validate() error {
 	}
 	if o.TwoPaths && o.SAN != SANTgt {
 		fault("two paths need the SAN %s", SANTgt)
+	}
+	if o.BlockSize != 0 && (o.BlockSize != 4096 || o.SAN != SANTgt) {
+		fault("blocks of %d bytes: besides the default, only 4096 is possible, and only with the SAN %s", o.BlockSize, SANTgt)
 	}
 	if len(o.Dir) > maxDir {
 		fault("the directory path %s has more than %d bytes, which is too long for the sockets in it", o.Dir, maxDir)

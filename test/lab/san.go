@@ -45,7 +45,7 @@ func LUNURL(name string) string {
 func (l *Lab) LUNFile(name string) string { return filepath.Join(l.box(sanBox).Dir(), name+".img") }
 
 func (l *Lab) tgt() tgt.Options {
-	o := tgt.Options{Dir: l.box(sanBox).Dir(), Portal: Portal, IQN: TargetIQN, LUNs: luns}
+	o := tgt.Options{Dir: l.box(sanBox).Dir(), Portal: Portal, IQN: TargetIQN, LUNs: luns, BlockSize: l.o.BlockSize}
 	if l.o.TwoPaths {
 		o.Second = Portal2
 	}

@@ -66,6 +66,12 @@ func RaiseWithTwoPaths(t *testing.T, nodes int) *Stage {
 	return raise(t, lab.Options{Nodes: nodes, Bin: bin, TwoPaths: true})
 }
 
+// RaiseWithLargeBlocks is Raise with LUNs whose logical blocks have 4,096 bytes.
+func RaiseWithLargeBlocks(t *testing.T, nodes int) *Stage {
+	t.Helper()
+	return raise(t, lab.Options{Nodes: nodes, Bin: bin, BlockSize: 4096})
+}
+
 func raise(t *testing.T, o lab.Options) *Stage {
 	t.Helper()
 	dir, err := os.MkdirTemp("/var/tmp", "ql")

@@ -52,6 +52,8 @@ type Options struct {
 	// mode page). LIO (package lio) does that natively. tgt responds to every command, so package tgttest
 	// withholds the responses.
 	Drops bool
+	// BlockSize is the size of the LUNs' logical blocks in bytes; 0 means 512. Only tgt supports it.
+	BlockSize int
 }
 
 // Target is a running tgtd.
@@ -235,6 +237,9 @@ func (o Options) lun(l LUN) [][]string {
 	step := []string{"--op", "new", "--mode", "logicalunit", "--tid", "1", "--lun", lun, "-b", o.file(l)}
 	if l.Sync {
 		step = append(step, "--bsoflags", "sync")
+	}
+	if o.BlockSize != 0 {
+		step = append(step, "--blocksize", strconv.Itoa(o.BlockSize))
 	}
 	params := "vendor_id=QUORATE,product_id=" + l.Name
 	if l.ID != "" {
