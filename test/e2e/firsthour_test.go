@@ -20,11 +20,14 @@ var (
 // TestFirstHourFollowsTheManual runs the commands of docs/first-hour.md verbatim.
 func TestFirstHourFollowsTheManual(t *testing.T) {
 	t.Parallel()
+	followFirstHour(t, stage.Raise(t, 2))
+}
+
+func followFirstHour(t *testing.T, s *stage.Stage) {
 	page, err := os.ReadFile("../../docs/first-hour.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := stage.Raise(t, 2)
 	img, err := guest.Build(t.Context(), guest.Options{})
 	s.Check(err)
 	image := regexp.MustCompile("`(debian-[^`]*)`").FindStringSubmatch(string(page))[1]
