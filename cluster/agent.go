@@ -45,6 +45,8 @@ type LocalVolume struct {
 	// Holders are the nodes that hold leases, locks or open files at the coordinator on this node,
 	// each with the epoch at which it connected, or 0 if that is unknown.
 	Holders map[uint64]uint64
+	// Unmap is set only on the coordinator.
+	Unmap LocalUnmap
 }
 
 // LocalMachine is a VM's process on this node.
@@ -490,6 +492,7 @@ func volumeActions(s *pb.State, l Local, v *pb.Volume) []Action {
 		out = append(out, Coordinate{Volume: v.Name, Epoch: v.Epoch, Evicted: evictedFrom(s, v), Supplant: unsettledSession(s, v)})
 	case v.Coordinator == l.Node && have.Coordinating && l.Lease:
 		out = append(out, evictions(s, v, have)...)
+		out = append(out, unmapActions(s, me, v, have.Unmap)...)
 	case v.Coordinator != l.Node && have.Coordinating:
 		out = append(out, Relinquish{Volume: v.Name, Epoch: v.Epoch})
 	}

@@ -165,6 +165,8 @@ func (d *Database) applyVolume(c *pb.Command) *pb.Result {
 		return d.volumeRemoved(c, k.VolumeRemoved)
 	case *pb.Command_VolumeSet:
 		return d.volumeSet(c, k.VolumeSet)
+	case *pb.Command_VolumeUnmap:
+		return d.volumeUnmap(c, k.VolumeUnmap)
 	case *pb.Command_VolumeAssign:
 		return d.volumeAssign(c, k.VolumeAssign)
 	case *pb.Command_VolumeReport:

@@ -307,6 +307,9 @@ func (d *Database) volumeReport(c *pb.Command, k *pb.VolumeReport) *pb.Result {
 		v.ReadyEpoch = k.ServingEpoch
 		v.Unsettled, v.Session = 0, nil
 	}
+	if k.Unmap != nil && v.Coordinator == k.Node {
+		d.recordUnmapStatus(c, v, k.Unmap)
+	}
 	if k.Size > 0 && (v.Coordinator == k.Node || v.Directory != "") {
 		v.Size, v.Used = k.Size, k.Used
 		if k.Free != nil {

@@ -285,6 +285,7 @@ func randomVolumeCommand(r *rand.Rand, n func() uint64) *pb.Command {
 				VolumeReport: &pb.VolumeReport{Name: "Volume1", Node: n(), NodeEpoch: n(), Size: 100 << 20, Free: proto.Int64(int64(n()) << 23)},
 			},
 		},
+		{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: &pb.VolumeUnmap{Name: "Volume1", Disk: "v", Rate: int64(n()) << 19}}},
 		{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{uint32(n())}}}},
 	}[r.IntN(10)]
 }

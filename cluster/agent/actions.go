@@ -57,6 +57,8 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 			_, err := a.Keeper.Relinquish(ctx, connect.NewRequest(&keeperpb.RelinquishRequest{Volume: act.Volume, Epoch: act.Epoch}))
 			return err
 		})
+	case cluster.SetUnmap:
+		return a.setUnmap(ctx, act)
 	case cluster.FenceDisk:
 		return a.fence(ctx, act)
 	case cluster.SwitchOff:

@@ -396,7 +396,7 @@ func (a *Agent) reachesVolume(l cluster.Local, group string) (reached bool) {
 func localVolume(v *keeperpb.VolumeStatus, key uint64) cluster.LocalVolume {
 	lv := cluster.LocalVolume{
 		State: v.State, Reason: v.Reason, Epoch: v.Epoch, Coordinating: v.Coordinator, Size: v.Size, Used: v.Used, Free: v.Free, Key: key,
-		Released: v.ReleasedEpoch, Session: v.Session, Pauses: pausesOf(v.Pauses),
+		Released: v.ReleasedEpoch, Session: v.Session, Pauses: pausesOf(v.Pauses), Unmap: localUnmap(v.Unmap),
 	}
 	if v.State == csv.Paused.String() && v.Reason == string(csv.ReasonPathLost) {
 		lv.State = cluster.PathLost

@@ -134,6 +134,11 @@ func Volume(s *pb.State, v *pb.Volume) *apipb.VolumeInfo {
 	}
 	out.Directory = v.Directory
 	out.Maintenance, out.Held, out.Free, out.WarnAt = v.Maintenance, v.Held, v.Free, cluster.WarnAt(v)
+	if st := v.UnmapStatus; v.UnmapRate > 0 || st.GetWithheld() > 0 {
+		out.Unmap = &apipb.VolumeUnmapInfo{
+			Rate: v.UnmapRate, Fenceable: v.UnmapFenceable, SweptPercent: st.GetSweptPercent(), Withheld: st.GetWithheld(), Fault: st.GetFault(),
+		}
+	}
 	if n := s.Nodes[v.Coordinator]; v.Removing {
 		out.State = "removing"
 	} else if v.Maintenance && cluster.IsClosed(s, v) {

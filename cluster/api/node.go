@@ -198,7 +198,7 @@ func (h *API) ProbeLun(ctx context.Context, r *connect.Request[apipb.ProbeLunReq
 	}
 	out := &apipb.ProbeLunResponse{
 		Conflict: res.Conflict, Error: res.Error, Keys: res.Keys, Holder: res.Holder, Type: uint32(res.Type), Generation: res.Generation,
-		Reservations: res.Reservations, Persist: res.Persist, PreemptAbort: res.PreemptAbort, Spared: res.Spared,
+		Reservations: res.Reservations, Persist: res.Persist, PreemptAbort: res.PreemptAbort, Spared: res.Spared, NoUnmap: res.NoUnmap,
 	}
 	if res.Reservations && res.Type == 0 { // a LUN reserved by another node does not report these (SPC-4 5.13)
 		out.TaskAborted = &res.TaskAborted

@@ -175,6 +175,10 @@ func (r *restoring) volumes(ctx context.Context) {
 			_, err = r.m.Propose(ctx, &pb.Command{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: name, WarnAt: v.WarnAt}}})
 			r.report("volumes", "warnings of "+name, err)
 		}
+		if err == nil && v.UnmapRate > 0 {
+			_, err = r.h.CsvUnmap(ctx, connect.NewRequest(&apipb.CsvUnmapRequest{Volume: name, On: true, Rate: v.UnmapRate}))
+			r.report("volumes", "UNMAP of "+name, err)
+		}
 	}
 }
 

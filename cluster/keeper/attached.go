@@ -29,6 +29,9 @@ type attached struct {
 	lun  *keeperpb.Lun
 	id   string // identity of the LUN, as in disk.Info
 	typ  disk.Type
+	// node and incarnation identify this attachment to coordinators.
+	node        csv.NodeID
+	incarnation uint64
 	// initiator is this node's iSCSI name. open opens a LUN.
 	initiator string
 	open      func(context.Context, *keeperpb.Lun, string) (disk.LUN, error)
@@ -100,6 +103,7 @@ func (a *attached) reset(ctx context.Context) error {
 func (a *attached) options(epoch uint64, evicted []csv.NodeID) coordinator.Options {
 	return coordinator.Options{
 		Device: a.gate, Epoch: epoch, Evicted: evicted, Settle: a.settleWrites, Supplant: a.supplant, Now: time.Now, Log: a.plain,
+		Node: a.node, Incarnation: a.incarnation, OneSession: a.oneSession(),
 		AllowLarge: a.allowLarge,
 	}
 }

@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -94,6 +95,8 @@ type rig struct {
 	urls      map[uint64]string // URL by node, if the nodes reach the LUN differently
 	chapUsers map[uint64]string // for urls
 	suffix    string            // of initiator names
+	// memoryURL is the name of the in-memory LUN, if it matters.
+	memoryURL string
 	// services are the nodes' services, or nil.
 	services services
 	adjust   func(*Options) // changes the options of each keeper; may be nil
@@ -247,7 +250,7 @@ func (r *rig) at() *keeperpb.Lun {
 	if r.url != "" {
 		return &keeperpb.Lun{Url: r.url}
 	}
-	return &keeperpb.Lun{Url: "memory:"}
+	return &keeperpb.Lun{Url: cmp.Or(r.memoryURL, "memory:")}
 }
 
 // from returns the LUN as a node reaches it.

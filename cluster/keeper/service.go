@@ -305,6 +305,7 @@ func (a *attached) status() *keeperpb.VolumeStatus {
 	}
 	cs := c.Status()
 	v.Coordinator, v.Size, v.Used, v.Free = true, cs.Usage.Size, cs.Usage.Used, cs.Usage.Free
+	v.Unmap = unmapStatusOf(cs.Unmap)
 	for _, n := range slices.Sorted(maps.Keys(silence)) {
 		if at, holds := cs.Holders[n]; !holds || at != owedAt[n] {
 			continue // the node was evicted or has reconnected since the last measurement

@@ -179,6 +179,7 @@ func (k *Keeper) mountVolume(a *attached, m *keeperpb.AttachRequest, in *inherit
 	if err := k.recordOpenFiles(a, in); err != nil {
 		return fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
+	a.node, a.incarnation = k.ownNode(), a.hand.Incarnation
 	co := client.Options{
 		Volume: m.Volume, Node: k.ownNode(), NodeEpoch: k.ownEpoch(), Incarnation: a.hand.Incarnation, Device: a.gate,
 		Path: a.gate.path, Gate: a.clientGate(), Session: a.session(),

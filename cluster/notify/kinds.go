@@ -37,5 +37,5 @@ var Kinds = []string{
 	"update-cancelled", "update-command", "update-done", "update-resumed", "update-started", "update-stopped",
 	"virtual-network-added", "virtual-network-removed", "virtual-network-set", "volume-added", "volume-full",
 	"volume-grown", "volume-maintenance", "volume-move", "volume-moved", "volume-removed", "volume-removing",
-	"volume-set", "volume-space", "volume-state", "volume-stays", "witness-dropped", "witness-hosted", "witness-lost",
+	"volume-set", "volume-space", "volume-state", "volume-stays", "volume-unmap", "witness-dropped", "witness-hosted", "witness-lost",
 }

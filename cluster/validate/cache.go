@@ -7,7 +7,7 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// tryLUN tests arbitration and takeover on a free LUN, and checks which writes survive a power loss.
+// tryLUN tests arbitration, takeover and UNMAP on a free LUN, and checks which writes survive a power loss.
 func (r *run) tryLUN(ctx context.Context, l *lun) {
 	ctx, cancel := context.WithTimeout(ctx, lunTimeout)
 	defer cancel()
@@ -18,6 +18,9 @@ func (r *run) tryLUN(ctx context.Context, l *lun) {
 	}
 	if l.unfit == "" && len(l.seen) > 1 {
 		r.checkFailover(ctx, t)
+	}
+	if l.unfit == "" && len(l.seen) > 1 {
+		r.checkUnmap(ctx, t)
 	}
 	if l.able.GetReservations() {
 		r.checkCache(ctx, t)

@@ -182,7 +182,7 @@ func (f *fake) begin(ctx context.Context, q *apipb.ProbeLunRequest) error {
 	f.gone = f.gone || f.hang == q.Step
 	gone := f.gone
 	f.mu.Unlock()
-	if f.older && slices.Contains([]string{"fence", "mark", "check", "unmark", "flush", "fua", "log-in-as"}, q.Step) {
+	if f.older && slices.Contains([]string{"fence", "mark", "check", "unmark", "flush", "fua", "log-in-as", "unmap"}, q.Step) {
 		return fmt.Errorf("probe %s: %q is not a step", q.Url, q.Step)
 	}
 	if gone {
@@ -232,6 +232,12 @@ func (f *fake) ProbeLun(ctx context.Context, q *apipb.ProbeLunRequest) (*apipb.P
 				return err
 			}
 			return errors.New("it reads other data")
+		case "unmap":
+			err := disk.Unmap(ctx, lun, nil)
+			if errors.Is(err, disk.ErrUnsupported) {
+				res.NoUnmap, err = err.Error(), nil
+			}
+			return err
 		case "flush":
 			return lun.Flush(ctx)
 		case "fua":

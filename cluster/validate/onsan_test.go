@@ -38,7 +38,7 @@ func (o onSAN) ProbeLun(ctx context.Context, q *apipb.ProbeLunRequest) (*apipb.P
 	})
 	res := &apipb.ProbeLunResponse{
 		Conflict: r.Conflict, Error: r.Error, Keys: r.Keys, Holder: r.Holder, Type: uint32(r.Type), Generation: r.Generation,
-		Reservations: r.Reservations, Persist: r.Persist, PreemptAbort: r.PreemptAbort, Spared: r.Spared,
+		Reservations: r.Reservations, Persist: r.Persist, PreemptAbort: r.PreemptAbort, Spared: r.Spared, NoUnmap: r.NoUnmap,
 	}
 	if r.CacheReported {
 		res.WriteCache, res.Fua = &r.WriteCache, &r.FUA

@@ -20,7 +20,7 @@ import (
 func TestTarget(t *testing.T) {
 	_, portal := tgttest.Start(t, tgt.Options{IQN: "iqn.2026-11.test.quorate:san", LUNs: []tgt.LUN{
 		{Number: 1, Name: "Q", Size: 500 << 20, ID: "51000001", Serial: "A0001"},
-		{Number: 2, Name: "V", Size: 8 << 30, ID: "51000002", Serial: "B0002"},
+		{Number: 2, Name: "V", Size: 8 << 30, ID: "51000002", Serial: "B0002", Thin: true},
 	}})
 	a, b := pair()
 	c, _ := pair()
@@ -63,7 +63,7 @@ func TestTarget(t *testing.T) {
 		}
 		for name, want := range map[string]string{
 			"SAN answers": Passed, "Same LUNs": Passed, "Abilities": weak, "Reservations": Passed, "Strictness": weak, "Arbitration": Passed,
-			"Failover": Passed, "Simultaneous failover": Passed, "Write cache": Passed, "Witness": Passed, "Volume": Passed,
+			"Failover": Passed, "Simultaneous failover": Passed, "Write cache": Passed, "Witness": Passed, "Volume": Passed, "UNMAP": weak,
 		} {
 			if results[name] != want {
 				t.Errorf("%s: %s, not %s", name, results[name], want)

@@ -26,21 +26,24 @@ meanwhile leave it offline. ` + "`csv check`" + ` still works: it reads the LUN 
 If VMs are running on the volume, the command lists them and changes nothing. With --stop it shuts
 them down first; with --save it saves their memory; with both it saves those that can be saved and
 stops the others. The VMs start again when you end the maintenance with off.`,
-		Example: "  clusterctl csv maintenance on Volume1 --stop\n  clusterctl csv maintenance off Volume1",
-		ValidArgsFunction: func(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
-			switch len(args) {
-			case 0:
-				return []string{"on", "off"}, cobra.ShellCompDirectiveNoFileComp
-			case 1:
-				return c.app.names(volumeNames)(cmd, args, word)
-			}
-			return nil, cobra.ShellCompDirectiveNoFileComp
-		},
-		RunE: c.app.long(c.run),
+		Example:           "  clusterctl csv maintenance on Volume1 --stop\n  clusterctl csv maintenance off Volume1",
+		ValidArgsFunction: c.app.switchAndVolume,
+		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.req.Stop, "stop", false, "shut down the VMs on the volume first")
 	cmd.Flags().BoolVar(&c.req.Save, "save", false, "save the VMs on the volume first; they resume afterwards")
 	return cmd
+}
+
+// switchAndVolume completes the arguments on|off VOLUME.
+func (a *app) switchAndVolume(cmd *cobra.Command, args []string, word string) ([]string, cobra.ShellCompDirective) {
+	switch len(args) {
+	case 0:
+		return []string{"on", "off"}, cobra.ShellCompDirectiveNoFileComp
+	case 1:
+		return a.names(volumeNames)(cmd, args, word)
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
 }
 
 func (c *cmdCsvMaintenance) run(ctx context.Context, cl *client.Client, args []string) error {

@@ -68,7 +68,7 @@ func (c *cmdCsvShow) run(ctx context.Context, cl *client.Client, args []string) 
 		printPairs(c.app.out,
 			row("Name", v.Name), row("State", v.State), row("Coordinator", coordinator), lies, row("Path", v.Path),
 			row("Size", formatSize(v.Size)), row("Used", formatSize(v.Used)), row("Free", formatSize(v.Free)),
-			row("Warns at", percents(v.WarnAt)))
+			row("Warns at", percents(v.WarnAt)), row("UNMAP", unmapText(v.Unmap)))
 		if len(v.Held) > 0 {
 			c.app.printf("Stopped or saved until the maintenance ends: %s\n", list(v.Held))
 		}

@@ -233,6 +233,8 @@ func TestRequestsSent(t *testing.T) {
 		"csv set Volume1 --warn default":      `CsvSetRequest volume:"Volume1"`,
 		"csv add --path /mnt/shared":          `CsvAddRequest path:"/mnt/shared"`,
 		"csv add naa.2 --keep":                `CsvAddRequest disk:"naa.2" keep:true`,
+		"csv unmap on Volume1 --rate 1MiB":    `CsvUnmapRequest volume:"Volume1" on:true rate:1048576`,
+		"csv unmap off Volume1":               `CsvUnmapRequest volume:"Volume1"`,
 		"csv grow Volume1":                    `CsvGrowRequest volume:"Volume1"`,
 		"vm insert web2 /srv/a.iso --force":   `VmMediumRequest name:"web2" iso:"/srv/a.iso" force:true`,
 		"vm insert web2 a.iso":                `VmMediumRequest name:"web2" iso:"a.iso"`,

@@ -95,6 +95,7 @@ var goldenCommands = map[string]string{
 	"csv_maintenance_off":  "csv maintenance off Volume1",
 	"csv_remove":           "csv remove Volume1",
 	"csv_set":              "csv set Volume1 --warn 80,90",
+	"csv_unmap":            "csv unmap on Volume1 --rate 1GiB/s",
 	"media_add":            "media add testdata/monday.load --name monday.iso --volume Volume1",
 	"media_list":           "media list",
 	"media_remove":         "media remove server.qcow2",

@@ -686,6 +686,14 @@ func (f *fake) CsvRemove(context.Context, *connect.Request[apipb.CsvRemoveReques
 	return connect.NewResponse(&apipb.CsvRemoveResponse{Disk: "Cluster Disk 2"}), nil
 }
 
+func (f *fake) CsvUnmap(_ context.Context, r *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error) {
+	v := proto.CloneOf(volume1)
+	if r.Msg.On {
+		v.Unmap = &apipb.VolumeUnmapInfo{Rate: r.Msg.Rate}
+	}
+	return connect.NewResponse(&apipb.CsvUnmapResponse{Volume: v}), nil
+}
+
 func (f *fake) CsvSet(_ context.Context, r *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error) {
 	v := proto.CloneOf(volume1)
 	v.WarnAt = r.Msg.WarnAt

@@ -56,6 +56,7 @@ type ProbeRequest struct {
 	//   - "mark" (Key): writes a mark to the last block of an empty LUN. "check" (Victim) verifies the mark,
 	//     and "unmark" erases it.
 	//   - "log-in-as" (Initiator): logs in to the iSCSI target under another name, and out again.
+	//   - "unmap": sends an UNMAP that names no blocks.
 	//   - "close": unregisters the key and ends the session.
 	Step string
 	// Key and Victim have ProbeKeys as their upper half.
@@ -84,6 +85,8 @@ type ProbeResult struct {
 	Reservations, Persist, PreemptAbort, TaskAborted, CacheReported, WriteCache, FUA bool
 	// Spared means that "mark" or "unmark" found data, and wrote nothing.
 	Spared bool
+	// NoUnmap is why the LUN cannot take freed space back, so that "unmap" sent nothing.
+	NoUnmap string
 	// Latency is of single reads of one block, or for "load" of single writes with their flush, sorted.
 	Latency []time.Duration
 }

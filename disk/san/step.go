@@ -32,6 +32,7 @@ var steps = map[string]step{
 	"mark":         {true, probeMark},
 	"check":        {false, probeCheck},
 	"unmark":       {true, probeUnmark},
+	"unmap":        {true, probeUnmap},
 	"load":         {true, probeLoad},
 	"log-in-as":    {false, probeLoginAs},
 	"close":        {false, nil}, // handled by Probe itself

@@ -58,6 +58,11 @@ func operationScenarios() []scenario {
 			play: volumeGrown,
 		},
 		{
+			name: "volume-unmapped", story: "the volume returns freed space to a thin SAN while the VM runs, also after its coordinator is lost",
+			nodes: 2, fresh: true,
+			play: volumeUnmapped,
+		},
+		{
 			name: "volume-maintenance", story: "the volume is closed for maintenance, with its VM stopped; " +
 				"a node boots meanwhile and leaves the volume alone; then both return to service", nodes: 2,
 			play: volumeMaintenance,

@@ -34,6 +34,11 @@ func (w *world) initialConfig(do func(*pb.Command)) {
 	do(&pb.Command{Kind: &pb.Command_CsvEnable{CsvEnable: &pb.CsvEnable{Enabled: true}}})
 	for _, l := range w.volumes {
 		do(&pb.Command{Kind: &pb.Command_VolumeAdd{VolumeAdd: &pb.VolumeAdd{Name: l.name, Disk: l.table.Info().ID, Coordinator: 1}}})
+		if w.unmaps() {
+			do(&pb.Command{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: &pb.VolumeUnmap{
+				Name: l.name, Disk: l.table.Info().ID, Rate: cluster.DefaultUnmapRate, Fenceable: l.checksUnmap(),
+			}}})
+		}
 	}
 	if w.e.chance(2) {
 		do(&pb.Command{Kind: &pb.Command_ClusterSet{ClusterSet: &pb.ClusterSet{Address: &clusterAddresses[0]}}})

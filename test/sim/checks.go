@@ -26,6 +26,7 @@ type checks struct {
 	volume    volumeCheck
 	key       keyCheck
 	order     orderCheck
+	unmap     unmapCheck
 	history   historyCheck
 	migration migrationCheck
 	liveness  livenessCheck

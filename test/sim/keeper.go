@@ -86,6 +86,9 @@ func (k keeperClient) Status(
 				Name: name, Epoch: a.epoch, Coordinator: a.coord != nil, Size: volumeSize, Free: volumeSize, ReleasedEpoch: d.conf.released[name],
 			}
 			v.State, v.Reason = a.status()
+			if c := a.coord; c != nil {
+				v.Unmap = &keeperpb.UnmapStatus{Rate: c.unmapRate, Fenceable: c.unmapFenceable}
+			}
 			res.Volumes = append(res.Volumes, v)
 		}
 		return nil

@@ -77,6 +77,7 @@ type nexus struct {
 	purpose string
 	on      *login
 	key     disk.Key // for the checkers: the key with which a volume's attachment writes
+	claim   uint64   // for the checkers: the claim whose space an UNMAP names
 	closed  bool
 	// broken means that the session was lost; the next command creates a new one.
 	broken bool

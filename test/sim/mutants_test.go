@@ -28,6 +28,7 @@ var mutants = []struct {
 	{"fence without reset", "fences", 0, 1, "a fence is proved by a reset that was answered"},
 	{"dropped commands time out", "san", 0, 16, "a command that a reset has ended is not uncertain, and is no reason for another reset"},
 	{"old path stays registered", "paths", 0, 1, "a write that was given up on one path never lands after a newer one from another"},
+	{"fence ends every UNMAP", "unmap", 0, 1, "space is not given out again while an UNMAP of it may still arrive"},
 	{"key taken back", "targets", 0, 1, "a node never registers again a key that another has removed"},
 	{"lease from the answer", "mixed", 0, 1, "a lease runs from the leader's last contact with a majority"},
 	{"lease without majority", "votes", 3, 13, "a leader without a majority grants no lease"},

@@ -436,12 +436,18 @@ type attached struct {
 	shut      bool
 	uncertain bool
 	pathLost  bool
+	// incarnation identifies the attachment. unmapping is set during a round of returnSpace.
+	incarnation uint64
+	unmapping   bool
 }
 
 // coordinator is the simulated part of a volume's coordinator: the epoch with which it writes metadata.
 type coordinator struct {
 	epoch uint64
 	count uint64
+	// unmapRate and unmapFenceable are the settings for returning free space.
+	unmapRate      int64
+	unmapFenceable bool
 }
 
 func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
@@ -497,11 +503,21 @@ func (d *noded) attach(name string, l *lun, key disk.Key, epoch uint64) error {
 	d.volumes[name] = a
 	d.w.tell(d.n.name, "attaches %s with key %v", name, key)
 	d.n.every(d.p, time.Second, a.metadata)
+	if d.w.unmaps() {
+		d.w.attachments++
+		a.incarnation = d.w.attachments
+		d.n.every(d.p, 500*time.Millisecond, a.returnSpace)
+	}
 	return nil
 }
 
 // write writes to the volume if the gate allows it.
 func (a *attached) write(off int64, p []byte, limit time.Duration) error {
+	return a.modify(limit, func(ctx context.Context) error { return a.g.WriteAt(ctx, p, off) })
+}
+
+// modify sends a command that may change the volume, after all abandoned ones have ended.
+func (a *attached) modify(limit time.Duration, send func(context.Context) error) error {
 	if a.shut {
 		return disk.ErrFenced
 	}
@@ -520,7 +536,7 @@ func (a *attached) write(off int64, p []byte, limit time.Duration) error {
 		}
 		a.uncertain = false
 	}
-	err := a.g.WriteAt(ctx, p, off)
+	err := send(ctx)
 	lost, certain := lostPath(err)
 	switch {
 	case err == nil:

@@ -357,7 +357,7 @@ func Themes() []string {
 		names = append(names, t.name)
 	}
 	return append(names, rolesTheme.name, reserveTheme.name, hardwareTheme.name, checkpointsTheme.name, backupsTheme.name, replicasTheme.name,
-		pathsTheme.name, claimsTheme.name)
+		pathsTheme.name, claimsTheme.name, unmapTheme.name)
 }
 
 // rolesTheme uses resource groups instead of VMs. It runs only when selected by name.
@@ -406,7 +406,7 @@ var hardwareTheme = theme{"hardware", []chance{
 // random one otherwise.
 func pickTheme(r *rand.Rand, name string) *theme {
 	for _, t := range []*theme{
-		&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme,
+		&rolesTheme, &reserveTheme, &hardwareTheme, &checkpointsTheme, &backupsTheme, &replicasTheme, &pathsTheme, &claimsTheme, &unmapTheme,
 	} {
 		if name == t.name {
 			return t

@@ -78,6 +78,8 @@ type Done struct {
 	Commits, Elections, Takeovers, NodesDown, Fences, Starts, Moves, MovesFailed, LateWrites, Reads, Addresses, Settled int
 	// PathChanges counts failovers to the other path to a LUN.
 	PathChanges int
+	// Unmaps counts the UNMAPs that took effect, and ClaimsWithheld how often a coordinator had to leave a claim.
+	Unmaps, ClaimsWithheld int
 	// Partial counts the health checks that passed during a partial loss.
 	Partial int
 	// Saves counts saved VMs, and Restores the VMs that resumed from a saved state.
@@ -123,6 +125,8 @@ type Done struct {
 func (d *Done) add(o Done) {
 	d.Commits += o.Commits
 	d.PathChanges += o.PathChanges
+	d.Unmaps += o.Unmaps
+	d.ClaimsWithheld += o.ClaimsWithheld
 	d.Elections += o.Elections
 	d.Takeovers += o.Takeovers
 	d.NodesDown += o.NodesDown
@@ -205,6 +209,8 @@ type world struct {
 	qemus      int
 	states     map[stateKey]*stateFile // the VMs' saved states on their volumes
 	lastSave   uint64
+	// attachments counts how often a node has attached a volume, in runs that return free space.
+	attachments uint64
 }
 
 // seeded replaces crypto/rand, from which raft draws its election timeouts.
@@ -346,7 +352,7 @@ func (w *world) begin() {
 // newest reports whether the cluster starts with the newest format, because the run needs its features.
 func (w *world) newest() bool {
 	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() ||
-		w.opt.script != nil
+		w.opt.script != nil || w.unmaps()
 }
 
 // locate assigns the nodes to sites, depending on their number and the seed.

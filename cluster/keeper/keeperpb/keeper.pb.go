@@ -1385,6 +1385,299 @@ func (x *GrowResponse) GetTo() int64 {
 	return 0
 }
 
+type SetUnmapRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Rate          int64                  `protobuf:"varint,2,opt,name=rate,proto3" json:"rate,omitempty"`           // the limit in bytes per second; 0: off
+	Fenceable     bool                   `protobuf:"varint,3,opt,name=fenceable,proto3" json:"fenceable,omitempty"` // the target refuses an UNMAP from a node whose key was removed
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetUnmapRequest) Reset() {
+	*x = SetUnmapRequest{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetUnmapRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetUnmapRequest) ProtoMessage() {}
+
+func (x *SetUnmapRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetUnmapRequest.ProtoReflect.Descriptor instead.
+func (*SetUnmapRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *SetUnmapRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *SetUnmapRequest) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *SetUnmapRequest) GetFenceable() bool {
+	if x != nil {
+		return x.Fenceable
+	}
+	return false
+}
+
+type SetUnmapResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetUnmapResponse) Reset() {
+	*x = SetUnmapResponse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetUnmapResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetUnmapResponse) ProtoMessage() {}
+
+func (x *SetUnmapResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetUnmapResponse.ProtoReflect.Descriptor instead.
+func (*SetUnmapResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{23}
+}
+
+type TestUnmapRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Volume        string                 `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	WithoutKey    bool                   `protobuf:"varint,2,opt,name=without_key,json=withoutKey,proto3" json:"without_key,omitempty"` // also remove this node's key for a moment, and send an UNMAP that names no blocks
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestUnmapRequest) Reset() {
+	*x = TestUnmapRequest{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestUnmapRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestUnmapRequest) ProtoMessage() {}
+
+func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestUnmapRequest.ProtoReflect.Descriptor instead.
+func (*TestUnmapRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *TestUnmapRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *TestUnmapRequest) GetWithoutKey() bool {
+	if x != nil {
+		return x.WithoutKey
+	}
+	return false
+}
+
+type TestUnmapResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Unsupported   string                 `protobuf:"bytes,1,opt,name=unsupported,proto3" json:"unsupported,omitempty"`                  // why the LUN cannot take space back
+	OneSession    bool                   `protobuf:"varint,2,opt,name=one_session,json=oneSession,proto3" json:"one_session,omitempty"` // the node uses the LUN over Quorate's own iSCSI at a single portal
+	Tested        bool                   `protobuf:"varint,3,opt,name=tested,proto3" json:"tested,omitempty"`                           // the UNMAP was sent; the holder of the reservation cannot do that
+	Fenceable     bool                   `protobuf:"varint,4,opt,name=fenceable,proto3" json:"fenceable,omitempty"`                     // the target refused it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestUnmapResponse) Reset() {
+	*x = TestUnmapResponse{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestUnmapResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestUnmapResponse) ProtoMessage() {}
+
+func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestUnmapResponse.ProtoReflect.Descriptor instead.
+func (*TestUnmapResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *TestUnmapResponse) GetUnsupported() string {
+	if x != nil {
+		return x.Unsupported
+	}
+	return ""
+}
+
+func (x *TestUnmapResponse) GetOneSession() bool {
+	if x != nil {
+		return x.OneSession
+	}
+	return false
+}
+
+func (x *TestUnmapResponse) GetTested() bool {
+	if x != nil {
+		return x.Tested
+	}
+	return false
+}
+
+func (x *TestUnmapResponse) GetFenceable() bool {
+	if x != nil {
+		return x.Fenceable
+	}
+	return false
+}
+
+// UnmapStatus is a coordinator.UnmapStatus.
+type UnmapStatus struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Rate          int64                  `protobuf:"varint,1,opt,name=rate,proto3" json:"rate,omitempty"`
+	Fenceable     bool                   `protobuf:"varint,2,opt,name=fenceable,proto3" json:"fenceable,omitempty"`
+	SweptPercent  uint32                 `protobuf:"varint,3,opt,name=swept_percent,json=sweptPercent,proto3" json:"swept_percent,omitempty"`
+	Withheld      int64                  `protobuf:"varint,4,opt,name=withheld,proto3" json:"withheld,omitempty"`
+	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UnmapStatus) Reset() {
+	*x = UnmapStatus{}
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UnmapStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UnmapStatus) ProtoMessage() {}
+
+func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UnmapStatus.ProtoReflect.Descriptor instead.
+func (*UnmapStatus) Descriptor() ([]byte, []int) {
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *UnmapStatus) GetRate() int64 {
+	if x != nil {
+		return x.Rate
+	}
+	return 0
+}
+
+func (x *UnmapStatus) GetFenceable() bool {
+	if x != nil {
+		return x.Fenceable
+	}
+	return false
+}
+
+func (x *UnmapStatus) GetSweptPercent() uint32 {
+	if x != nil {
+		return x.SweptPercent
+	}
+	return 0
+}
+
+func (x *UnmapStatus) GetWithheld() int64 {
+	if x != nil {
+		return x.Withheld
+	}
+	return 0
+}
+
+func (x *UnmapStatus) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
 type FormatRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Lun           *Lun                   `protobuf:"bytes,1,opt,name=lun,proto3" json:"lun,omitempty"`
@@ -1397,7 +1690,7 @@ type FormatRequest struct {
 
 func (x *FormatRequest) Reset() {
 	*x = FormatRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[22]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1409,7 +1702,7 @@ func (x *FormatRequest) String() string {
 func (*FormatRequest) ProtoMessage() {}
 
 func (x *FormatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[22]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1422,7 +1715,7 @@ func (x *FormatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormatRequest.ProtoReflect.Descriptor instead.
 func (*FormatRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{22}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FormatRequest) GetLun() *Lun {
@@ -1463,7 +1756,7 @@ type FormatResponse struct {
 
 func (x *FormatResponse) Reset() {
 	*x = FormatResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[23]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1768,7 @@ func (x *FormatResponse) String() string {
 func (*FormatResponse) ProtoMessage() {}
 
 func (x *FormatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[23]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1781,7 @@ func (x *FormatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormatResponse.ProtoReflect.Descriptor instead.
 func (*FormatResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{23}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *FormatResponse) GetSize() int64 {
@@ -1517,7 +1810,7 @@ type FenceKeyRequest struct {
 
 func (x *FenceKeyRequest) Reset() {
 	*x = FenceKeyRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[24]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1529,7 +1822,7 @@ func (x *FenceKeyRequest) String() string {
 func (*FenceKeyRequest) ProtoMessage() {}
 
 func (x *FenceKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[24]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1542,7 +1835,7 @@ func (x *FenceKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceKeyRequest.ProtoReflect.Descriptor instead.
 func (*FenceKeyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{24}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *FenceKeyRequest) GetVolume() string {
@@ -1582,7 +1875,7 @@ type FenceKeyResponse struct {
 
 func (x *FenceKeyResponse) Reset() {
 	*x = FenceKeyResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[25]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1594,7 +1887,7 @@ func (x *FenceKeyResponse) String() string {
 func (*FenceKeyResponse) ProtoMessage() {}
 
 func (x *FenceKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[25]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1607,7 +1900,7 @@ func (x *FenceKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceKeyResponse.ProtoReflect.Descriptor instead.
 func (*FenceKeyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{25}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *FenceKeyResponse) GetGeneration() uint32 {
@@ -1627,7 +1920,7 @@ type EvictRequest struct {
 
 func (x *EvictRequest) Reset() {
 	*x = EvictRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[26]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1639,7 +1932,7 @@ func (x *EvictRequest) String() string {
 func (*EvictRequest) ProtoMessage() {}
 
 func (x *EvictRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[26]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1652,7 +1945,7 @@ func (x *EvictRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictRequest.ProtoReflect.Descriptor instead.
 func (*EvictRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{26}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *EvictRequest) GetVolume() string {
@@ -1677,7 +1970,7 @@ type EvictResponse struct {
 
 func (x *EvictResponse) Reset() {
 	*x = EvictResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[27]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1689,7 +1982,7 @@ func (x *EvictResponse) String() string {
 func (*EvictResponse) ProtoMessage() {}
 
 func (x *EvictResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[27]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1702,7 +1995,7 @@ func (x *EvictResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EvictResponse.ProtoReflect.Descriptor instead.
 func (*EvictResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{27}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{32}
 }
 
 type ReleaseRequest struct {
@@ -1716,7 +2009,7 @@ type ReleaseRequest struct {
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[28]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1728,7 +2021,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[28]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1741,7 +2034,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{28}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseRequest) GetPartly() bool {
@@ -1761,7 +2054,7 @@ type ReleaseResponse struct {
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[29]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +2066,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[29]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2079,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{29}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReleaseResponse) GetKilled() int32 {
@@ -1811,7 +2104,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[30]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1823,7 +2116,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[30]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1836,7 +2129,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{30}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{35}
 }
 
 type StatusResponse struct {
@@ -1866,7 +2159,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1878,7 +2171,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[31]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1891,7 +2184,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{31}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *StatusResponse) GetState() string {
@@ -2035,7 +2328,7 @@ type LunPath struct {
 
 func (x *LunPath) Reset() {
 	*x = LunPath{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2047,7 +2340,7 @@ func (x *LunPath) String() string {
 func (*LunPath) ProtoMessage() {}
 
 func (x *LunPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[32]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2060,7 +2353,7 @@ func (x *LunPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LunPath.ProtoReflect.Descriptor instead.
 func (*LunPath) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{32}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *LunPath) GetLun() string {
@@ -2118,7 +2411,7 @@ type TakenAddress struct {
 
 func (x *TakenAddress) Reset() {
 	*x = TakenAddress{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2130,7 +2423,7 @@ func (x *TakenAddress) String() string {
 func (*TakenAddress) ProtoMessage() {}
 
 func (x *TakenAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[33]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2143,7 +2436,7 @@ func (x *TakenAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakenAddress.ProtoReflect.Descriptor instead.
 func (*TakenAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{33}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *TakenAddress) GetId() uint64 {
@@ -2186,7 +2479,7 @@ type WatchdogStatus struct {
 
 func (x *WatchdogStatus) Reset() {
 	*x = WatchdogStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2491,7 @@ func (x *WatchdogStatus) String() string {
 func (*WatchdogStatus) ProtoMessage() {}
 
 func (x *WatchdogStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[34]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2504,7 @@ func (x *WatchdogStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogStatus.ProtoReflect.Descriptor instead.
 func (*WatchdogStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{34}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *WatchdogStatus) GetDevice() string {
@@ -2248,7 +2541,7 @@ type LeaseStatus struct {
 
 func (x *LeaseStatus) Reset() {
 	*x = LeaseStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2260,7 +2553,7 @@ func (x *LeaseStatus) String() string {
 func (*LeaseStatus) ProtoMessage() {}
 
 func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[35]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2273,7 +2566,7 @@ func (x *LeaseStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseStatus.ProtoReflect.Descriptor instead.
 func (*LeaseStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{35}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *LeaseStatus) GetValid() bool {
@@ -2330,16 +2623,17 @@ type VolumeStatus struct {
 	Session       []byte                 `protobuf:"bytes,13,opt,name=session,proto3" json:"session,omitempty"` // set if the volume was released at released_epoch without a path to the LUN
 	// The nodes that hold state at the coordinator on this node: those with a session, and those that it waits
 	// for.
-	Holders       []*Holder `protobuf:"bytes,16,rep,name=holders,proto3" json:"holders,omitempty"`
-	Traffic       *Traffic  `protobuf:"bytes,920,opt,name=traffic,proto3" json:"traffic,omitempty"`                                // unset for a directory volume, which the kernel mounts
-	RedirectedMs  int64     `protobuf:"varint,921,opt,name=redirected_ms,json=redirectedMs,proto3" json:"redirected_ms,omitempty"` // how long this node's I/O has been redirected through a coordinator
+	Holders       []*Holder    `protobuf:"bytes,16,rep,name=holders,proto3" json:"holders,omitempty"`
+	Traffic       *Traffic     `protobuf:"bytes,920,opt,name=traffic,proto3" json:"traffic,omitempty"`                                // unset for a directory volume, which the kernel mounts
+	Unmap         *UnmapStatus `protobuf:"bytes,1530,opt,name=unmap,proto3" json:"unmap,omitempty"`                                   // set only if this node is the coordinator
+	RedirectedMs  int64        `protobuf:"varint,921,opt,name=redirected_ms,json=redirectedMs,proto3" json:"redirected_ms,omitempty"` // how long this node's I/O has been redirected through a coordinator
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2351,7 +2645,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[36]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2364,7 +2658,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{36}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *VolumeStatus) GetName() string {
@@ -2486,6 +2780,13 @@ func (x *VolumeStatus) GetTraffic() *Traffic {
 	return nil
 }
 
+func (x *VolumeStatus) GetUnmap() *UnmapStatus {
+	if x != nil {
+		return x.Unmap
+	}
+	return nil
+}
+
 func (x *VolumeStatus) GetRedirectedMs() int64 {
 	if x != nil {
 		return x.RedirectedMs
@@ -2505,7 +2806,7 @@ type Traffic struct {
 
 func (x *Traffic) Reset() {
 	*x = Traffic{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2818,7 @@ func (x *Traffic) String() string {
 func (*Traffic) ProtoMessage() {}
 
 func (x *Traffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[37]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2831,7 @@ func (x *Traffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Traffic.ProtoReflect.Descriptor instead.
 func (*Traffic) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{37}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Traffic) GetReads() *Operations {
@@ -2565,7 +2866,7 @@ type Operations struct {
 
 func (x *Operations) Reset() {
 	*x = Operations{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2577,7 +2878,7 @@ func (x *Operations) String() string {
 func (*Operations) ProtoMessage() {}
 
 func (x *Operations) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[38]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2590,7 +2891,7 @@ func (x *Operations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Operations.ProtoReflect.Descriptor instead.
 func (*Operations) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{38}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *Operations) GetCounts() []uint64 {
@@ -2625,7 +2926,7 @@ type Holder struct {
 
 func (x *Holder) Reset() {
 	*x = Holder{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2637,7 +2938,7 @@ func (x *Holder) String() string {
 func (*Holder) ProtoMessage() {}
 
 func (x *Holder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[39]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2650,7 +2951,7 @@ func (x *Holder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Holder.ProtoReflect.Descriptor instead.
 func (*Holder) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{39}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Holder) GetNode() uint64 {
@@ -2679,7 +2980,7 @@ type Owing struct {
 
 func (x *Owing) Reset() {
 	*x = Owing{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2691,7 +2992,7 @@ func (x *Owing) String() string {
 func (*Owing) ProtoMessage() {}
 
 func (x *Owing) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[40]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2704,7 +3005,7 @@ func (x *Owing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Owing.ProtoReflect.Descriptor instead.
 func (*Owing) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{40}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Owing) GetNode() uint64 {
@@ -2734,7 +3035,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2746,7 +3047,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[41]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2759,7 +3060,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{41}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -2802,7 +3103,7 @@ type HoldAddressRequest struct {
 
 func (x *HoldAddressRequest) Reset() {
 	*x = HoldAddressRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +3115,7 @@ func (x *HoldAddressRequest) String() string {
 func (*HoldAddressRequest) ProtoMessage() {}
 
 func (x *HoldAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[42]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +3128,7 @@ func (x *HoldAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldAddressRequest.ProtoReflect.Descriptor instead.
 func (*HoldAddressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{42}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *HoldAddressRequest) GetAddress() string {
@@ -2866,7 +3167,7 @@ type HoldAddressResponse struct {
 
 func (x *HoldAddressResponse) Reset() {
 	*x = HoldAddressResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2878,7 +3179,7 @@ func (x *HoldAddressResponse) String() string {
 func (*HoldAddressResponse) ProtoMessage() {}
 
 func (x *HoldAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[43]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2891,7 +3192,7 @@ func (x *HoldAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HoldAddressResponse.ProtoReflect.Descriptor instead.
 func (*HoldAddressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{43}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{48}
 }
 
 type DropAddressRequest struct {
@@ -2903,7 +3204,7 @@ type DropAddressRequest struct {
 
 func (x *DropAddressRequest) Reset() {
 	*x = DropAddressRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2915,7 +3216,7 @@ func (x *DropAddressRequest) String() string {
 func (*DropAddressRequest) ProtoMessage() {}
 
 func (x *DropAddressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[44]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2928,7 +3229,7 @@ func (x *DropAddressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropAddressRequest.ProtoReflect.Descriptor instead.
 func (*DropAddressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{44}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *DropAddressRequest) GetAddress() string {
@@ -2946,7 +3247,7 @@ type DropAddressResponse struct {
 
 func (x *DropAddressResponse) Reset() {
 	*x = DropAddressResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3259,7 @@ func (x *DropAddressResponse) String() string {
 func (*DropAddressResponse) ProtoMessage() {}
 
 func (x *DropAddressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[45]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3272,7 @@ func (x *DropAddressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropAddressResponse.ProtoReflect.Descriptor instead.
 func (*DropAddressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{45}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{50}
 }
 
 type AttachDiskRequest struct {
@@ -2990,7 +3291,7 @@ type AttachDiskRequest struct {
 
 func (x *AttachDiskRequest) Reset() {
 	*x = AttachDiskRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3002,7 +3303,7 @@ func (x *AttachDiskRequest) String() string {
 func (*AttachDiskRequest) ProtoMessage() {}
 
 func (x *AttachDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[46]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3015,7 +3316,7 @@ func (x *AttachDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDiskRequest.ProtoReflect.Descriptor instead.
 func (*AttachDiskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{46}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AttachDiskRequest) GetName() string {
@@ -3083,7 +3384,7 @@ type AttachDiskResponse struct {
 
 func (x *AttachDiskResponse) Reset() {
 	*x = AttachDiskResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3095,7 +3396,7 @@ func (x *AttachDiskResponse) String() string {
 func (*AttachDiskResponse) ProtoMessage() {}
 
 func (x *AttachDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[47]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3108,7 +3409,7 @@ func (x *AttachDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachDiskResponse.ProtoReflect.Descriptor instead.
 func (*AttachDiskResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{47}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *AttachDiskResponse) GetPath() string {
@@ -3128,7 +3429,7 @@ type DetachDiskRequest struct {
 
 func (x *DetachDiskRequest) Reset() {
 	*x = DetachDiskRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3441,7 @@ func (x *DetachDiskRequest) String() string {
 func (*DetachDiskRequest) ProtoMessage() {}
 
 func (x *DetachDiskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[48]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3454,7 @@ func (x *DetachDiskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachDiskRequest.ProtoReflect.Descriptor instead.
 func (*DetachDiskRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{48}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *DetachDiskRequest) GetName() string {
@@ -3178,7 +3479,7 @@ type DetachDiskResponse struct {
 
 func (x *DetachDiskResponse) Reset() {
 	*x = DetachDiskResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3190,7 +3491,7 @@ func (x *DetachDiskResponse) String() string {
 func (*DetachDiskResponse) ProtoMessage() {}
 
 func (x *DetachDiskResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[49]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3203,7 +3504,7 @@ func (x *DetachDiskResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachDiskResponse.ProtoReflect.Descriptor instead.
 func (*DetachDiskResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{49}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{54}
 }
 
 // DiskStatus is a group's disk that is attached here.
@@ -3218,7 +3519,7 @@ type DiskStatus struct {
 
 func (x *DiskStatus) Reset() {
 	*x = DiskStatus{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3531,7 @@ func (x *DiskStatus) String() string {
 func (*DiskStatus) ProtoMessage() {}
 
 func (x *DiskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[50]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3544,7 @@ func (x *DiskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskStatus.ProtoReflect.Descriptor instead.
 func (*DiskStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{50}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DiskStatus) GetName() string {
@@ -3279,7 +3580,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3291,7 +3592,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[51]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3304,7 +3605,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{51}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *RenewRequest) GetClusterId() string {
@@ -3349,7 +3650,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3361,7 +3662,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[52]
+	mi := &file_cluster_keeper_keeperpb_keeper_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3374,7 +3675,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{52}
+	return file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *RenewResponse) GetGranted() bool {
@@ -3527,7 +3828,28 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\fGrowResponse\x12\x19\n" +
 	"\blun_size\x18\x01 \x01(\x03R\alunSize\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x03R\x04from\x12\x0e\n" +
-	"\x02to\x18\x03 \x01(\x03R\x02to\"\x86\x01\n" +
+	"\x02to\x18\x03 \x01(\x03R\x02to\"[\n" +
+	"\x0fSetUnmapRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04rate\x18\x02 \x01(\x03R\x04rate\x12\x1c\n" +
+	"\tfenceable\x18\x03 \x01(\bR\tfenceable\"\x12\n" +
+	"\x10SetUnmapResponse\"K\n" +
+	"\x10TestUnmapRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1f\n" +
+	"\vwithout_key\x18\x02 \x01(\bR\n" +
+	"withoutKey\"\x8c\x01\n" +
+	"\x11TestUnmapResponse\x12 \n" +
+	"\vunsupported\x18\x01 \x01(\tR\vunsupported\x12\x1f\n" +
+	"\vone_session\x18\x02 \x01(\bR\n" +
+	"oneSession\x12\x16\n" +
+	"\x06tested\x18\x03 \x01(\bR\x06tested\x12\x1c\n" +
+	"\tfenceable\x18\x04 \x01(\bR\tfenceable\"\x96\x01\n" +
+	"\vUnmapStatus\x12\x12\n" +
+	"\x04rate\x18\x01 \x01(\x03R\x04rate\x12\x1c\n" +
+	"\tfenceable\x18\x02 \x01(\bR\tfenceable\x12#\n" +
+	"\rswept_percent\x18\x03 \x01(\rR\fsweptPercent\x12\x1a\n" +
+	"\bwithheld\x18\x04 \x01(\x03R\bwithheld\x12\x14\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\"\x86\x01\n" +
 	"\rFormatRequest\x12(\n" +
 	"\x03lun\x18\x01 \x01(\v2\x16.quorate.keeper.v1.LunR\x03lun\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x1d\n" +
@@ -3602,7 +3924,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\fremaining_ms\x18\x02 \x01(\x03R\vremainingMs\x12\x16\n" +
 	"\x06leader\x18\x03 \x01(\tR\x06leader\x12\x17\n" +
 	"\aspan_ms\x182 \x01(\x03R\x06spanMs\x12\x18\n" +
-	"\arefusal\x18\x04 \x01(\tR\arefusal\"\xbe\x04\n" +
+	"\arefusal\x18\x04 \x01(\tR\arefusal\"\xf5\x04\n" +
 	"\fVolumeStatus\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x14\n" +
@@ -3621,7 +3943,8 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\x04free\x18\x0e \x01(\x03R\x04free\x12\x18\n" +
 	"\asession\x18\r \x01(\fR\asession\x123\n" +
 	"\aholders\x18\x10 \x03(\v2\x19.quorate.keeper.v1.HolderR\aholders\x125\n" +
-	"\atraffic\x18\x98\a \x01(\v2\x1a.quorate.keeper.v1.TrafficR\atraffic\x12$\n" +
+	"\atraffic\x18\x98\a \x01(\v2\x1a.quorate.keeper.v1.TrafficR\atraffic\x125\n" +
+	"\x05unmap\x18\xfa\v \x01(\v2\x1e.quorate.keeper.v1.UnmapStatusR\x05unmap\x12$\n" +
 	"\rredirected_ms\x18\x99\a \x01(\x03R\fredirectedMs\"\xaa\x01\n" +
 	"\aTraffic\x123\n" +
 	"\x05reads\x18\x01 \x01(\v2\x1d.quorate.keeper.v1.OperationsR\x05reads\x125\n" +
@@ -3692,7 +4015,7 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"\blease_ms\x18\x04 \x01(\x03R\aleaseMs\x12\x1f\n" +
 	"\vleader_addr\x18\x05 \x01(\tR\n" +
 	"leaderAddr\x12!\n" +
-	"\fleader_addrs\x182 \x03(\tR\vleaderAddrs2\xfb\f\n" +
+	"\fleader_addrs\x182 \x03(\tR\vleaderAddrs2\xb8\x0e\n" +
 	"\rKeeperService\x12^\n" +
 	"\tConfigure\x12#.quorate.keeper.v1.ConfigureRequest\x1a$.quorate.keeper.v1.ConfigureResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
 	"\x06Attach\x12 .quorate.keeper.v1.AttachRequest\x1a!.quorate.keeper.v1.AttachResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
@@ -3703,7 +4026,9 @@ const file_cluster_keeper_keeperpb_keeper_proto_rawDesc = "" +
 	"Relinquish\x12$.quorate.keeper.v1.RelinquishRequest\x1a%.quorate.keeper.v1.RelinquishResponse\"\x06\x82\xb5\x18\x02(\x01\x12R\n" +
 	"\x05Check\x12\x1f.quorate.keeper.v1.CheckRequest\x1a .quorate.keeper.v1.CheckResponse\"\x06\x82\xb5\x18\x02(\x01\x12R\n" +
 	"\x05Adopt\x12\x1f.quorate.keeper.v1.AdoptRequest\x1a .quorate.keeper.v1.AdoptResponse\"\x06\x82\xb5\x18\x02(\x01\x12O\n" +
-	"\x04Grow\x12\x1e.quorate.keeper.v1.GrowRequest\x1a\x1f.quorate.keeper.v1.GrowResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
+	"\x04Grow\x12\x1e.quorate.keeper.v1.GrowRequest\x1a\x1f.quorate.keeper.v1.GrowResponse\"\x06\x82\xb5\x18\x02(\x01\x12[\n" +
+	"\bSetUnmap\x12\".quorate.keeper.v1.SetUnmapRequest\x1a#.quorate.keeper.v1.SetUnmapResponse\"\x06\x82\xb5\x18\x02(\x01\x12^\n" +
+	"\tTestUnmap\x12#.quorate.keeper.v1.TestUnmapRequest\x1a$.quorate.keeper.v1.TestUnmapResponse\"\x06\x82\xb5\x18\x02(\x01\x12U\n" +
 	"\x06Format\x12 .quorate.keeper.v1.FormatRequest\x1a!.quorate.keeper.v1.FormatResponse\"\x06\x82\xb5\x18\x02(\x01\x12[\n" +
 	"\bFenceKey\x12\".quorate.keeper.v1.FenceKeyRequest\x1a#.quorate.keeper.v1.FenceKeyResponse\"\x06\x82\xb5\x18\x02(\x01\x12R\n" +
 	"\x05Evict\x12\x1f.quorate.keeper.v1.EvictRequest\x1a .quorate.keeper.v1.EvictResponse\"\x06\x82\xb5\x18\x02(\x01\x12X\n" +
@@ -3731,7 +4056,7 @@ func file_cluster_keeper_keeperpb_keeper_proto_rawDescGZIP() []byte {
 	return file_cluster_keeper_keeperpb_keeper_proto_rawDescData
 }
 
-var file_cluster_keeper_keeperpb_keeper_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_cluster_keeper_keeperpb_keeper_proto_msgTypes = make([]protoimpl.MessageInfo, 60)
 var file_cluster_keeper_keeperpb_keeper_proto_goTypes = []any{
 	(*ConfigureRequest)(nil),    // 0: quorate.keeper.v1.ConfigureRequest
 	(*ConfigureResponse)(nil),   // 1: quorate.keeper.v1.ConfigureResponse
@@ -3755,106 +4080,116 @@ var file_cluster_keeper_keeperpb_keeper_proto_goTypes = []any{
 	(*AdoptResponse)(nil),       // 19: quorate.keeper.v1.AdoptResponse
 	(*GrowRequest)(nil),         // 20: quorate.keeper.v1.GrowRequest
 	(*GrowResponse)(nil),        // 21: quorate.keeper.v1.GrowResponse
-	(*FormatRequest)(nil),       // 22: quorate.keeper.v1.FormatRequest
-	(*FormatResponse)(nil),      // 23: quorate.keeper.v1.FormatResponse
-	(*FenceKeyRequest)(nil),     // 24: quorate.keeper.v1.FenceKeyRequest
-	(*FenceKeyResponse)(nil),    // 25: quorate.keeper.v1.FenceKeyResponse
-	(*EvictRequest)(nil),        // 26: quorate.keeper.v1.EvictRequest
-	(*EvictResponse)(nil),       // 27: quorate.keeper.v1.EvictResponse
-	(*ReleaseRequest)(nil),      // 28: quorate.keeper.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 29: quorate.keeper.v1.ReleaseResponse
-	(*StatusRequest)(nil),       // 30: quorate.keeper.v1.StatusRequest
-	(*StatusResponse)(nil),      // 31: quorate.keeper.v1.StatusResponse
-	(*LunPath)(nil),             // 32: quorate.keeper.v1.LunPath
-	(*TakenAddress)(nil),        // 33: quorate.keeper.v1.TakenAddress
-	(*WatchdogStatus)(nil),      // 34: quorate.keeper.v1.WatchdogStatus
-	(*LeaseStatus)(nil),         // 35: quorate.keeper.v1.LeaseStatus
-	(*VolumeStatus)(nil),        // 36: quorate.keeper.v1.VolumeStatus
-	(*Traffic)(nil),             // 37: quorate.keeper.v1.Traffic
-	(*Operations)(nil),          // 38: quorate.keeper.v1.Operations
-	(*Holder)(nil),              // 39: quorate.keeper.v1.Holder
-	(*Owing)(nil),               // 40: quorate.keeper.v1.Owing
-	(*Pauses)(nil),              // 41: quorate.keeper.v1.Pauses
-	(*HoldAddressRequest)(nil),  // 42: quorate.keeper.v1.HoldAddressRequest
-	(*HoldAddressResponse)(nil), // 43: quorate.keeper.v1.HoldAddressResponse
-	(*DropAddressRequest)(nil),  // 44: quorate.keeper.v1.DropAddressRequest
-	(*DropAddressResponse)(nil), // 45: quorate.keeper.v1.DropAddressResponse
-	(*AttachDiskRequest)(nil),   // 46: quorate.keeper.v1.AttachDiskRequest
-	(*AttachDiskResponse)(nil),  // 47: quorate.keeper.v1.AttachDiskResponse
-	(*DetachDiskRequest)(nil),   // 48: quorate.keeper.v1.DetachDiskRequest
-	(*DetachDiskResponse)(nil),  // 49: quorate.keeper.v1.DetachDiskResponse
-	(*DiskStatus)(nil),          // 50: quorate.keeper.v1.DiskStatus
-	(*RenewRequest)(nil),        // 51: quorate.keeper.v1.RenewRequest
-	(*RenewResponse)(nil),       // 52: quorate.keeper.v1.RenewResponse
-	nil,                         // 53: quorate.keeper.v1.TrustRequest.MembersEntry
-	nil,                         // 54: quorate.keeper.v1.CoordinateRequest.UntilEntry
+	(*SetUnmapRequest)(nil),     // 22: quorate.keeper.v1.SetUnmapRequest
+	(*SetUnmapResponse)(nil),    // 23: quorate.keeper.v1.SetUnmapResponse
+	(*TestUnmapRequest)(nil),    // 24: quorate.keeper.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),   // 25: quorate.keeper.v1.TestUnmapResponse
+	(*UnmapStatus)(nil),         // 26: quorate.keeper.v1.UnmapStatus
+	(*FormatRequest)(nil),       // 27: quorate.keeper.v1.FormatRequest
+	(*FormatResponse)(nil),      // 28: quorate.keeper.v1.FormatResponse
+	(*FenceKeyRequest)(nil),     // 29: quorate.keeper.v1.FenceKeyRequest
+	(*FenceKeyResponse)(nil),    // 30: quorate.keeper.v1.FenceKeyResponse
+	(*EvictRequest)(nil),        // 31: quorate.keeper.v1.EvictRequest
+	(*EvictResponse)(nil),       // 32: quorate.keeper.v1.EvictResponse
+	(*ReleaseRequest)(nil),      // 33: quorate.keeper.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 34: quorate.keeper.v1.ReleaseResponse
+	(*StatusRequest)(nil),       // 35: quorate.keeper.v1.StatusRequest
+	(*StatusResponse)(nil),      // 36: quorate.keeper.v1.StatusResponse
+	(*LunPath)(nil),             // 37: quorate.keeper.v1.LunPath
+	(*TakenAddress)(nil),        // 38: quorate.keeper.v1.TakenAddress
+	(*WatchdogStatus)(nil),      // 39: quorate.keeper.v1.WatchdogStatus
+	(*LeaseStatus)(nil),         // 40: quorate.keeper.v1.LeaseStatus
+	(*VolumeStatus)(nil),        // 41: quorate.keeper.v1.VolumeStatus
+	(*Traffic)(nil),             // 42: quorate.keeper.v1.Traffic
+	(*Operations)(nil),          // 43: quorate.keeper.v1.Operations
+	(*Holder)(nil),              // 44: quorate.keeper.v1.Holder
+	(*Owing)(nil),               // 45: quorate.keeper.v1.Owing
+	(*Pauses)(nil),              // 46: quorate.keeper.v1.Pauses
+	(*HoldAddressRequest)(nil),  // 47: quorate.keeper.v1.HoldAddressRequest
+	(*HoldAddressResponse)(nil), // 48: quorate.keeper.v1.HoldAddressResponse
+	(*DropAddressRequest)(nil),  // 49: quorate.keeper.v1.DropAddressRequest
+	(*DropAddressResponse)(nil), // 50: quorate.keeper.v1.DropAddressResponse
+	(*AttachDiskRequest)(nil),   // 51: quorate.keeper.v1.AttachDiskRequest
+	(*AttachDiskResponse)(nil),  // 52: quorate.keeper.v1.AttachDiskResponse
+	(*DetachDiskRequest)(nil),   // 53: quorate.keeper.v1.DetachDiskRequest
+	(*DetachDiskResponse)(nil),  // 54: quorate.keeper.v1.DetachDiskResponse
+	(*DiskStatus)(nil),          // 55: quorate.keeper.v1.DiskStatus
+	(*RenewRequest)(nil),        // 56: quorate.keeper.v1.RenewRequest
+	(*RenewResponse)(nil),       // 57: quorate.keeper.v1.RenewResponse
+	nil,                         // 58: quorate.keeper.v1.TrustRequest.MembersEntry
+	nil,                         // 59: quorate.keeper.v1.CoordinateRequest.UntilEntry
 }
 var file_cluster_keeper_keeperpb_keeper_proto_depIdxs = []int32{
-	53, // 0: quorate.keeper.v1.TrustRequest.members:type_name -> quorate.keeper.v1.TrustRequest.MembersEntry
+	58, // 0: quorate.keeper.v1.TrustRequest.members:type_name -> quorate.keeper.v1.TrustRequest.MembersEntry
 	4,  // 1: quorate.keeper.v1.AttachRequest.lun:type_name -> quorate.keeper.v1.Lun
 	6,  // 2: quorate.keeper.v1.AttachRequest.coordinator:type_name -> quorate.keeper.v1.Coordinator
-	54, // 3: quorate.keeper.v1.CoordinateRequest.until:type_name -> quorate.keeper.v1.CoordinateRequest.UntilEntry
+	59, // 3: quorate.keeper.v1.CoordinateRequest.until:type_name -> quorate.keeper.v1.CoordinateRequest.UntilEntry
 	4,  // 4: quorate.keeper.v1.CheckRequest.lun:type_name -> quorate.keeper.v1.Lun
 	17, // 5: quorate.keeper.v1.CheckResponse.findings:type_name -> quorate.keeper.v1.Finding
 	4,  // 6: quorate.keeper.v1.AdoptRequest.lun:type_name -> quorate.keeper.v1.Lun
 	4,  // 7: quorate.keeper.v1.FormatRequest.lun:type_name -> quorate.keeper.v1.Lun
-	35, // 8: quorate.keeper.v1.StatusResponse.lease:type_name -> quorate.keeper.v1.LeaseStatus
-	36, // 9: quorate.keeper.v1.StatusResponse.volumes:type_name -> quorate.keeper.v1.VolumeStatus
-	34, // 10: quorate.keeper.v1.StatusResponse.watchdog:type_name -> quorate.keeper.v1.WatchdogStatus
-	50, // 11: quorate.keeper.v1.StatusResponse.disks:type_name -> quorate.keeper.v1.DiskStatus
-	33, // 12: quorate.keeper.v1.StatusResponse.taken_addresses:type_name -> quorate.keeper.v1.TakenAddress
-	32, // 13: quorate.keeper.v1.StatusResponse.paths:type_name -> quorate.keeper.v1.LunPath
-	41, // 14: quorate.keeper.v1.VolumeStatus.pauses:type_name -> quorate.keeper.v1.Pauses
-	40, // 15: quorate.keeper.v1.VolumeStatus.owing:type_name -> quorate.keeper.v1.Owing
-	39, // 16: quorate.keeper.v1.VolumeStatus.holders:type_name -> quorate.keeper.v1.Holder
-	37, // 17: quorate.keeper.v1.VolumeStatus.traffic:type_name -> quorate.keeper.v1.Traffic
-	38, // 18: quorate.keeper.v1.Traffic.reads:type_name -> quorate.keeper.v1.Operations
-	38, // 19: quorate.keeper.v1.Traffic.writes:type_name -> quorate.keeper.v1.Operations
-	38, // 20: quorate.keeper.v1.Traffic.syncs:type_name -> quorate.keeper.v1.Operations
-	4,  // 21: quorate.keeper.v1.AttachDiskRequest.lun:type_name -> quorate.keeper.v1.Lun
-	0,  // 22: quorate.keeper.v1.KeeperService.Configure:input_type -> quorate.keeper.v1.ConfigureRequest
-	7,  // 23: quorate.keeper.v1.KeeperService.Attach:input_type -> quorate.keeper.v1.AttachRequest
-	9,  // 24: quorate.keeper.v1.KeeperService.Detach:input_type -> quorate.keeper.v1.DetachRequest
-	11, // 25: quorate.keeper.v1.KeeperService.Coordinate:input_type -> quorate.keeper.v1.CoordinateRequest
-	13, // 26: quorate.keeper.v1.KeeperService.Relinquish:input_type -> quorate.keeper.v1.RelinquishRequest
-	15, // 27: quorate.keeper.v1.KeeperService.Check:input_type -> quorate.keeper.v1.CheckRequest
-	18, // 28: quorate.keeper.v1.KeeperService.Adopt:input_type -> quorate.keeper.v1.AdoptRequest
-	20, // 29: quorate.keeper.v1.KeeperService.Grow:input_type -> quorate.keeper.v1.GrowRequest
-	22, // 30: quorate.keeper.v1.KeeperService.Format:input_type -> quorate.keeper.v1.FormatRequest
-	24, // 31: quorate.keeper.v1.KeeperService.FenceKey:input_type -> quorate.keeper.v1.FenceKeyRequest
-	26, // 32: quorate.keeper.v1.KeeperService.Evict:input_type -> quorate.keeper.v1.EvictRequest
-	28, // 33: quorate.keeper.v1.KeeperService.Release:input_type -> quorate.keeper.v1.ReleaseRequest
-	30, // 34: quorate.keeper.v1.KeeperService.Status:input_type -> quorate.keeper.v1.StatusRequest
-	42, // 35: quorate.keeper.v1.KeeperService.HoldAddress:input_type -> quorate.keeper.v1.HoldAddressRequest
-	44, // 36: quorate.keeper.v1.KeeperService.DropAddress:input_type -> quorate.keeper.v1.DropAddressRequest
-	46, // 37: quorate.keeper.v1.KeeperService.AttachDisk:input_type -> quorate.keeper.v1.AttachDiskRequest
-	48, // 38: quorate.keeper.v1.KeeperService.DetachDisk:input_type -> quorate.keeper.v1.DetachDiskRequest
-	2,  // 39: quorate.keeper.v1.KeeperService.Trust:input_type -> quorate.keeper.v1.TrustRequest
-	51, // 40: quorate.keeper.v1.LeaseService.Renew:input_type -> quorate.keeper.v1.RenewRequest
-	1,  // 41: quorate.keeper.v1.KeeperService.Configure:output_type -> quorate.keeper.v1.ConfigureResponse
-	8,  // 42: quorate.keeper.v1.KeeperService.Attach:output_type -> quorate.keeper.v1.AttachResponse
-	10, // 43: quorate.keeper.v1.KeeperService.Detach:output_type -> quorate.keeper.v1.DetachResponse
-	12, // 44: quorate.keeper.v1.KeeperService.Coordinate:output_type -> quorate.keeper.v1.CoordinateResponse
-	14, // 45: quorate.keeper.v1.KeeperService.Relinquish:output_type -> quorate.keeper.v1.RelinquishResponse
-	16, // 46: quorate.keeper.v1.KeeperService.Check:output_type -> quorate.keeper.v1.CheckResponse
-	19, // 47: quorate.keeper.v1.KeeperService.Adopt:output_type -> quorate.keeper.v1.AdoptResponse
-	21, // 48: quorate.keeper.v1.KeeperService.Grow:output_type -> quorate.keeper.v1.GrowResponse
-	23, // 49: quorate.keeper.v1.KeeperService.Format:output_type -> quorate.keeper.v1.FormatResponse
-	25, // 50: quorate.keeper.v1.KeeperService.FenceKey:output_type -> quorate.keeper.v1.FenceKeyResponse
-	27, // 51: quorate.keeper.v1.KeeperService.Evict:output_type -> quorate.keeper.v1.EvictResponse
-	29, // 52: quorate.keeper.v1.KeeperService.Release:output_type -> quorate.keeper.v1.ReleaseResponse
-	31, // 53: quorate.keeper.v1.KeeperService.Status:output_type -> quorate.keeper.v1.StatusResponse
-	43, // 54: quorate.keeper.v1.KeeperService.HoldAddress:output_type -> quorate.keeper.v1.HoldAddressResponse
-	45, // 55: quorate.keeper.v1.KeeperService.DropAddress:output_type -> quorate.keeper.v1.DropAddressResponse
-	47, // 56: quorate.keeper.v1.KeeperService.AttachDisk:output_type -> quorate.keeper.v1.AttachDiskResponse
-	49, // 57: quorate.keeper.v1.KeeperService.DetachDisk:output_type -> quorate.keeper.v1.DetachDiskResponse
-	3,  // 58: quorate.keeper.v1.KeeperService.Trust:output_type -> quorate.keeper.v1.TrustResponse
-	52, // 59: quorate.keeper.v1.LeaseService.Renew:output_type -> quorate.keeper.v1.RenewResponse
-	41, // [41:60] is the sub-list for method output_type
-	22, // [22:41] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	40, // 8: quorate.keeper.v1.StatusResponse.lease:type_name -> quorate.keeper.v1.LeaseStatus
+	41, // 9: quorate.keeper.v1.StatusResponse.volumes:type_name -> quorate.keeper.v1.VolumeStatus
+	39, // 10: quorate.keeper.v1.StatusResponse.watchdog:type_name -> quorate.keeper.v1.WatchdogStatus
+	55, // 11: quorate.keeper.v1.StatusResponse.disks:type_name -> quorate.keeper.v1.DiskStatus
+	38, // 12: quorate.keeper.v1.StatusResponse.taken_addresses:type_name -> quorate.keeper.v1.TakenAddress
+	37, // 13: quorate.keeper.v1.StatusResponse.paths:type_name -> quorate.keeper.v1.LunPath
+	46, // 14: quorate.keeper.v1.VolumeStatus.pauses:type_name -> quorate.keeper.v1.Pauses
+	45, // 15: quorate.keeper.v1.VolumeStatus.owing:type_name -> quorate.keeper.v1.Owing
+	44, // 16: quorate.keeper.v1.VolumeStatus.holders:type_name -> quorate.keeper.v1.Holder
+	42, // 17: quorate.keeper.v1.VolumeStatus.traffic:type_name -> quorate.keeper.v1.Traffic
+	26, // 18: quorate.keeper.v1.VolumeStatus.unmap:type_name -> quorate.keeper.v1.UnmapStatus
+	43, // 19: quorate.keeper.v1.Traffic.reads:type_name -> quorate.keeper.v1.Operations
+	43, // 20: quorate.keeper.v1.Traffic.writes:type_name -> quorate.keeper.v1.Operations
+	43, // 21: quorate.keeper.v1.Traffic.syncs:type_name -> quorate.keeper.v1.Operations
+	4,  // 22: quorate.keeper.v1.AttachDiskRequest.lun:type_name -> quorate.keeper.v1.Lun
+	0,  // 23: quorate.keeper.v1.KeeperService.Configure:input_type -> quorate.keeper.v1.ConfigureRequest
+	7,  // 24: quorate.keeper.v1.KeeperService.Attach:input_type -> quorate.keeper.v1.AttachRequest
+	9,  // 25: quorate.keeper.v1.KeeperService.Detach:input_type -> quorate.keeper.v1.DetachRequest
+	11, // 26: quorate.keeper.v1.KeeperService.Coordinate:input_type -> quorate.keeper.v1.CoordinateRequest
+	13, // 27: quorate.keeper.v1.KeeperService.Relinquish:input_type -> quorate.keeper.v1.RelinquishRequest
+	15, // 28: quorate.keeper.v1.KeeperService.Check:input_type -> quorate.keeper.v1.CheckRequest
+	18, // 29: quorate.keeper.v1.KeeperService.Adopt:input_type -> quorate.keeper.v1.AdoptRequest
+	20, // 30: quorate.keeper.v1.KeeperService.Grow:input_type -> quorate.keeper.v1.GrowRequest
+	22, // 31: quorate.keeper.v1.KeeperService.SetUnmap:input_type -> quorate.keeper.v1.SetUnmapRequest
+	24, // 32: quorate.keeper.v1.KeeperService.TestUnmap:input_type -> quorate.keeper.v1.TestUnmapRequest
+	27, // 33: quorate.keeper.v1.KeeperService.Format:input_type -> quorate.keeper.v1.FormatRequest
+	29, // 34: quorate.keeper.v1.KeeperService.FenceKey:input_type -> quorate.keeper.v1.FenceKeyRequest
+	31, // 35: quorate.keeper.v1.KeeperService.Evict:input_type -> quorate.keeper.v1.EvictRequest
+	33, // 36: quorate.keeper.v1.KeeperService.Release:input_type -> quorate.keeper.v1.ReleaseRequest
+	35, // 37: quorate.keeper.v1.KeeperService.Status:input_type -> quorate.keeper.v1.StatusRequest
+	47, // 38: quorate.keeper.v1.KeeperService.HoldAddress:input_type -> quorate.keeper.v1.HoldAddressRequest
+	49, // 39: quorate.keeper.v1.KeeperService.DropAddress:input_type -> quorate.keeper.v1.DropAddressRequest
+	51, // 40: quorate.keeper.v1.KeeperService.AttachDisk:input_type -> quorate.keeper.v1.AttachDiskRequest
+	53, // 41: quorate.keeper.v1.KeeperService.DetachDisk:input_type -> quorate.keeper.v1.DetachDiskRequest
+	2,  // 42: quorate.keeper.v1.KeeperService.Trust:input_type -> quorate.keeper.v1.TrustRequest
+	56, // 43: quorate.keeper.v1.LeaseService.Renew:input_type -> quorate.keeper.v1.RenewRequest
+	1,  // 44: quorate.keeper.v1.KeeperService.Configure:output_type -> quorate.keeper.v1.ConfigureResponse
+	8,  // 45: quorate.keeper.v1.KeeperService.Attach:output_type -> quorate.keeper.v1.AttachResponse
+	10, // 46: quorate.keeper.v1.KeeperService.Detach:output_type -> quorate.keeper.v1.DetachResponse
+	12, // 47: quorate.keeper.v1.KeeperService.Coordinate:output_type -> quorate.keeper.v1.CoordinateResponse
+	14, // 48: quorate.keeper.v1.KeeperService.Relinquish:output_type -> quorate.keeper.v1.RelinquishResponse
+	16, // 49: quorate.keeper.v1.KeeperService.Check:output_type -> quorate.keeper.v1.CheckResponse
+	19, // 50: quorate.keeper.v1.KeeperService.Adopt:output_type -> quorate.keeper.v1.AdoptResponse
+	21, // 51: quorate.keeper.v1.KeeperService.Grow:output_type -> quorate.keeper.v1.GrowResponse
+	23, // 52: quorate.keeper.v1.KeeperService.SetUnmap:output_type -> quorate.keeper.v1.SetUnmapResponse
+	25, // 53: quorate.keeper.v1.KeeperService.TestUnmap:output_type -> quorate.keeper.v1.TestUnmapResponse
+	28, // 54: quorate.keeper.v1.KeeperService.Format:output_type -> quorate.keeper.v1.FormatResponse
+	30, // 55: quorate.keeper.v1.KeeperService.FenceKey:output_type -> quorate.keeper.v1.FenceKeyResponse
+	32, // 56: quorate.keeper.v1.KeeperService.Evict:output_type -> quorate.keeper.v1.EvictResponse
+	34, // 57: quorate.keeper.v1.KeeperService.Release:output_type -> quorate.keeper.v1.ReleaseResponse
+	36, // 58: quorate.keeper.v1.KeeperService.Status:output_type -> quorate.keeper.v1.StatusResponse
+	48, // 59: quorate.keeper.v1.KeeperService.HoldAddress:output_type -> quorate.keeper.v1.HoldAddressResponse
+	50, // 60: quorate.keeper.v1.KeeperService.DropAddress:output_type -> quorate.keeper.v1.DropAddressResponse
+	52, // 61: quorate.keeper.v1.KeeperService.AttachDisk:output_type -> quorate.keeper.v1.AttachDiskResponse
+	54, // 62: quorate.keeper.v1.KeeperService.DetachDisk:output_type -> quorate.keeper.v1.DetachDiskResponse
+	3,  // 63: quorate.keeper.v1.KeeperService.Trust:output_type -> quorate.keeper.v1.TrustResponse
+	57, // 64: quorate.keeper.v1.LeaseService.Renew:output_type -> quorate.keeper.v1.RenewResponse
+	44, // [44:65] is the sub-list for method output_type
+	23, // [23:44] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_cluster_keeper_keeperpb_keeper_proto_init() }
@@ -3868,7 +4203,7 @@ func file_cluster_keeper_keeperpb_keeper_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_keeper_keeperpb_keeper_proto_rawDesc), len(file_cluster_keeper_keeperpb_keeper_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   55,
+			NumMessages:   60,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -54,6 +54,9 @@ func Command(ctx context.Context, k minivm.Kernel, o tgt.Options, initrd, networ
 		if l.Sync {
 			more = ",cache=writethrough"
 		}
+		if l.Thin {
+			more += ",discard=unmap"
+		}
 		drive(o.Path(l.Name+".img"), more)
 	}
 	drive(o.Path(KeysFile), "")
@@ -115,6 +118,9 @@ func script(o tgt.Options) string {
 		p("echo %s > $c/wwn/vpd_unit_serial", lun.Serial)
 		if o.Drops {
 			p("echo 0 > $c/attrib/emulate_tas")
+		}
+		if lun.Thin {
+			p("echo 1 > $c/attrib/emulate_tpu")
 		}
 		// The kernel stores the registrations, but user space must restore them before the LUN is exported.
 		p(`[ -f /var/target/pr/aptpl_%[1]s ] && awk '/PR_REG_START/{s="";next} /PR_REG_END/{print s;next} {s=s (s==""?"":",") $0}' `+

@@ -31,6 +31,8 @@ type LUN struct {
 	ID, Serial string
 	// Sync opens the file with O_SYNC, which makes writes slow.
 	Sync bool
+	// Thin makes the LUN thinly provisioned: UNMAP punches holes into the file.
+	Thin bool
 }
 
 // Options configures a target.
@@ -135,6 +137,11 @@ func (o Options) Ping() []string { return o.admin("--op", "show", "--mode", "sys
 // Take returns the command that removes a LUN from the target.
 func (o Options) Take(number int) []string {
 	return o.admin("--op", "delete", "--mode", "logicalunit", "--tid", "1", "--lun", strconv.Itoa(number))
+}
+
+// MakeThin returns the command that makes an existing LUN thinly provisioned.
+func (o Options) MakeThin(number int) []string {
+	return o.admin("--op", "update", "--mode", "logicalunit", "--tid", "1", "--lun", strconv.Itoa(number), "--params", "thin_provisioning=1")
 }
 
 // Give returns the commands that create or restore a LUN.
@@ -242,6 +249,9 @@ func (o Options) lun(l LUN) [][]string {
 		step = append(step, "--blocksize", strconv.Itoa(o.BlockSize))
 	}
 	params := "vendor_id=QUORATE,product_id=" + l.Name
+	if l.Thin {
+		params += ",thin_provisioning=1"
+	}
 	if l.ID != "" {
 		params += ",scsi_id=" + l.ID
 	}

@@ -91,6 +91,8 @@ const (
 	NodeServiceAnswerDirectoryProcedure = "/quorate.api.v1.NodeService/AnswerDirectory"
 	// NodeServiceGrowVolumeProcedure is the fully-qualified name of the NodeService's GrowVolume RPC.
 	NodeServiceGrowVolumeProcedure = "/quorate.api.v1.NodeService/GrowVolume"
+	// NodeServiceTestUnmapProcedure is the fully-qualified name of the NodeService's TestUnmap RPC.
+	NodeServiceTestUnmapProcedure = "/quorate.api.v1.NodeService/TestUnmap"
 	// NodeServiceTestPowerProcedure is the fully-qualified name of the NodeService's TestPower RPC.
 	NodeServiceTestPowerProcedure = "/quorate.api.v1.NodeService/TestPower"
 	// NodeServiceSendTestProcedure is the fully-qualified name of the NodeService's SendTest RPC.
@@ -223,6 +225,8 @@ const (
 	// ClusterServiceCsvTrafficProcedure is the fully-qualified name of the ClusterService's CsvTraffic
 	// RPC.
 	ClusterServiceCsvTrafficProcedure = "/quorate.api.v1.ClusterService/CsvTraffic"
+	// ClusterServiceCsvUnmapProcedure is the fully-qualified name of the ClusterService's CsvUnmap RPC.
+	ClusterServiceCsvUnmapProcedure = "/quorate.api.v1.ClusterService/CsvUnmap"
 	// ClusterServiceCsvGrowProcedure is the fully-qualified name of the ClusterService's CsvGrow RPC.
 	ClusterServiceCsvGrowProcedure = "/quorate.api.v1.ClusterService/CsvGrow"
 	// ClusterServiceVmCreateProcedure is the fully-qualified name of the ClusterService's VmCreate RPC.
@@ -650,6 +654,8 @@ type NodeServiceClient interface {
 	// GrowVolume rereads the size of a volume's LUN, and grows the volume, which this node coordinates, to fill
 	// it.
 	GrowVolume(context.Context, *connect.Request[apipb.GrowVolumeRequest]) (*connect.Response[apipb.GrowVolumeResponse], error)
+	// TestUnmap tests from this node whether a volume's LUN can take free space back. It changes no data.
+	TestUnmap(context.Context, *connect.Request[apipb.TestUnmapRequest]) (*connect.Response[apipb.TestUnmapResponse], error)
 	// TestPower queries the power state of nodes through their fence agents, from this node.
 	TestPower(context.Context, *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error)
 	// SendTest sends a test message from this node to a notification target.
@@ -802,6 +808,12 @@ func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(nodeServiceMethods.ByName("GrowVolume")),
 			connect.WithClientOptions(opts...),
 		),
+		testUnmap: connect.NewClient[apipb.TestUnmapRequest, apipb.TestUnmapResponse](
+			httpClient,
+			baseURL+NodeServiceTestUnmapProcedure,
+			connect.WithSchema(nodeServiceMethods.ByName("TestUnmap")),
+			connect.WithClientOptions(opts...),
+		),
 		testPower: connect.NewClient[apipb.TestPowerRequest, apipb.TestPowerResponse](
 			httpClient,
 			baseURL+NodeServiceTestPowerProcedure,
@@ -864,6 +876,7 @@ type nodeServiceClient struct {
 	checkVolume     *connect.Client[apipb.CsvCheckRequest, apipb.CsvCheckResponse]
 	answerDirectory *connect.Client[apipb.AnswerDirectoryRequest, apipb.AnswerDirectoryResponse]
 	growVolume      *connect.Client[apipb.GrowVolumeRequest, apipb.GrowVolumeResponse]
+	testUnmap       *connect.Client[apipb.TestUnmapRequest, apipb.TestUnmapResponse]
 	testPower       *connect.Client[apipb.TestPowerRequest, apipb.TestPowerResponse]
 	sendTest        *connect.Client[apipb.SendTestRequest, apipb.SendTestResponse]
 	backupProgress  *connect.Client[apipb.BackupProgressRequest, apipb.BackupProgressResponse]
@@ -977,6 +990,11 @@ func (c *nodeServiceClient) GrowVolume(ctx context.Context, req *connect.Request
 	return c.growVolume.CallUnary(ctx, req)
 }
 
+// TestUnmap calls quorate.api.v1.NodeService.TestUnmap.
+func (c *nodeServiceClient) TestUnmap(ctx context.Context, req *connect.Request[apipb.TestUnmapRequest]) (*connect.Response[apipb.TestUnmapResponse], error) {
+	return c.testUnmap.CallUnary(ctx, req)
+}
+
 // TestPower calls quorate.api.v1.NodeService.TestPower.
 func (c *nodeServiceClient) TestPower(ctx context.Context, req *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error) {
 	return c.testPower.CallUnary(ctx, req)
@@ -1053,6 +1071,8 @@ type NodeServiceHandler interface {
 	// GrowVolume rereads the size of a volume's LUN, and grows the volume, which this node coordinates, to fill
 	// it.
 	GrowVolume(context.Context, *connect.Request[apipb.GrowVolumeRequest]) (*connect.Response[apipb.GrowVolumeResponse], error)
+	// TestUnmap tests from this node whether a volume's LUN can take free space back. It changes no data.
+	TestUnmap(context.Context, *connect.Request[apipb.TestUnmapRequest]) (*connect.Response[apipb.TestUnmapResponse], error)
 	// TestPower queries the power state of nodes through their fence agents, from this node.
 	TestPower(context.Context, *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error)
 	// SendTest sends a test message from this node to a notification target.
@@ -1201,6 +1221,12 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(nodeServiceMethods.ByName("GrowVolume")),
 		connect.WithHandlerOptions(opts...),
 	)
+	nodeServiceTestUnmapHandler := connect.NewUnaryHandler(
+		NodeServiceTestUnmapProcedure,
+		svc.TestUnmap,
+		connect.WithSchema(nodeServiceMethods.ByName("TestUnmap")),
+		connect.WithHandlerOptions(opts...),
+	)
 	nodeServiceTestPowerHandler := connect.NewUnaryHandler(
 		NodeServiceTestPowerProcedure,
 		svc.TestPower,
@@ -1281,6 +1307,8 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 			nodeServiceAnswerDirectoryHandler.ServeHTTP(w, r)
 		case NodeServiceGrowVolumeProcedure:
 			nodeServiceGrowVolumeHandler.ServeHTTP(w, r)
+		case NodeServiceTestUnmapProcedure:
+			nodeServiceTestUnmapHandler.ServeHTTP(w, r)
 		case NodeServiceTestPowerProcedure:
 			nodeServiceTestPowerHandler.ServeHTTP(w, r)
 		case NodeServiceSendTestProcedure:
@@ -1384,6 +1412,10 @@ func (UnimplementedNodeServiceHandler) AnswerDirectory(context.Context, *connect
 
 func (UnimplementedNodeServiceHandler) GrowVolume(context.Context, *connect.Request[apipb.GrowVolumeRequest]) (*connect.Response[apipb.GrowVolumeResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.GrowVolume is not implemented"))
+}
+
+func (UnimplementedNodeServiceHandler) TestUnmap(context.Context, *connect.Request[apipb.TestUnmapRequest]) (*connect.Response[apipb.TestUnmapResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.TestUnmap is not implemented"))
 }
 
 func (UnimplementedNodeServiceHandler) TestPower(context.Context, *connect.Request[apipb.TestPowerRequest]) (*connect.Response[apipb.TestPowerResponse], error) {
@@ -1509,6 +1541,9 @@ type ClusterServiceClient interface {
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
 	// CsvTraffic returns how much data each node has read from and written to the volumes.
 	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
+	// CsvUnmap switches the return of a volume's free space to a thinly provisioned SAN on or off. Before it
+	// switches on, it tests the LUN.
+	CsvUnmap(context.Context, *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error)
 	// CsvGrow grows a volume to fill its enlarged LUN.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	// VmCreate creates a VM on a volume.
@@ -2013,6 +2048,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceCsvTrafficProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
+			connect.WithClientOptions(opts...),
+		),
+		csvUnmap: connect.NewClient[apipb.CsvUnmapRequest, apipb.CsvUnmapResponse](
+			httpClient,
+			baseURL+ClusterServiceCsvUnmapProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("CsvUnmap")),
 			connect.WithClientOptions(opts...),
 		),
 		csvGrow: connect.NewClient[apipb.CsvGrowRequest, apipb.CsvGrowResponse](
@@ -2666,6 +2707,7 @@ type clusterServiceClient struct {
 	csvRemove             *connect.Client[apipb.CsvRemoveRequest, apipb.CsvRemoveResponse]
 	csvSet                *connect.Client[apipb.CsvSetRequest, apipb.CsvSetResponse]
 	csvTraffic            *connect.Client[apipb.CsvTrafficRequest, apipb.CsvTrafficResponse]
+	csvUnmap              *connect.Client[apipb.CsvUnmapRequest, apipb.CsvUnmapResponse]
 	csvGrow               *connect.Client[apipb.CsvGrowRequest, apipb.CsvGrowResponse]
 	vmCreate              *connect.Client[apipb.VmCreateRequest, apipb.VmCreateResponse]
 	vmImport              *connect.Client[apipb.VmImportRequest, apipb.VmImportResponse]
@@ -2996,6 +3038,11 @@ func (c *clusterServiceClient) CsvSet(ctx context.Context, req *connect.Request[
 // CsvTraffic calls quorate.api.v1.ClusterService.CsvTraffic.
 func (c *clusterServiceClient) CsvTraffic(ctx context.Context, req *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
 	return c.csvTraffic.CallUnary(ctx, req)
+}
+
+// CsvUnmap calls quorate.api.v1.ClusterService.CsvUnmap.
+func (c *clusterServiceClient) CsvUnmap(ctx context.Context, req *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error) {
+	return c.csvUnmap.CallUnary(ctx, req)
 }
 
 // CsvGrow calls quorate.api.v1.ClusterService.CsvGrow.
@@ -3597,6 +3644,9 @@ type ClusterServiceHandler interface {
 	CsvSet(context.Context, *connect.Request[apipb.CsvSetRequest]) (*connect.Response[apipb.CsvSetResponse], error)
 	// CsvTraffic returns how much data each node has read from and written to the volumes.
 	CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error)
+	// CsvUnmap switches the return of a volume's free space to a thinly provisioned SAN on or off. Before it
+	// switches on, it tests the LUN.
+	CsvUnmap(context.Context, *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error)
 	// CsvGrow grows a volume to fill its enlarged LUN.
 	CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error)
 	// VmCreate creates a VM on a volume.
@@ -4097,6 +4147,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceCsvTrafficProcedure,
 		svc.CsvTraffic,
 		connect.WithSchema(clusterServiceMethods.ByName("CsvTraffic")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceCsvUnmapHandler := connect.NewUnaryHandler(
+		ClusterServiceCsvUnmapProcedure,
+		svc.CsvUnmap,
+		connect.WithSchema(clusterServiceMethods.ByName("CsvUnmap")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceCsvGrowHandler := connect.NewUnaryHandler(
@@ -4793,6 +4849,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceCsvSetHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvTrafficProcedure:
 			clusterServiceCsvTrafficHandler.ServeHTTP(w, r)
+		case ClusterServiceCsvUnmapProcedure:
+			clusterServiceCsvUnmapHandler.ServeHTTP(w, r)
 		case ClusterServiceCsvGrowProcedure:
 			clusterServiceCsvGrowHandler.ServeHTTP(w, r)
 		case ClusterServiceVmCreateProcedure:
@@ -5184,6 +5242,10 @@ func (UnimplementedClusterServiceHandler) CsvSet(context.Context, *connect.Reque
 
 func (UnimplementedClusterServiceHandler) CsvTraffic(context.Context, *connect.Request[apipb.CsvTrafficRequest]) (*connect.Response[apipb.CsvTrafficResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvTraffic is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) CsvUnmap(context.Context, *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.CsvUnmap is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) CsvGrow(context.Context, *connect.Request[apipb.CsvGrowRequest]) (*connect.Response[apipb.CsvGrowResponse], error) {

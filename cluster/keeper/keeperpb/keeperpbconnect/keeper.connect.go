@@ -56,6 +56,10 @@ const (
 	KeeperServiceAdoptProcedure = "/quorate.keeper.v1.KeeperService/Adopt"
 	// KeeperServiceGrowProcedure is the fully-qualified name of the KeeperService's Grow RPC.
 	KeeperServiceGrowProcedure = "/quorate.keeper.v1.KeeperService/Grow"
+	// KeeperServiceSetUnmapProcedure is the fully-qualified name of the KeeperService's SetUnmap RPC.
+	KeeperServiceSetUnmapProcedure = "/quorate.keeper.v1.KeeperService/SetUnmap"
+	// KeeperServiceTestUnmapProcedure is the fully-qualified name of the KeeperService's TestUnmap RPC.
+	KeeperServiceTestUnmapProcedure = "/quorate.keeper.v1.KeeperService/TestUnmap"
 	// KeeperServiceFormatProcedure is the fully-qualified name of the KeeperService's Format RPC.
 	KeeperServiceFormatProcedure = "/quorate.keeper.v1.KeeperService/Format"
 	// KeeperServiceFenceKeyProcedure is the fully-qualified name of the KeeperService's FenceKey RPC.
@@ -104,6 +108,11 @@ type KeeperServiceClient interface {
 	Adopt(context.Context, *connect.Request[keeperpb.AdoptRequest]) (*connect.Response[keeperpb.AdoptResponse], error)
 	// Grow rereads the LUN's size and, unless look is set, makes the coordinator grow the volume to fill it.
 	Grow(context.Context, *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error)
+	// SetUnmap tells the coordinator on this node how to return free space to the SAN. Each coordinator begins
+	// with that switched off.
+	SetUnmap(context.Context, *connect.Request[keeperpb.SetUnmapRequest]) (*connect.Response[keeperpb.SetUnmapResponse], error)
+	// TestUnmap tests whether a volume's LUN can take free space back. It changes no data.
+	TestUnmap(context.Context, *connect.Request[keeperpb.TestUnmapRequest]) (*connect.Response[keeperpb.TestUnmapResponse], error)
 	// Format creates a new volume on a LUN.
 	Format(context.Context, *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error)
 	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
@@ -189,6 +198,18 @@ func NewKeeperServiceClient(httpClient connect.HTTPClient, baseURL string, opts 
 			connect.WithSchema(keeperServiceMethods.ByName("Grow")),
 			connect.WithClientOptions(opts...),
 		),
+		setUnmap: connect.NewClient[keeperpb.SetUnmapRequest, keeperpb.SetUnmapResponse](
+			httpClient,
+			baseURL+KeeperServiceSetUnmapProcedure,
+			connect.WithSchema(keeperServiceMethods.ByName("SetUnmap")),
+			connect.WithClientOptions(opts...),
+		),
+		testUnmap: connect.NewClient[keeperpb.TestUnmapRequest, keeperpb.TestUnmapResponse](
+			httpClient,
+			baseURL+KeeperServiceTestUnmapProcedure,
+			connect.WithSchema(keeperServiceMethods.ByName("TestUnmap")),
+			connect.WithClientOptions(opts...),
+		),
 		format: connect.NewClient[keeperpb.FormatRequest, keeperpb.FormatResponse](
 			httpClient,
 			baseURL+KeeperServiceFormatProcedure,
@@ -262,6 +283,8 @@ type keeperServiceClient struct {
 	check       *connect.Client[keeperpb.CheckRequest, keeperpb.CheckResponse]
 	adopt       *connect.Client[keeperpb.AdoptRequest, keeperpb.AdoptResponse]
 	grow        *connect.Client[keeperpb.GrowRequest, keeperpb.GrowResponse]
+	setUnmap    *connect.Client[keeperpb.SetUnmapRequest, keeperpb.SetUnmapResponse]
+	testUnmap   *connect.Client[keeperpb.TestUnmapRequest, keeperpb.TestUnmapResponse]
 	format      *connect.Client[keeperpb.FormatRequest, keeperpb.FormatResponse]
 	fenceKey    *connect.Client[keeperpb.FenceKeyRequest, keeperpb.FenceKeyResponse]
 	evict       *connect.Client[keeperpb.EvictRequest, keeperpb.EvictResponse]
@@ -312,6 +335,16 @@ func (c *keeperServiceClient) Adopt(ctx context.Context, req *connect.Request[ke
 // Grow calls quorate.keeper.v1.KeeperService.Grow.
 func (c *keeperServiceClient) Grow(ctx context.Context, req *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error) {
 	return c.grow.CallUnary(ctx, req)
+}
+
+// SetUnmap calls quorate.keeper.v1.KeeperService.SetUnmap.
+func (c *keeperServiceClient) SetUnmap(ctx context.Context, req *connect.Request[keeperpb.SetUnmapRequest]) (*connect.Response[keeperpb.SetUnmapResponse], error) {
+	return c.setUnmap.CallUnary(ctx, req)
+}
+
+// TestUnmap calls quorate.keeper.v1.KeeperService.TestUnmap.
+func (c *keeperServiceClient) TestUnmap(ctx context.Context, req *connect.Request[keeperpb.TestUnmapRequest]) (*connect.Response[keeperpb.TestUnmapResponse], error) {
+	return c.testUnmap.CallUnary(ctx, req)
 }
 
 // Format calls quorate.keeper.v1.KeeperService.Format.
@@ -384,6 +417,11 @@ type KeeperServiceHandler interface {
 	Adopt(context.Context, *connect.Request[keeperpb.AdoptRequest]) (*connect.Response[keeperpb.AdoptResponse], error)
 	// Grow rereads the LUN's size and, unless look is set, makes the coordinator grow the volume to fill it.
 	Grow(context.Context, *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error)
+	// SetUnmap tells the coordinator on this node how to return free space to the SAN. Each coordinator begins
+	// with that switched off.
+	SetUnmap(context.Context, *connect.Request[keeperpb.SetUnmapRequest]) (*connect.Response[keeperpb.SetUnmapResponse], error)
+	// TestUnmap tests whether a volume's LUN can take free space back. It changes no data.
+	TestUnmap(context.Context, *connect.Request[keeperpb.TestUnmapRequest]) (*connect.Response[keeperpb.TestUnmapResponse], error)
 	// Format creates a new volume on a LUN.
 	Format(context.Context, *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error)
 	// FenceKey removes another node's key from the volume's LUN and waits until that node's writes have ended.
@@ -465,6 +503,18 @@ func NewKeeperServiceHandler(svc KeeperServiceHandler, opts ...connect.HandlerOp
 		connect.WithSchema(keeperServiceMethods.ByName("Grow")),
 		connect.WithHandlerOptions(opts...),
 	)
+	keeperServiceSetUnmapHandler := connect.NewUnaryHandler(
+		KeeperServiceSetUnmapProcedure,
+		svc.SetUnmap,
+		connect.WithSchema(keeperServiceMethods.ByName("SetUnmap")),
+		connect.WithHandlerOptions(opts...),
+	)
+	keeperServiceTestUnmapHandler := connect.NewUnaryHandler(
+		KeeperServiceTestUnmapProcedure,
+		svc.TestUnmap,
+		connect.WithSchema(keeperServiceMethods.ByName("TestUnmap")),
+		connect.WithHandlerOptions(opts...),
+	)
 	keeperServiceFormatHandler := connect.NewUnaryHandler(
 		KeeperServiceFormatProcedure,
 		svc.Format,
@@ -543,6 +593,10 @@ func NewKeeperServiceHandler(svc KeeperServiceHandler, opts ...connect.HandlerOp
 			keeperServiceAdoptHandler.ServeHTTP(w, r)
 		case KeeperServiceGrowProcedure:
 			keeperServiceGrowHandler.ServeHTTP(w, r)
+		case KeeperServiceSetUnmapProcedure:
+			keeperServiceSetUnmapHandler.ServeHTTP(w, r)
+		case KeeperServiceTestUnmapProcedure:
+			keeperServiceTestUnmapHandler.ServeHTTP(w, r)
 		case KeeperServiceFormatProcedure:
 			keeperServiceFormatHandler.ServeHTTP(w, r)
 		case KeeperServiceFenceKeyProcedure:
@@ -602,6 +656,14 @@ func (UnimplementedKeeperServiceHandler) Adopt(context.Context, *connect.Request
 
 func (UnimplementedKeeperServiceHandler) Grow(context.Context, *connect.Request[keeperpb.GrowRequest]) (*connect.Response[keeperpb.GrowResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.Grow is not implemented"))
+}
+
+func (UnimplementedKeeperServiceHandler) SetUnmap(context.Context, *connect.Request[keeperpb.SetUnmapRequest]) (*connect.Response[keeperpb.SetUnmapResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.SetUnmap is not implemented"))
+}
+
+func (UnimplementedKeeperServiceHandler) TestUnmap(context.Context, *connect.Request[keeperpb.TestUnmapRequest]) (*connect.Response[keeperpb.TestUnmapResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.keeper.v1.KeeperService.TestUnmap is not implemented"))
 }
 
 func (UnimplementedKeeperServiceHandler) Format(context.Context, *connect.Request[keeperpb.FormatRequest]) (*connect.Response[keeperpb.FormatResponse], error) {

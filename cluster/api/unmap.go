@@ -1,0 +1,148 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/keeper/keeperpb"
+	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+)
+
+// unmapTestTimeout limits the test of a volume's LUN, which takes a few commands on each node.
+const unmapTestTimeout = time.Minute
+
+// CsvUnmap implements the service.
+func (h *API) CsvUnmap(ctx context.Context, r *connect.Request[apipb.CsvUnmapRequest]) (*connect.Response[apipb.CsvUnmapResponse], error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	if !r.Msg.On && r.Msg.Rate != 0 {
+		return nil, rpcerr.Invalidf("a rate applies only if the return of free space is switched on")
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	s := m.DB.Clone()
+	v := s.Volumes[r.Msg.Volume]
+	if v == nil {
+		return nil, noVolume(r.Msg.Volume)
+	}
+	set := &pb.VolumeUnmap{Name: v.Name, Disk: v.Disk}
+	command := &pb.Command{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: set}}
+	if r.Msg.On {
+		set.Rate = cmp.Or(r.Msg.Rate, v.UnmapRate, cluster.DefaultUnmapRate)
+		if err := m.DB.Allowed(command); err != nil {
+			return nil, err
+		}
+		if tried := cluster.Try(s, command); tried.Code != pb.Code_CODE_OK {
+			return nil, &replica.RefusedError{Result: tried}
+		}
+		if set.Fenceable, err = testUnmap(ctx, s, v, h.testUnmapOn); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := m.Propose(ctx, command); err != nil {
+		return nil, err
+	}
+	s = m.DB.Clone()
+	if v = s.Volumes[v.Name]; v == nil {
+		return nil, noVolume(r.Msg.Volume)
+	}
+	return connect.NewResponse(&apipb.CsvUnmapResponse{Volume: answer.Volume(s, v)}), nil
+}
+
+// unmapTester calls TestUnmap on a node.
+type unmapTester func(ctx context.Context, node uint64, q *apipb.TestUnmapRequest) (*apipb.TestUnmapResponse, error)
+
+// testUnmap reports whether the SAN refuses an UNMAP from a fenced node. It returns an error if the volume
+// cannot return space, or not safely. Every node with a path is asked, since each may become the coordinator.
+func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) (fenceable bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, unmapTestTimeout)
+	defer cancel()
+	asked, tested := false, false
+	var several []string // the nodes whose sessions only the removal of their key ends
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		n := s.Nodes[id]
+		if n.State != pb.NodeState_NODE_STATE_UP || v.Status[id].GetState() != "direct" {
+			continue
+		}
+		res, err := ask(ctx, id, &apipb.TestUnmapRequest{Volume: v.Name, WithoutKey: !tested})
+		switch {
+		case err != nil:
+			return false, fmt.Errorf("test UNMAP on %s: %w", n.Name, err)
+		case res.Unsupported != "":
+			return false, rpcerr.Refusedf("%s cannot return free space to the SAN: %s. It needs a thinly provisioned SCSI LUN with UNMAP; "+
+				"enable both at the SAN", v.Name, res.Unsupported)
+		case res.Tested:
+			tested, fenceable = true, res.Fenceable
+		}
+		if asked = true; !res.OneSession {
+			several = append(several, n.Name)
+		}
+	}
+	switch {
+	case !asked:
+		return false, rpcerr.Refusedf("no node has direct access to %s, so its LUN cannot be tested: see `clusterctl csv show %s`",
+			v.Name, shell.Quote(v.Name))
+	case fenceable || len(several) == 0:
+		return fenceable, nil
+	case !tested:
+		return false, rpcerr.Refusedf("the test whether the SAN refuses UNMAP from a fenced node needs two nodes with direct access to %s: "+
+			"try again when a second node has it", v.Name)
+	}
+	return false, rpcerr.Refusedf("the SAN accepts UNMAP from a node whose key was removed, and the LUN of %s is used over several paths or "+
+		"a device of the kernel (on %s), so a late UNMAP could destroy data. Ask the SAN's vendor for firmware that checks reservations for "+
+		"UNMAP, or use the LUN over Quorate's own iSCSI at a single portal", v.Name, strings.Join(several, ", "))
+}
+
+// testUnmapOn calls TestUnmap on a node, which may be this one.
+func (h *API) testUnmapOn(ctx context.Context, node uint64, q *apipb.TestUnmapRequest) (*apipb.TestUnmapResponse, error) {
+	m, err := h.member()
+	if err != nil {
+		return nil, err
+	}
+	ask := h.TestUnmap
+	if node != m.ID.NodeID {
+		to, done, err := m.RemoteTo(node)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		ask = to.TestUnmap
+	}
+	res, err := ask(ctx, connect.NewRequest(q))
+	if err != nil {
+		return nil, err
+	}
+	return res.Msg, nil
+}
+
+// TestUnmap implements the service.
+func (h *API) TestUnmap(
+	ctx context.Context, r *connect.Request[apipb.TestUnmapRequest],
+) (*connect.Response[apipb.TestUnmapResponse], error) {
+	if _, err := h.member(); err != nil {
+		return nil, err
+	}
+	res, err := h.Keeper().TestUnmap(ctx, connect.NewRequest(&keeperpb.TestUnmapRequest{Volume: r.Msg.Volume, WithoutKey: r.Msg.WithoutKey}))
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&apipb.TestUnmapResponse{
+		Unsupported: res.Msg.Unsupported, OneSession: res.Msg.OneSession, Tested: res.Msg.Tested, Fenceable: res.Msg.Fenceable,
+	}), nil
+}
