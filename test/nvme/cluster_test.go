@@ -83,7 +83,7 @@ func says(t *testing.T, out string, all ...string) {
 	}
 }
 
-// cluster checks that two nodes discover their LUNs, and leave a LUN with data untouched.
+// cluster checks that two nodes discover their LUNs, fail over on them, and leave a LUN with data untouched.
 func cluster(t *testing.T) {
 	s := newTarget(t)
 	foreign := s.add(t, 600<<20, 0, true) // the smallest
@@ -110,6 +110,7 @@ func cluster(t *testing.T) {
 		says(t, a.ctl(t, "create", "--name", "c", "--node", a.address, "--node", b.address), "2 disks",
 			"node-and-disk-majority", name(1)+" was not added")
 	})
+	t.Run("failover", func(t *testing.T) { failover(t, a, b) })
 	f, err := os.Open(foreign)
 	must(t, err)
 	defer f.Close()
