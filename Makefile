@@ -152,6 +152,7 @@ bench: lab-deps build ## benchmarks against the alternatives
 	@.ci/packages etcd-server fio glusterfs-server libvirt-clients libvirt-daemon-system pacemaker-cli-utils qemu-block-extra restic
 	$(GO) build -o $(BIN)/bench-volume ./test/bench/volume
 	$(BIN)/bench-volume
+	$(GO) run ./test/bench/takeover
 	$(GO) run ./test/bench/migration
 	$(GO) build -o $(BIN)/ ./test/bench/consensus
 	$(BIN)/consensus
