@@ -1,7 +1,7 @@
 // Command failover measures the time from a node's power loss until its VM's process runs on another node. It
 // compares each sensitivity of Quorate with Pacemaker on Corosync, on identical labs with the same guest.
 // Power cuts alternate between the leader and a follower, which are reported separately. A two-node cluster
-// has a witness, which the leader usually hosts.
+// has a witness, which the leader usually hosts. With -vms the node has many VMs, of three priorities.
 //
 // Pacemaker has two advantages: its VM's disk is a local file that all nodes see, and its fence agent
 // (fence_dummy) confirms immediately that the node is off.
@@ -40,10 +40,11 @@ func main() {
 	systems := flag.String("systems", "normal,fast,pacemaker", "comma-separated list of the systems to measure")
 	token := flag.Duration("token", time.Second, "Corosync's token timeout, after which it considers a silent node failed")
 	nodes := flag.Int("nodes", 3, "number of nodes in each lab; Pacemaker is measured only with three or more")
+	vms := flag.Int("vms", 1, "number of VMs on the node that loses power: 1, or at least 5")
 	each := flag.Bool("v", false, "print each power cut with the phases of its failover")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, strings.Split(*systems, ","), options{*nodes, *cuts, *token, *each})
+	err := run(ctx, strings.Split(*systems, ","), options{*nodes, *cuts, *vms, *token, *each})
 	stop()
 	exit(err)
 }
@@ -58,9 +59,9 @@ func exit(err error) {
 
 // options are the flags.
 type options struct {
-	nodes, cuts int
-	token       time.Duration
-	each        bool
+	nodes, cuts, vms int
+	token            time.Duration
+	each             bool
 }
 
 // victim is the node that runs the VM, with its role in the cluster.
@@ -94,6 +95,11 @@ type system interface {
 func run(ctx context.Context, systems []string, o options) error {
 	if o.cuts < 1 || o.nodes < 2 {
 		return errors.New("-cuts must be at least 1, and -nodes at least 2")
+	}
+	if o.vms >= len(priorities) {
+		return runMany(ctx, systems, o)
+	} else if o.vms != 1 {
+		return fmt.Errorf("-vms is %d: it must be 1, or at least %d to have all priorities", o.vms, len(priorities))
 	}
 	img, err := guest.Build(ctx, guest.Options{EveryMS: 1000})
 	if err != nil {

@@ -43,6 +43,28 @@ func (p *pacemaker) begin(ctx context.Context, image string) error {
 	if err := os.WriteFile(disk, data, 0o600); err != nil {
 		return err
 	}
+	return p.found(ctx, "resources", "<resources>"+guestXML(machine, disk, 256, 0)+"</resources>")
+}
+
+// fill makes the VMs prefer fullNode. They share one disk, to which they do not write.
+func (p *pacemaker) fill(ctx context.Context, image string, vms int) error {
+	var resources, constraints strings.Builder
+	for vm := range vms {
+		priority := map[string]int{"low": 1, "medium": 2, "high": 3}[priorityOf(vm)]
+		resources.WriteString(guestXML(nameOf(vm), image+",file.locking=off", manyMemoryMiB, priority))
+		fmt.Fprintf(&constraints, `<rsc_location id="at-%[1]s" rsc="%[1]s" node="%s" score="100"/>`, nameOf(vm), fullNode)
+	}
+	if err := p.found(ctx, "configuration",
+		fmt.Sprintf("<configuration><resources>%s</resources><constraints>%s</constraints></configuration>",
+			&resources, &constraints)); err != nil {
+		return err
+	}
+	_, err := p.Exec(ctx, "s1", "crm_resource", "--wait", "--timeout", "180s")
+	return err
+}
+
+// found creates the cluster, and adds XML to a section of its configuration.
+func (p *pacemaker) found(ctx context.Context, section, vms string) error {
 	for _, n := range p.Lab.Nodes() {
 		if err := p.back(ctx, n); err != nil {
 			return err
@@ -54,7 +76,7 @@ func (p *pacemaker) begin(ctx context.Context, image string) error {
 	for _, args := range [][]string{
 		{"crm_attribute", "--type", "crm_config", "--name", "stonith-action", "--update", "off"},
 		{"cibadmin", "--create", "--scope", "resources", "--xml-text", power(p.Lab.Nodes())},
-		{"cibadmin", "--create", "--scope", "resources", "--xml-text", guestXML(disk)},
+		{"cibadmin", "--modify", "--allow-create", "--scope", section, "--xml-text", vms},
 	} {
 		if _, err := p.Exec(ctx, "s1", args...); err != nil {
 			return err
@@ -114,15 +136,17 @@ func power(nodes []string) string {
 <nvpair id="power-file" name="status_file" value="/run/power"/></instance_attributes></primitive>`
 }
 
-func guestXML(disk string) string {
+func guestXML(name, disk string, memoryMiB, priority int) string {
 	qemu := []string{
-		"-name", machine, "-machine", "q35,accel=tcg", "-cpu", "max", "-m", "256", "-display", "none", "-nodefaults",
-		"-drive", "if=virtio,format=raw,cache=none,file=" + disk, "-serial", "null",
+		"-name", name + ",debug-threads=on", "-machine", "q35,accel=tcg", "-cpu", "max", "-m", fmt.Sprint(memoryMiB),
+		"-display", "none", "-nodefaults", "-drive", "if=virtio,format=raw,cache=none,file=" + disk, "-serial", "null",
 	}
-	return fmt.Sprintf(`<primitive id="%s" class="ocf" provider="heartbeat" type="anything"><instance_attributes id="with">
-<nvpair id="binfile" name="binfile" value="qemu-system-x86_64"/><nvpair id="options" name="cmdline_options" value="%s"/>
-<nvpair id="pidfile" name="pidfile" value="/run/machine.pid"/></instance_attributes>
-<operations><op id="monitor" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`, machine, strings.Join(qemu, " "))
+	return fmt.Sprintf(`<primitive id="%[1]s" class="ocf" provider="heartbeat" type="anything"><instance_attributes id="%[1]s-with">
+<nvpair id="%[1]s-binfile" name="binfile" value="qemu-system-x86_64"/><nvpair id="%[1]s-options" name="cmdline_options" value="%[2]s"/>
+<nvpair id="%[1]s-pidfile" name="pidfile" value="/run/%[1]s.pid"/></instance_attributes>
+<meta_attributes id="%[1]s-meta"><nvpair id="%[1]s-priority" name="priority" value="%[3]d"/></meta_attributes>
+<operations><op id="%[1]s-monitor" name="monitor" interval="10s" timeout="20s"/></operations></primitive>`,
+		name, strings.Join(qemu, " "), priority)
 }
 
 // monitor is the machine-readable output of crm_mon.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"quorate/test/bench/testbed"
 )
@@ -30,6 +31,45 @@ func (q *quorate) begin(ctx context.Context, image string) error {
 	} {
 		if _, err := q.Exec(ctx, "s1", append([]string{"clusterctl"}, args...)...); err != nil {
 			return err
+		}
+	}
+	return nil
+}
+
+func (q *quorate) fill(ctx context.Context, image string, vms int) error {
+	if err := q.Found(ctx, q.sensitivity); err != nil {
+		return err
+	}
+	commands := [][]string{{"csv", "enable"}, {"csv", "add"}}
+	others := slices.DeleteFunc(slices.Clone(q.Lab.Nodes()), func(n string) bool { return n == fullNode })
+	for _, n := range others {
+		commands = append(commands, []string{"node", "drain", n})
+	}
+	for vm := range vms {
+		name := nameOf(vm)
+		commands = append(commands,
+			[]string{"vm", "create", name, "--image", image, "--memory", fmt.Sprint(manyMemoryMiB, "MiB")},
+			[]string{"vm", "add", name},
+			[]string{"group", "set", name, "--priority", priorityOf(vm)},
+			[]string{"vm", "start", name})
+	}
+	for _, n := range others {
+		commands = append(commands, []string{"node", "resume", n})
+	}
+	for _, args := range commands {
+		if _, err := q.Exec(ctx, "s1", append([]string{"clusterctl"}, args...)...); err != nil {
+			return err
+		}
+	}
+	var s struct {
+		Groups []struct{ Name, State, Owner string }
+	}
+	if err := q.Ask(ctx, "s1", &s, "status"); err != nil {
+		return err
+	}
+	for _, g := range s.Groups {
+		if strings.HasPrefix(g.Name, manyPrefix) && (g.State != "online" || g.Owner != fullNode) {
+			return fmt.Errorf("%s is %s on %s, and should run on %s", g.Name, g.State, g.Owner, fullNode)
 		}
 	}
 	return nil

@@ -45,8 +45,8 @@ var loads = []load{
 // growLimit is the maximum size of a new file. A fast method reaches it before the time is up.
 const growLimit = 1 << 30
 
-// fio runs a workload on a file and returns bytes per second.
-func fio(ctx context.Context, l load, path string, each time.Duration) (float64, error) {
+// fio runs a workload on a file.
+func fio(ctx context.Context, l load, path string, each time.Duration) sample {
 	rw := map[bool]string{false: "read", true: "write"}[l.Write]
 	mode := rw
 	if l.Random {
@@ -64,18 +64,20 @@ func fio(ctx context.Context, l load, path string, each time.Duration) (float64,
 	}
 	out, err := exec.CommandContext(ctx, "fio", args...).Output()
 	if err != nil {
-		return 0, fmt.Errorf("fio %v: %w: %s", args, err, out)
+		return sample{err: fmt.Errorf("fio %v: %w: %s", args, err, out)}
 	}
 	type side struct {
-		Rate float64 `json:"bw_bytes"`
+		Rate  float64 `json:"bw_bytes"`
+		Bytes float64 `json:"io_bytes"`
 	}
 	var said struct {
 		Jobs []struct{ Read, Write side }
 	}
 	if err := json.Unmarshal(out, &said); err != nil || len(said.Jobs) != 1 {
-		return 0, fmt.Errorf("parse fio's output %q: %w", out, err)
+		return sample{err: fmt.Errorf("parse fio's output %q: %w", out, err)}
 	}
-	return said.Jobs[0].Read.Rate + said.Jobs[0].Write.Rate, nil
+	job := said.Jobs[0]
+	return sample{rate: job.Read.Rate + job.Write.Rate, bytes: job.Read.Bytes + job.Write.Bytes}
 }
 
 // bare runs a workload on a device from a byte offset, as fio does on a file, and returns the number of bytes

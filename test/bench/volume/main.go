@@ -2,15 +2,15 @@
 // Quorate's initiator, QEMU's iscsi driver, a GlusterFS volume through its FUSE client, and an empty FUSE
 // file system, which shows the limit of FUSE itself.
 //
-// `make bench` runs it. It never compares with an earlier run: in each round, every method is measured right
-// after the bare LUN. The result is the median ratio of those pairs, so that temporary load on the host
-// affects both alike.
+// `make bench` runs it. It never compares with an earlier run: each round measures a load by all methods, one
+// right after the other. The result is the median and the range of the rounds' ratios, so that temporary load
+// on the host affects all methods alike. A measurement that fails is printed as failed, and fails the run.
 //
 // Everything runs in private namespaces, whose processes and mounts end with this program. Each node is one
 // process with a session, gate, client and mount, like noded; the first also has the coordinator. The target
 // is tgt on the loopback network, on a cached file, so that only the software stack is measured.
 //
-// Caveats: the load on the bare LUN comes from goroutines in the session's process, and that on QEMU's driver
+// Caveats: the load on the bare LUN comes from goroutines in the session's process, and that on QEMU
 // from qemu-img bench, so both avoid the CPU cost of fio in the other rows. qemu-img bench has no random
 // offsets and uses a stride, which is equivalent for a cache.
 package main
@@ -34,7 +34,7 @@ const (
 )
 
 // limit is the timeout for the whole benchmark.
-const limit = 8 * time.Minute
+const limit = 20 * time.Minute
 
 func main() {
 	if len(os.Args) > 2 && os.Args[1] == roleNode {
@@ -45,9 +45,10 @@ func main() {
 		os.Args = append(os.Args[:1], os.Args[2:]...)
 	}
 	var o options
-	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds per measurement")
+	flag.IntVar(&o.rounds, "rounds", 7, "number of rounds per measurement")
 	flag.DurationVar(&o.each, "each", 500*time.Millisecond, "duration of each round")
 	flag.StringVar(&o.only, "only", "", "comma-separated list of the loads to measure, named as in the table")
+	flag.StringVar(&o.methods, "methods", "", "comma-separated list of the methods to compare with the bare LUN, named as in the table")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for the nodes' CPU profiles")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
@@ -60,10 +61,10 @@ func main() {
 }
 
 type options struct {
-	rounds   int
-	each     time.Duration
-	only     string
-	profiles string
+	rounds        int
+	each          time.Duration
+	only, methods string
+	profiles      string
 }
 
 func exit(err error) {

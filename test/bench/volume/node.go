@@ -92,8 +92,8 @@ type order struct {
 }
 
 type answer struct {
-	Rate  float64
-	Error string
+	Rate, Bytes float64
+	Error       string
 }
 
 func bareNode(ctx context.Context, d disk.Device) error {
@@ -116,7 +116,7 @@ func bareNode(ctx context.Context, d disk.Device) error {
 			from = blank
 		}
 		rate, n, err := bare(ctx, o.Load, d, from, o.Each)
-		a := answer{Rate: rate}
+		a := answer{Rate: rate, Bytes: float64(n)}
 		if err != nil {
 			a.Error = err.Error()
 		}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"quorate/disk/iscsi"
@@ -40,10 +41,7 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.Stop()) }()
-	b := &bench{
-		dir: dir, profiles: o.profiles, bare: map[string][]float64{}, rates: map[string][]float64{}, ratios: map[string][]float64{},
-		costs: map[string][]float64{},
-	}
+	b := &bench{dir: dir, profiles: o.profiles, results: results{}, expected: map[string]float64{}}
 	defer func() { err = errors.Join(err, b.stop()) }()
 	if err := b.start(ctx, t.File(lunQEMU)); err != nil {
 		return err
@@ -51,59 +49,59 @@ func run(ctx context.Context, o options) (err error) {
 	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool {
 		return o.only != "" && !slices.Contains(strings.Split(o.only, ","), l.Name)
 	})
-	for range o.rounds {
+	if o.methods != "" {
+		b.ways = slices.DeleteFunc(b.ways, func(w way) bool {
+			return w.name != bareLUN && !slices.Contains(strings.Split(o.methods, ","), w.name)
+		})
+	}
+	for _, l := range chosen { // warms the caches, and tells QEMU's benchmark how much to transfer
+		b.expected[l.Name] = measure(ctx, l, b.ways[0], o.each).rate
+	}
+	for round := range o.rounds {
 		for _, l := range chosen {
-			for _, w := range b.ways {
-				if err := b.pair(ctx, l, w, o.each); err != nil {
-					return err
-				}
+			for i := range b.ways { // each round begins with another method, so that none always follows the same one
+				w := b.ways[(round+i)%len(b.ways)]
+				b.results[cell{l.Name, w.name}] = append(b.results[cell{l.Name, w.name}], measure(ctx, l, w, o.each))
 			}
 		}
 	}
-	b.print(chosen)
-	return nil
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	b.results.print(os.Stdout, chosen, b.ways)
+	for _, m := range b.missing {
+		fmt.Println(m)
+	}
+	return b.results.failures()
 }
+
+// Names of methods.
+const (
+	bareLUN      = "bare LUN"
+	qemuOnLUN    = "QEMU's driver"
+	qemuOnVolume = "QEMU on the volume"
+)
 
 // bench holds the methods that are measured in turn.
 type bench struct {
 	dir, profiles string
 	nodes         []*process
-	alone         way // the bare LUN
-	ways          []way
-	missing       []string             // why an access method is unavailable
-	bare          map[string][]float64 // bytes per second of the bare LUN, by load
-	rates, ratios map[string][]float64 // results by workload and access method
-	costs         map[string][]float64 // CPU cost relative to the bare LUN, by load and method
+	ways          []way              // the first is the bare LUN
+	missing       []string           // why an access method is unavailable
+	expected      map[string]float64 // bytes per second of the bare LUN, by load
+	results       results
 }
 
-// pair measures the bare LUN, and then one access method immediately afterwards.
-func (b *bench) pair(ctx context.Context, l load, w way, each time.Duration) error {
-	base, baseCost, err := measured(ctx, l, b.alone, each)
-	if err != nil {
-		return err
-	}
-	b.bare[l.Name] = append(b.bare[l.Name], base)
-	rate, cost, err := measured(ctx, l, w, each)
-	if errors.Is(err, errNot) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	key := l.Name + w.name
-	b.rates[key], b.ratios[key] = append(b.rates[key], rate), append(b.ratios[key], rate/base)
-	b.costs[key] = append(b.costs[key], cost/baseCost)
-	return nil
-}
-
-// measured returns a method's rate in bytes per second, and its cost: the CPU time of all benchmark
-// processes, in seconds per byte.
-func measured(ctx context.Context, l load, w way, each time.Duration) (rate, cost float64, err error) {
+// measure takes one sample.
+func measure(ctx context.Context, l load, w way, each time.Duration) sample {
+	syscall.Sync() // the host would otherwise write back the previous method's data during this one
 	before := busy()
-	if rate, err = w.do(ctx, l, each); err != nil && !errors.Is(err, errNot) {
-		err = fmt.Errorf("%s, %s: %w", w.name, l.Name, err)
+	s := w.do(ctx, l, each)
+	s.cpu = max(0, busy()-before-w.begins)
+	if s.err == nil && (s.rate <= 0 || s.bytes <= 0) {
+		s.err = errors.New("no data was transferred")
 	}
-	return rate, (busy() - before - w.begins).Seconds() / (rate * each.Seconds()), err
+	return s
 }
 
 // busy returns the CPU time of all processes in the namespace, including their reaped children.
@@ -155,11 +153,13 @@ func (b *bench) start(ctx context.Context, blank string) error {
 	if err := errors.Join(fill(blank), fill(file(path("n1"), 0), file(path("n2"), 1))); err != nil {
 		return err
 	}
-	b.alone = way{name: "bare LUN", do: alone.ask}
+	expected := func(l load) float64 { return b.expected[l.Name] }
 	b.ways = []way{
+		{name: bareLUN, do: alone.ask},
 		mounted("volume", true, path("n1")),
-		mounted("volume, two nodes", true, path("n1"), path("n2")),
-		qemu(iscsi.URL("127.0.0.1:3260", iqn, lunQEMU), func(l load) float64 { return median(b.bare[l.Name]) }),
+		mounted("two nodes", true, path("n1"), path("n2")),
+		qemu(qemuOnVolume, expected, "-i", "native", file(path("n1"), 0)),
+		qemu(qemuOnLUN, expected, iscsi.URL("127.0.0.1:3260", iqn, lunQEMU)),
 	}
 	if dir, err := gluster(ctx, b.dir); err != nil {
 		b.missing = append(b.missing, "GlusterFS is not measured: "+err.Error())
@@ -171,8 +171,8 @@ func (b *bench) start(ctx context.Context, blank string) error {
 	}
 	b.ways = append(b.ways, mounted("FUSE alone", false, path("null")))
 	before := busy() // measures fio's startup cost
-	if _, err := fio(ctx, loads[0], file(path("null"), 0), time.Millisecond); err != nil {
-		return err
+	if s := fio(ctx, loads[0], file(path("null"), 0), time.Millisecond); s.err != nil {
+		return s.err
 	}
 	begins := busy() - before
 	for i, w := range b.ways {
@@ -187,42 +187,4 @@ func (b *bench) stop() error {
 		errs = append(errs, p.stop())
 	}
 	return errors.Join(errs...)
-}
-
-// print shows medians: MiB/s for large blocks and IOPS for small ones, each with its speed and CPU cost
-// relative to the bare LUN.
-func (b *bench) print(chosen []load) {
-	fmt.Printf("volumes over tgt on the loopback network; MiB/s for 1 MiB blocks, thousands of IOPS for 4 KiB blocks; "+
-		"in parentheses: speed and CPU time relative to the bare LUN\n%-12s %10s", "", b.alone.name)
-	for _, w := range b.ways {
-		fmt.Printf(" %21s", w.name)
-	}
-	fmt.Println()
-	for _, l := range chosen {
-		unit := float64(1 << 20)
-		if l.Random {
-			unit = float64(l.Block) * 1000
-		}
-		fmt.Printf("%-12s %10.1f", l.Name, median(b.bare[l.Name])/unit)
-		for _, w := range b.ways {
-			key := l.Name + w.name
-			if len(b.rates[key]) == 0 {
-				fmt.Printf(" %21s", "-")
-				continue
-			}
-			fmt.Printf(" %8.1f (%.2f;%5.2f)", median(b.rates[key])/unit, median(b.ratios[key]), median(b.costs[key]))
-		}
-		fmt.Println()
-	}
-	for _, m := range b.missing {
-		fmt.Println(m)
-	}
-}
-
-func median(rs []float64) float64 {
-	if len(rs) == 0 {
-		return 0
-	}
-	rs = slices.Sorted(slices.Values(rs))
-	return (rs[len(rs)/2] + rs[(len(rs)-1)/2]) / 2
 }

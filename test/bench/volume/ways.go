@@ -12,18 +12,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"quorate/internal/mounttable"
-
-	"golang.org/x/sync/errgroup"
 )
 
-// way is one method of accessing the data. It returns bytes per second, or errNot if it does not support the
-// load.
+// way is one method of accessing the data.
 type way struct {
 	name  string
-	do    func(ctx context.Context, l load, each time.Duration) (float64, error)
+	do    func(ctx context.Context, l load, each time.Duration) sample
 	files int // that fio loads at once
 	// begins is the CPU time that fio needs to start.
 	begins time.Duration
@@ -33,29 +31,27 @@ var errNot = errors.New("not measured")
 
 // mounted is an access method that runs the workload on several files concurrently.
 func mounted(name string, grows bool, dirs ...string) way {
-	return way{name: name, files: len(dirs), do: func(ctx context.Context, l load, each time.Duration) (float64, error) {
+	return way{name: name, files: len(dirs), do: func(ctx context.Context, l load, each time.Duration) (sum sample) {
 		if l.Grow && !grows {
-			return 0, errNot
+			return sample{err: errNot}
 		}
-		rates := make([]float64, len(dirs))
-		g, ctx := errgroup.WithContext(ctx)
+		samples := make([]sample, len(dirs))
+		var running sync.WaitGroup
 		for i, dir := range dirs {
-			g.Go(func() (err error) {
+			running.Go(func() {
 				path := file(dir, i)
 				if l.Grow {
 					path += "-new"
-					defer func() { err = errors.Join(err, os.Remove(path)) }()
+					defer func() { samples[i].err = errors.Join(samples[i].err, os.Remove(path)) }()
 				}
-				rates[i], err = fio(ctx, l, path, each)
-				return err
+				samples[i] = fio(ctx, l, path, each)
 			})
 		}
-		err := g.Wait()
-		var sum float64
-		for _, r := range rates {
-			sum += r
+		running.Wait()
+		for _, s := range samples {
+			sum.rate, sum.bytes, sum.err = sum.rate+s.rate, sum.bytes+s.bytes, errors.Join(sum.err, s.err)
 		}
-		return sum, err
+		return sum
 	}}
 }
 
@@ -112,34 +108,35 @@ func startNode(args ...string) (*process, error) {
 func (p *process) stop() error { return errors.Join(p.in.Close(), p.cmd.Wait()) }
 
 // ask is the access method of a node with a bare LUN.
-func (p *process) ask(_ context.Context, l load, each time.Duration) (float64, error) {
+func (p *process) ask(_ context.Context, l load, each time.Duration) sample {
 	if err := json.NewEncoder(p.in).Encode(order{l, each}); err != nil {
-		return 0, err
+		return sample{err: err}
 	}
 	line, err := p.out.ReadBytes('\n')
 	if err != nil {
-		return 0, err
+		return sample{err: err}
 	}
 	var a answer
 	if err := json.Unmarshal(line, &a); err != nil {
-		return 0, err
+		return sample{err: err}
 	}
 	if a.Error != "" {
-		return 0, errors.New(a.Error)
+		return sample{err: errors.New(a.Error)}
 	}
-	return a.Rate, nil
+	return sample{rate: a.Rate, bytes: a.Bytes}
 }
 
 // stride is the distance between qemu-img's offsets, which replaces random offsets. It is a prime number of
 // blocks.
 const stride = 4099 * 4096
 
-// qemu measures QEMU's iscsi driver. Its benchmark takes an amount instead of a duration, so expect is the
+// qemu measures QEMU's block layer on the image that the last arguments name. Its benchmark takes an amount
+// instead of a duration, so expect is the
 // rate seen earlier for the same load.
-func qemu(url string, expect func(load) float64) way {
-	return way{name: "QEMU's iscsi driver", do: func(ctx context.Context, l load, each time.Duration) (float64, error) {
+func qemu(name string, expect func(load) float64, image ...string) way {
+	return way{name: name, do: func(ctx context.Context, l load, each time.Duration) sample {
 		if l.Grow {
-			return 0, errNot
+			return sample{err: errNot}
 		}
 		n := max(8, int(expect(l)*each.Seconds()/float64(l.Block)))
 		args := []string{"bench", "-f", "raw", "-t", "none", "-c", strconv.Itoa(n), "-d", strconv.Itoa(l.Depth), "-s", strconv.Itoa(l.Block)}
@@ -149,18 +146,18 @@ func qemu(url string, expect func(load) float64) way {
 		if l.Write {
 			args = append(args, "-w")
 		}
-		out, err := exec.CommandContext(ctx, "qemu-img", append(args, url)...).CombinedOutput()
+		out, err := exec.CommandContext(ctx, "qemu-img", append(args, image...)...).CombinedOutput()
 		if err != nil {
-			return 0, fmt.Errorf("qemu-img %v: %w: %s", args, err, out)
+			return sample{err: fmt.Errorf("qemu-img %v: %w: %s", args, err, out)}
 		}
 		// Run completed in 0.123 seconds.
 		_, after, _ := strings.Cut(string(out), "completed in ")
 		sec, _, _ := strings.Cut(after, " ")
 		took, err := strconv.ParseFloat(sec, 64)
 		if err != nil || took <= 0 {
-			return 0, fmt.Errorf("parse qemu-img's output %q: %w", out, err)
+			return sample{err: fmt.Errorf("parse qemu-img's output %q: %w", out, err)}
 		}
-		return float64(n) * float64(l.Block) / took, nil
+		return sample{rate: float64(n*l.Block) / took, bytes: float64(n * l.Block)}
 	}}
 }
 
