@@ -128,7 +128,7 @@ func ForceWarnings(s *pb.State, node uint64, reached map[uint64]bool) []string {
 		switch g := s.Groups[name]; {
 		case g.Desire != pb.Desire_DESIRE_STARTED:
 		case g.Owner == node:
-			say("%s is stopped here, if it runs, and started again, because another node may have taken it over.", name)
+			say("%s will be restarted on this node, because another node may have taken it over meanwhile.", name)
 		default:
 			say("%s may still run on %s; it is started again once that node is fenced.", name, s.Nodes[g.Owner].GetName())
 		}

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Models that cannot be a baseline: the CPU of the node itself, and everything that its QEMU supports.
+// CPU models whose features depend on the node, so that they cannot be a cluster's baseline: "host" passes the
+// node's CPU through, and "max" has every feature that the node's QEMU supports.
 const (
 	HostModel = "host"
 	MaxModel  = "max"

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -184,10 +185,16 @@ func TestDiskWithoutAPath(t *testing.T) {
 	f := r.mountDisk(a, res.Msg.Path)
 	r.put(f, "x", "synced")
 	lost := func(op disk.Op) error { return disk.ErrPathLost }
-	a.onLUN(lost)
+	var attempts atomic.Int64
+	a.onLUN(func(op disk.Op) error {
+		if op.Kind == disk.OpWrite || op.Kind == disk.OpFlush {
+			attempts.Add(1)
+		}
+		return lost(op)
+	})
 	wrote := make(chan struct{})
 	go func() { defer close(wrote); r.put(f, "y", "waits") }()
-	time.Sleep(500 * time.Millisecond)
+	wait.For(t, "the write has found no path", func() bool { return attempts.Load() > 0 })
 	select {
 	case <-wrote:
 		t.Fatal("a synced write returned without a path, want it to wait")

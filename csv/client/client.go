@@ -107,8 +107,8 @@ type Client struct {
 	origin uint64
 }
 
-// From returns the client for the kernel request with the ID origin. A change that is requested again with
-// the same ID is not executed twice, even by a later process of the incarnation.
+// From returns a client whose changes carry the ID of a FUSE request. If the kernel resends the request, also
+// to a restarted noded, the change is not executed twice.
 func (c *Client) From(origin uint64) *Client { return &Client{c.state, origin} }
 
 // state is shared by all copies of the client.

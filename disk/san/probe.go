@@ -59,7 +59,7 @@ type ProbeRequest struct {
 	//   - "unmap": sends an UNMAP that names no blocks.
 	//   - "close": unregisters the key and ends the session.
 	Step string
-	// Key and Victim have ProbeKeys as their upper half.
+	// Key and Victim are reservation keys whose upper 32 bits are ProbeKeys.
 	Key, Victim uint64
 	Type        uint8
 	// Session names the login that steps share.

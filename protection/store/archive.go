@@ -204,8 +204,8 @@ func (f *fetch) get(id, folder, file string) error {
 	return f.job.allow(transferTime, func() error { return out.finish(f.from.Get(f.job.ctx, path.Join(f.machine, id, file), out.file)) })
 }
 
-// point publishes a restore point after its parents. The parents are hidden, because some are valid only as
-// parents.
+// point fetches a restore point from the archive, after the restore points on which it is based. Those are not
+// listed afterwards, because some cannot be restored by themselves.
 func (f *fetch) point(id string, wanted bool) error {
 	if _, err := f.dir.index(id); !errors.Is(err, ErrNotFound) {
 		if gone, _ := f.dir.removed(id); err == nil && wanted && gone {

@@ -106,7 +106,7 @@ func addPeer(ctx context.Context) error {
 		cluster1.Ctl(ctx, "s1", "backup", "target", "set", rig.Target, "--at-once", "16").Err())
 }
 
-// reports are those of all guests so far.
+// reports collects what each guest has printed on its console.
 type reports struct {
 	mu       sync.Mutex
 	consoles *rig.Consoles
