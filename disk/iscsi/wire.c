@@ -23,7 +23,8 @@ enum {
 	SHORT_READ_AHEAD = 10 * HEADER_SIZE,
 };
 
-static __thread struct wire *entered;
+// The default model calls __tls_get_addr, which would make the programs link against the dynamic loader.
+static __thread struct wire *entered __attribute__((tls_model("initial-exec")));
 
 void no_memory(void)
 {
