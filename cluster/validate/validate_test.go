@@ -315,7 +315,7 @@ func TestInUse(t *testing.T) {
 	}
 	validated(t, Options{}, a, b)
 	for _, s := range append(a.steps, b.steps...) {
-		if s != "latency" && s != "capabilities" && s != "close" {
+		if s != "latency" && s != "capabilities" && s != "log-in-as" && s != "close" {
 			t.Errorf("validation ran step %s on a LUN in use", s)
 		}
 	}
