@@ -287,7 +287,7 @@ func randomVolumeCommand(r *rand.Rand, n func() uint64) *pb.Command {
 		},
 		{Kind: &pb.Command_VolumeUnmap{VolumeUnmap: &pb.VolumeUnmap{Name: "Volume1", Disk: "v", Rate: int64(n()) << 19}}},
 		{Kind: &pb.Command_VolumeSet{VolumeSet: &pb.VolumeSet{Name: "Volume1", WarnAt: []uint32{uint32(n())}}}},
-	}[r.IntN(10)]
+	}[r.IntN(11)]
 }
 
 func randomDrainCommand(r *rand.Rand, n func() uint64) *pb.Command {
@@ -408,7 +408,7 @@ func TestFailover(t *testing.T) {
 	}
 	d.must(acts[0].(Report).Command)
 	if acts = Act(d.State(), Local{Node: 2, Keeper: true, KeeperState: "fenced", KeeperEpoch: 1}); len(acts) != 1 ||
-		!reflect.DeepEqual(acts[0], Configure{Epoch: 2}) {
+		!reflect.DeepEqual(acts[0], Configure{Epoch: 2, LargeVolumes: true}) {
 		t.Fatalf("actions of the node after it came up = %v, want only Configure with epoch 2", acts)
 	}
 }

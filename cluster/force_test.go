@@ -19,9 +19,11 @@ func TestForceBeginsANewIncarnation(t *testing.T) {
 			t.Errorf("it does not say %q:\n%s", want, said)
 		}
 	}
-	if said := strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n"); !strings.Contains(said, "sql is stopped here") ||
-		!strings.Contains(said, "s1 answers") {
-		t.Errorf("ForceWarnings on the node that runs the VM =\n%s\nwant \"sql is stopped here\" and \"s1 answers\"", said)
+	said = strings.Join(ForceWarnings(d.State(), 2, map[uint64]bool{1: true}), "\n")
+	for _, want := range []string{"sql will be restarted on this node", "s1 answers"} {
+		if !strings.Contains(said, want) {
+			t.Errorf("ForceWarnings on the node that runs the VM =\n%s\nwant %q", said, want)
+		}
 	}
 	d.Force(1, 5)
 	s := d.State()
