@@ -33,11 +33,13 @@ func TestUnmapLimitsAreRead(t *testing.T) {
 	}{
 		"no limits": {
 			thinCapacity, blockLimits(unlimited, unlimited, 0, 0), withUnmap,
-			disk.UnmapLimits{MaxBytes: unlimited * 4096, MaxRanges: maxUnmapRanges, Granularity: 4096}, "",
+			disk.UnmapLimits{MaxBytes: unlimited * 4096, MaxRanges: maxUnmapRanges, Granularity: 4096},
+			"",
 		},
 		"aligned, without page 0xB2": {
 			thinCapacity, blockLimits(1024, 1, 16, valid|19), nil,
-			disk.UnmapLimits{MaxBytes: 4 << 20, MaxRanges: 1, Granularity: 64 << 10, Alignment: 3 * 4096}, "",
+			disk.UnmapLimits{MaxBytes: 4 << 20, MaxRanges: 1, Granularity: 64 << 10, Alignment: 3 * 4096},
+			"",
 		},
 		"alignment that is not valid": {
 			thinCapacity, blockLimits(1024, 2, 16, 3), withUnmap, disk.UnmapLimits{MaxBytes: 4 << 20, MaxRanges: 2, Granularity: 64 << 10}, "",

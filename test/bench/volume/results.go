@@ -65,7 +65,7 @@ func cpuPerByte(s sample) float64 { return s.cpu.Seconds() / s.bytes }
 // print writes one table of speeds and one of CPU times. The first method is the base of the ratios.
 func (r results) print(out io.Writer, loads []load, ways []way) {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	defer w.Flush()
+	defer func() { _ = w.Flush() }()
 	header := func(first string) {
 		fmt.Fprint(w, first)
 		for _, way := range ways[1:] {
