@@ -146,7 +146,11 @@ func TestUsersCertificateIsRenewed(t *testing.T) {
 			t.Errorf("adding the note %q with a revoked certificate = %v, want PermissionDenied that suggests `clusterctl user add`", text, err)
 		}
 	}
-	if err := file.Renew(t.Context(), using(t, file), now); connect.CodeOf(err) != connect.CodePermissionDenied {
+	err = file.Renew(t.Context(), using(t, file), now)
+	for connect.CodeOf(err) == connect.CodeUnavailable || errors.Is(err, syscall.EPIPE) { // a new connection may be closed too
+		err = file.Renew(t.Context(), using(t, file), now)
+	}
+	if connect.CodeOf(err) != connect.CodePermissionDenied {
 		t.Errorf("Renew of a revoked certificate = %v, want PermissionDenied", err)
 	}
 }
