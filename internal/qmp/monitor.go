@@ -89,6 +89,9 @@ func attach(ctx context.Context, conn *net.UnixConn, timeout time.Duration) (*Mo
 	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Unix(1, 0)) })
 	first, err := dec.next()
+	for err == nil && first.Event != "" { // a QEMU that is starting may send events before it has noticed the client
+		first, err = dec.next()
+	}
 	if !stop() || err != nil {
 		return nil, fmt.Errorf("%w: no greeting; another client may hold this monitor, or QEMU hangs: %w",
 			ErrTimeout, errors.Join(err, ctx.Err()))

@@ -107,6 +107,15 @@ func TestSilenceEndsInTimeout(t *testing.T) {
 	}
 }
 
+func TestEventBeforeTheGreetingIsSkipped(t *testing.T) {
+	f := serve(t, `{"event": "RESUME"}`+"\r\n"+greeting, nil)
+	m, err := Dial(t.Context(), f.path, Options{})
+	if err != nil {
+		t.Fatalf("Dial of a QEMU that sends an event first = %v, want success", err)
+	}
+	m.Close()
+}
+
 func TestNoGreeting(t *testing.T) {
 	f := serve(t, "", nil)
 	_, err := Dial(t.Context(), f.path, Options{Timeout: 50 * time.Millisecond})

@@ -169,18 +169,18 @@ func addLayer(ctx context.Context, q *qmp.Monitor, node, below string, l Layer) 
 
 // start runs a QEMU that is killed when this process exits.
 func (s *off) start(ctx context.Context) error {
-	monitor, path, remove, err := privateSocket()
+	monitor, err := qmp.NewPair()
 	if err != nil {
 		return err
 	}
-	defer remove()
+	defer monitor.Close()
 	var lives context.Context
 	lives, s.kill = context.WithCancel(context.Background())
 	cmd := exec.CommandContext(lives, s.program, "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
 		"-name", "quorate-backup", "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
-		"-chardev", "socket,id=qmp,fd=3,server=on,wait=off", "-mon", "chardev=qmp,mode=control")
+		"-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control")
 	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
-	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor}, said
+	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor.Child}, said
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Credential: &syscall.Credential{Uid: user, Gid: user}, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWIPC, Pdeathsig: unix.SIGKILL,
 	}
@@ -198,8 +198,7 @@ func (s *off) start(ctx context.Context) error {
 	if err := <-started; err != nil {
 		return fmt.Errorf("start QEMU as user %d: %w", user, err)
 	}
-	_ = monitor.Close() // unblocks callers that wait for a QEMU that has exited
-	if s.q, err = qmp.Dial(ctx, path, qmp.Options{Timeout: commandsTimeout}); err != nil {
+	if s.q, err = monitor.Attach(ctx, qmp.Options{Timeout: commandsTimeout}); err != nil {
 		s.kill()
 		<-s.ended // QEMU has no open file yet on which it could hang
 		return fmt.Errorf("QEMU does not answer: %w: %s", err, bytes.TrimSpace(said.text))

@@ -3,12 +3,9 @@ package cpumodel
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -16,14 +13,11 @@ import (
 	"time"
 
 	"quorate/internal/qmp"
-	"quorate/internal/tempdir"
 )
 
 const (
 	// queryTimeout is how long QEMU may take to report its CPU models; it needs a third of a second.
 	queryTimeout = 20 * time.Second
-	// dialInterval is how often the monitor of a new QEMU is tried.
-	dialInterval = 5 * time.Millisecond
 )
 
 // Support describes the CPU models that VMs can have on this node.
@@ -38,15 +32,15 @@ type Support struct {
 func Query(ctx context.Context, binary string, kvm bool) (Support, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("%s did not respond within %v", binary, queryTimeout))
 	defer cancel()
-	dir, err := os.MkdirTemp(tempdir.Usable(), "quorate-cpu-")
+	monitor, err := qmp.NewPair()
 	if err != nil {
 		return Support{}, err
 	}
-	defer func() { _ = os.RemoveAll(dir) }()
-	return query(ctx, binary, kvm, filepath.Join(dir, "qmp"))
+	defer monitor.Close()
+	return query(ctx, binary, kvm, monitor)
 }
 
-func query(ctx context.Context, binary string, kvm bool, path string) (Support, error) {
+func query(ctx context.Context, binary string, kvm bool, monitor *qmp.Pair) (Support, error) {
 	runtime.LockOSThread() // cancelling the context would kill QEMU
 	defer runtime.UnlockOSThread()
 	ctx, cancel := context.WithCancel(ctx)
@@ -56,9 +50,9 @@ func query(ctx context.Context, binary string, kvm bool, path string) (Support, 
 	}
 	// Every QEMU has the machine type "none", even if a distribution has types of its own.
 	cmd := exec.CommandContext(ctx, binary, "-S", "-nodefaults", "-no-user-config", "-display", "none",
-		"-machine", "none,accel="+accel, "-m", "16", "-qmp", "unix:"+strings.ReplaceAll(path, ",", ",,")+",server=on,wait=off")
+		"-machine", "none,accel="+accel, "-m", "16", "-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control")
 	said := &bytes.Buffer{}
-	cmd.Stderr = said
+	cmd.Stderr, cmd.ExtraFiles = said, []*os.File{monitor.Child}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		cancel()
@@ -67,7 +61,7 @@ func query(ctx context.Context, binary string, kvm bool, path string) (Support, 
 	ended := make(chan struct{})
 	go func() { defer close(ended); _ = cmd.Wait() }()
 	defer func() { cancel(); <-ended }()
-	mon, err := dialNew(ctx, path, ended)
+	mon, err := monitor.Attach(ctx, qmp.Options{Timeout: queryTimeout})
 	if err != nil {
 		cancel()
 		<-ended // until then, a goroutine of exec.Cmd writes to the buffer
@@ -83,23 +77,6 @@ func query(ctx context.Context, binary string, kvm bool, path string) (Support, 
 		return Support{}, err
 	}
 	return supportOf(defs, all), nil
-}
-
-// dialNew connects to the monitor of a QEMU that was just started, and fails if QEMU exits.
-func dialNew(ctx context.Context, path string, ended <-chan struct{}) (*qmp.Monitor, error) {
-	for {
-		mon, err := qmp.Dial(ctx, path, qmp.Options{Timeout: queryTimeout})
-		if err == nil || !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ECONNREFUSED) {
-			return mon, err
-		}
-		select {
-		case <-ended:
-			return nil, errors.New("QEMU exited immediately")
-		case <-ctx.Done():
-			return nil, context.Cause(ctx)
-		case <-time.After(dialInterval):
-		}
-	}
 }
 
 // notFeatures are properties of a CPU that a guest does not see, or that only affect how QEMU
