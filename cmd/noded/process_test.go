@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -189,20 +190,7 @@ func TestProtected(t *testing.T) {
 	if strings.TrimSpace(string(b)) != neverKilled {
 		p.waitForLog("cannot exempt noded from the kernel's out-of-memory killer", 1)
 	}
-	tasks, err := filepath.Glob(proc + "/task/*/stat")
-	if err != nil || len(tasks) == 0 {
-		t.Fatalf("found no threads of noded (error: %v)", err)
-	}
-	for _, task := range tasks {
-		b, err := os.ReadFile(task)
-		if err != nil {
-			continue // the thread has exited
-		}
-		fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-		if nice := fields[16]; nice != strconv.Itoa(highest) {
-			p.waitForLog("cannot raise the priority", 1)
-		}
-	}
+	p.waitForThreads("nice value", 19, highest)
 	status, err := os.ReadFile(proc + "/status")
 	if err != nil {
 		t.Fatal(err)
@@ -234,18 +222,25 @@ func TestFileHasItsEffect(t *testing.T) {
 	if w := p.status().Watchdog; w.GetDevice() != none {
 		t.Errorf("watchdog = %v, want device %s", w, none)
 	}
-	tasks, err := filepath.Glob("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/task/*/stat")
-	if err != nil || len(tasks) == 0 {
-		t.Fatalf("found no threads of noded (error: %v)", err)
-	}
-	for _, task := range tasks {
-		b, err := os.ReadFile(task)
-		if err != nil {
-			continue // the thread has exited
+	p.waitForThreads("scheduling policy", 41, unix.SCHED_RR)
+}
+
+// waitForThreads waits until a field of proc_pid_stat(5) has a value in all threads, or noded has logged why not.
+func (p *process) waitForThreads(name string, field, want int) {
+	p.t.Helper()
+	const afterName = 3 // the number of the first field after the name
+	var got []string
+	if !wait.True(wait.Limit, func() bool {
+		got = nil
+		tasks, _ := filepath.Glob("/proc/" + strconv.Itoa(p.cmd.Process.Pid) + "/task/*/stat")
+		for _, task := range tasks {
+			if b, err := os.ReadFile(task); err == nil { // else the thread has exited
+				got = append(got, strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))[field-afterName])
+			}
 		}
-		fields := strings.Fields(string(b[bytes.LastIndexByte(b, ')')+1:]))
-		if policy := fields[38]; policy != strconv.Itoa(unix.SCHED_RR) { // proc_pid_stat(5), field 41
-			p.waitForLog("cannot raise the priority", 1)
-		}
+		got = slices.Compact(got)
+		return slices.Equal(got, []string{strconv.Itoa(want)}) || strings.Contains(p.text(), "cannot raise the priority")
+	}) {
+		p.t.Fatalf("the %s of noded's threads = %v, want %d:\n%s", name, got, want, p.text())
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"time"
 
 	"go.uber.org/zap"
 	"golang.org/x/sys/unix"
@@ -29,6 +30,16 @@ func protect(realtime bool, log *zap.Logger) {
 		log.Info("noded may deadlock when memory is short: it cannot become an I/O flusher, which needs Linux 5.6 and CAP_SYS_RESOURCE",
 			zap.Error(err))
 	}
+	if err := raisePriority(realtime); err != nil {
+		log.Info("cannot raise the priority", zap.Error(err))
+		return
+	}
+	// A thread that was being created has copied the old priority, and was not listed yet.
+	time.AfterFunc(time.Second, func() { _ = raisePriority(realtime) })
+}
+
+// raisePriority raises the priority of each thread. New threads inherit it.
+func raisePriority(realtime bool) error {
 	raise := func(tid int) error {
 		if !realtime {
 			return unix.Setpriority(unix.PRIO_PROCESS, tid, highest)
@@ -36,11 +47,11 @@ func protect(realtime bool, log *zap.Logger) {
 		return unix.SchedSetAttr(tid, &unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_RR, Priority: rtPriority}, 0)
 	}
 	done := map[string]bool{}
-	for more := true; more; { // new threads inherit the priority, unless they start concurrently with this loop
+	for more := true; more; {
 		more = false
 		tasks, err := filepath.Glob("/proc/self/task/*")
 		if err != nil {
-			return
+			return err
 		}
 		for _, t := range tasks {
 			if done[t] {
@@ -52,9 +63,9 @@ func protect(realtime bool, log *zap.Logger) {
 				err = raise(tid)
 			}
 			if err != nil && !errors.Is(err, unix.ESRCH) {
-				log.Info("cannot raise the priority", zap.Error(err))
-				return
+				return err
 			}
 		}
 	}
+	return nil
 }
