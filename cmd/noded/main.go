@@ -72,9 +72,9 @@ func run() int {
 		log.Error("noded cannot start", zap.Error(err))
 		return 1
 	}
-	log.Info("noded is running", zap.String("version", o.Version), zap.String("socket", o.RunDir+"/"+keeper.SocketName))
 	replace := make(chan os.Signal, 1)
 	signal.Notify(replace, syscall.SIGHUP)
+	log.Info("noded is running", zap.String("version", o.Version), zap.String("socket", o.RunDir+"/"+keeper.SocketName))
 	notify.Running(ctx, log, k.Responds)
 	for ctx.Err() == nil {
 		select {
