@@ -151,7 +151,10 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	if got := step(0); len(got) != 0 {
 		t.Fatalf("the coordinator moves immediately after the path was lost: %v", got)
 	}
-	got := step(normal.PathLost / 2)
+	if got := step(time.Second); len(got) != 0 {
+		t.Fatalf("the coordinator moves before the other nodes have checked their own paths: %v", got)
+	}
+	got := step(normal.PathLost / 5)
 	if len(got) != 1 || got[0].GetVolumeMove().GetTo() != 1 {
 		t.Fatalf("decisions after the coordinator lost its path = %v, want one VolumeMove to node 1", got)
 	}

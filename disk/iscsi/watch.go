@@ -120,6 +120,9 @@ func (s *session) watch(now time.Time) bool {
 	clear(s.waits[len(kept):])
 	s.waits = kept
 	s.sendQueued() // in case the owner of a batch is blocked
+	if s.link != nil && s.link.unreachable(s.o.Timeout/5) {
+		s.lose("the portal does not acknowledge TCP segments")
+	}
 	if s.link != nil {
 		s.failOverdue(now)
 	}

@@ -1,10 +1,13 @@
 package tgttest
 
 import (
+	"errors"
 	"io"
 	"net"
 	"sync"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // Cable is a relay to a portal that can stall all traffic, like a hung switch or controller. Data that an
@@ -59,6 +62,27 @@ func (c *Cable) Hold() { c.set(true, false) }
 
 // Break closes all connections and rejects new ones until Mend, like a restarting storage controller.
 func (c *Cable) Break() { c.set(false, true) }
+
+// Cut makes the present connections drop all incoming segments for good, like a cut cable. Unlike after Hold, they
+// acknowledge nothing.
+func (c *Cable) Cut(t testing.TB) {
+	t.Helper()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	dropAll := unix.SockFprog{Len: 1, Filter: &unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K}} // socket(7), SO_ATTACH_FILTER
+	for conn := range c.conns {
+		var attachErr error
+		raw, err := conn.(*net.TCPConn).SyscallConn()
+		if err == nil {
+			err = raw.Control(func(fd uintptr) {
+				attachErr = unix.SetsockoptSockFprog(int(fd), unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &dropAll)
+			})
+		}
+		if err = errors.Join(err, attachErr); err != nil {
+			t.Fatalf("attach a filter that drops all segments: %v", err)
+		}
+	}
+}
 
 // Mend undoes Hold and Break.
 func (c *Cable) Mend() { c.set(false, false) }
