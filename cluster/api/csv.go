@@ -164,15 +164,12 @@ func (h *API) CsvCheck(ctx context.Context, r *connect.Request[apipb.CsvCheckReq
 		return nil, rpcerr.Refusedf("%s is in %s: check that file system with its own tools", r.Msg.Volume, dir)
 	case at == 0:
 		return nil, rpcerr.NotFoundf("there is no volume %q: see `clusterctl csv list`", r.Msg.Volume)
-	case at == m.ID.NodeID:
-		return h.CheckVolume(ctx, r)
 	}
-	to, done, err := m.RemoteTo(at)
+	res, err := callOn(ctx, h, at, nodeService.CheckVolume, r.Msg)
 	if err != nil {
 		return nil, err
 	}
-	defer done()
-	return to.CheckVolume(ctx, connect.NewRequest(r.Msg))
+	return connect.NewResponse(res), nil
 }
 
 // CheckVolume implements the service.

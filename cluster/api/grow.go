@@ -49,7 +49,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		return nil, err
 	}
 	res := &apipb.CsvGrowResponse{}
-	lun, err := h.growVolume(ctx, v.Coordinator, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
+	lun, err := callOn(ctx, h, v.Coordinator, nodeService.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 		if n.State != pb.NodeState_NODE_STATE_UP {
 			continue // the node reads the size when it comes up
 		}
-		seen, err := h.growVolume(ctx, id, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
+		seen, err := callOn(ctx, h, id, nodeService.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name, Look: true})
 		if err != nil {
 			res.Unasked = append(res.Unasked, n.Name)
 		} else if seen.LunSize < lun.LunSize {
@@ -72,7 +72,7 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 				n.Name, seen.LunSize, v.Name, cluster.NodeName(s, v.Coordinator), lun.LunSize)
 		}
 	}
-	grown, err := h.growVolume(ctx, v.Coordinator, &apipb.GrowVolumeRequest{Volume: v.Name})
+	grown, err := callOn(ctx, h, v.Coordinator, nodeService.GrowVolume, &apipb.GrowVolumeRequest{Volume: v.Name})
 	if err != nil {
 		return nil, err
 	}
@@ -95,28 +95,6 @@ func (h *API) CsvGrow(ctx context.Context, r *connect.Request[apipb.CsvGrowReque
 	s = m.DB.Clone()
 	res.Volume = answer.Volume(s, s.Volumes[v.Name])
 	return connect.NewResponse(res), nil
-}
-
-// growVolume calls GrowVolume on a node, which may be this one.
-func (h *API) growVolume(ctx context.Context, at uint64, q *apipb.GrowVolumeRequest) (*apipb.GrowVolumeResponse, error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	ask := h.GrowVolume
-	if at != m.ID.NodeID {
-		to, done, err := m.RemoteTo(at)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-		ask = to.GrowVolume
-	}
-	res, err := ask(ctx, connect.NewRequest(q))
-	if err != nil {
-		return nil, err
-	}
-	return res.Msg, nil
 }
 
 // GrowVolume implements the service.

@@ -51,7 +51,10 @@ func (h *API) CsvUnmap(ctx context.Context, r *connect.Request[apipb.CsvUnmapReq
 		if tried := cluster.Try(s, command); tried.Code != pb.Code_CODE_OK {
 			return nil, &replica.RefusedError{Result: tried}
 		}
-		if set.Fenceable, err = testUnmap(ctx, s, v, h.testUnmapOn); err != nil {
+		ask := func(ctx context.Context, node uint64, q *apipb.TestUnmapRequest) (*apipb.TestUnmapResponse, error) {
+			return callOn(ctx, h, node, nodeService.TestUnmap, q)
+		}
+		if set.Fenceable, err = testUnmap(ctx, s, v, ask); err != nil {
 			return nil, err
 		}
 	}
@@ -107,28 +110,6 @@ func testUnmap(ctx context.Context, s *pb.State, v *pb.Volume, ask unmapTester) 
 	return false, rpcerr.Refusedf("the SAN accepts UNMAP from a node whose key was removed, and the LUN of %s is used over several paths or "+
 		"a device of the kernel (on %s), so a late UNMAP could destroy data. Ask the SAN's vendor for firmware that checks reservations for "+
 		"UNMAP, or use the LUN over Quorate's own iSCSI at a single portal", v.Name, strings.Join(several, ", "))
-}
-
-// testUnmapOn calls TestUnmap on a node, which may be this one.
-func (h *API) testUnmapOn(ctx context.Context, node uint64, q *apipb.TestUnmapRequest) (*apipb.TestUnmapResponse, error) {
-	m, err := h.member()
-	if err != nil {
-		return nil, err
-	}
-	ask := h.TestUnmap
-	if node != m.ID.NodeID {
-		to, done, err := m.RemoteTo(node)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
-		ask = to.TestUnmap
-	}
-	res, err := ask(ctx, connect.NewRequest(q))
-	if err != nil {
-		return nil, err
-	}
-	return res.Msg, nil
 }
 
 // TestUnmap implements the service.
