@@ -49,9 +49,9 @@ func TestAgentHasTheTimeThatItNeeds(t *testing.T) {
 func TestSlowAgentIsWaitedFor(t *testing.T) {
 	s, fault := newStrip(t)
 	const least = time.Millisecond
+	began := time.Now()
 	ctx, cancel := s.withTimeLimit(t.Context(), "off", least)
 	defer cancel()
-	began := time.Now()
 	<-ctx.Done()
 	if took := time.Since(began); took < time.Second || !errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
 		t.Errorf("the context ended after %v with %v, want DeadlineExceeded after at least 1s", took, context.Cause(ctx))
