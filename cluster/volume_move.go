@@ -90,9 +90,12 @@ func (d *Database) cancelVolumeMoves(c *pb.Command, node uint64) {
 	}
 }
 
-// handOver moves a volume's coordinator role away from a node that has had no path to the LUN for a fifth of the
-// PathLost timeout. That node then redirects its I/O through the new coordinator. The delay lets the other nodes report
-// that they have lost the LUN too: they check it every second.
+// handOverDelay is how long a coordinator keeps its role without a path to the LUN. It lets the other nodes report
+// that they have lost the LUN too: they check it every second with every profile.
+func (p Profile) handOverDelay() time.Duration { return max(p.PathLost/5, 1600*ms) }
+
+// handOver moves a volume's coordinator role away from a node that has had no path to the LUN for handOverDelay. That
+// node then redirects its I/O through the new coordinator.
 func (c *Controller) handOver(in Input) []*pb.Command {
 	if len(c.pathLost) == 0 {
 		return nil
@@ -102,7 +105,7 @@ func (c *Controller) handOver(in Input) []*pb.Command {
 	for _, name := range slices.Sorted(maps.Keys(in.State.Volumes)) {
 		v := in.State.Volumes[name]
 		of, lost := c.pathLost[v.Coordinator]
-		if v.MoveTo != 0 || wantsClosed(v) || !lost || in.Now.Sub(of.since) < c.profile.PathLost/5 ||
+		if v.MoveTo != 0 || wantsClosed(v) || !lost || in.Now.Sub(of.since) < c.profile.handOverDelay() ||
 			v.Status[v.Coordinator].GetState() != PathLost {
 			continue
 		}

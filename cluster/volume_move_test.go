@@ -154,7 +154,7 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	if got := step(time.Second); len(got) != 0 {
 		t.Fatalf("the coordinator moves before the other nodes have checked their own paths: %v", got)
 	}
-	got := step(normal.PathLost / 5)
+	got := step(normal.handOverDelay())
 	if len(got) != 1 || got[0].GetVolumeMove().GetTo() != 1 {
 		t.Fatalf("decisions after the coordinator lost its path = %v, want one VolumeMove to node 1", got)
 	}
@@ -196,5 +196,14 @@ func TestCoordinatorWithoutAPathHandsOver(t *testing.T) {
 	report(1, "direct", 2)
 	if v := d.State().Volumes["Volume1"]; v.Unsettled != 0 || v.Session != nil {
 		t.Fatalf("volume once the coordinator serves it = %v, want no unsettled node and no session", v)
+	}
+}
+
+func TestHandOverWaitsForTheOtherNodesWithEveryProfile(t *testing.T) {
+	for _, p := range Profiles() {
+		if got := p.handOverDelay(); got <= time.Second || got >= p.PathLost {
+			t.Errorf("delay of the profile %s = %v, want more than the 1s between checks and less than the path timeout %v",
+				p.Name, got, p.PathLost)
+		}
 	}
 }
