@@ -162,10 +162,10 @@ bench: lab-deps build ## benchmarks against the alternatives
 	$(GO) test -run '^$$' -bench Balance ./cluster
 
 .PHONY: bench-failover
-bench-failover: lab-deps build ## time from power cut to VM start, compared with Pacemaker; CUTS=n of each, 15 minutes for 50
+bench-failover: lab-deps build ## time from power cut to VM start, compared with Pacemaker; CUTS=n of each, 15 minutes for 50; VMS=50 for a full node
 	@.ci/packages corosync fence-agents pacemaker pacemaker-cli-utils resource-agents
 	$(GO) build -o $(BIN)/bench-failover ./test/bench/failover
-	$(BIN)/bench-failover -cuts $(or $(CUTS),50)
+	$(BIN)/bench-failover -cuts $(or $(CUTS),$(if $(VMS),3,50)) -vms $(or $(VMS),1)
 
 .PHONY: test-nfs
 test-nfs: lab-deps ## a witness, a directory and a group that moves, on real NFS servers, in a QEMU VM: 5 minutes

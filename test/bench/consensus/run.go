@@ -181,8 +181,9 @@ func (b *bench) quorateLeader(ctx context.Context) (string, error) {
 // commits measures commit latency and throughput.
 func (b *bench) commits(ctx context.Context) error {
 	type figures struct{ p50, p99, rate []float64 }
-	fmt.Printf("commits of %d bytes, %d members, %d rounds of %v; medians\n", b.value, members, b.rounds, b.each)
-	fmt.Printf("%-16s %-10s %10s %10s %12s\n", "clients", "", "p50 ms", "p99 ms", "commits/s")
+	fmt.Printf("commits of %d bytes, %d members, %d rounds of %v; median (lowest-highest)\n", b.value, members, b.rounds, b.each)
+	const row = "%-16s %-8s %24s %24s %24s\n"
+	fmt.Printf(row, "clients", "", "p50 ms", "p99 ms", "commits/s")
 	kinds := []struct{ clients, rate int }{{1, 0}, {b.clients, 0}}
 	if b.rate > 0 {
 		kinds = append(kinds, struct{ clients, rate int }{b.clients, b.rate})
@@ -215,10 +216,9 @@ func (b *bench) commits(ctx context.Context) error {
 		q, e := got["quorate"], got["etcd"]
 		for _, system := range systems {
 			f := got[system]
-			fmt.Printf("%-16s %-10s %10.2f %10.2f %12.0f\n", clients, system, median(f.p50), median(f.p99), median(f.rate))
+			fmt.Printf(row, clients, system, spread(f.p50, 2), spread(f.p99, 2), spread(f.rate, 0))
 		}
-		fmt.Printf("%-16s %-10s %10.2f %10.2f %12.2f\n", clients, "ratio", median(q.p50)/median(e.p50), median(q.p99)/median(e.p99),
-			median(q.rate)/median(e.rate))
+		fmt.Printf(row, clients, "ratio", spread(ratios(q.p50, e.p50), 2), spread(ratios(q.p99, e.p99), 2), spread(ratios(q.rate, e.rate), 2))
 	}
 	return nil
 }
@@ -277,4 +277,18 @@ func median(v []float64) float64 {
 	s := slices.Clone(v)
 	slices.SortFunc(s, cmp.Compare[float64])
 	return s[len(s)/2]
+}
+
+// spread formats the median and the range of the rounds' values.
+func spread(v []float64, decimals int) string {
+	return fmt.Sprintf("%.*f (%.*f-%.*f)", decimals, median(v), decimals, slices.Min(v), decimals, slices.Max(v))
+}
+
+// ratios divides each round's value by the other system's in the same round.
+func ratios(v, base []float64) []float64 {
+	out := make([]float64, len(v))
+	for i := range v {
+		out[i] = v[i] / base[i]
+	}
+	return out
 }
