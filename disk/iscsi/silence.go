@@ -9,7 +9,7 @@ import (
 )
 
 // unacknowledgedLimit is the number of TCP retransmissions after which a portal is considered unreachable. Linux
-// retransmits after 200 ms at the earliest and doubles that each time (TCP_RTO_MIN; RFC 6298 section 5.5), so the
+// retransmits after 200 ms at the earliest and doubles that each time (TCP_RTO_MIN, tcp_retransmit_timer), so the
 // third one is sent after 1.4 s.
 const unacknowledgedLimit = 3
 
@@ -19,7 +19,7 @@ const unacknowledgedLimit = 3
 func (l *link) unreachable(d time.Duration) (is bool) {
 	_ = l.raw.Control(func(fd uintptr) { // an error means that the socket was closed
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		// A segment that could not be sent at all, as without a route, is counted as a probe (tcp_probe_timer).
+		// A segment that could not be sent at all, as without a route, is counted as a probe (tcp_send_probe0).
 		is = err == nil && max(info.Retransmits, info.Probes) >= unacknowledgedLimit &&
 			time.Duration(info.Last_ack_recv)*time.Millisecond >= d
 	})
