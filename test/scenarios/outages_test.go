@@ -50,6 +50,10 @@ func storageScenarios() []scenario {
 			name: "san-away", story: "the SAN is unreachable from all nodes until the cluster has noticed; the VM waits and resumes", nodes: 2,
 			play: sanAway,
 		},
+		{
+			name: "san-network-blinks", story: "the SAN's network drops all packets for 1 to 5 s, as when a switch reconverges: the VM keeps running",
+			nodes: 2, play: sanNetworkBlinks,
+		},
 	}
 }
 
@@ -144,6 +148,27 @@ func sanAway(s *stage.Stage) {
 		})
 		s.StartSAN()
 		s.Counts()
+	})
+}
+
+// sanNetworkBlinks has outages that TCP rides out, and ones after which the initiator has given up its sessions.
+func sanNetworkBlinks(s *stage.Stage) {
+	pulse := s.Pulse()
+	checkVMUnaffected(s, "s1", func() {
+		for _, outage := range []time.Duration{time.Second, 2 * time.Second, 3 * time.Second, 5 * time.Second} {
+			s.Counts()
+			pulse.Longest()
+			for _, n := range s.Lab.Nodes() {
+				s.Cut(n, lab.Storage)
+			}
+			s.Pass(outage)
+			for _, n := range s.Lab.Nodes() {
+				s.Heal(n, lab.Storage)
+			}
+			s.Counts()
+			s.Healthy()
+			s.Tell("an outage of %v paused the VM's writes for %d ms", outage, pulse.Longest().Milliseconds())
+		}
 	})
 }
 
