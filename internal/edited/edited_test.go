@@ -165,18 +165,24 @@ func TestRoundTripWithAnySpelling(t *testing.T) {
 	})
 }
 
+// nullKey matches the refusal of a key that is null in YAML. The library drops such a line silently.
+var nullKey = regexp.MustCompile(`there is no setting "(|~|null|Null|NULL)"`)
+
 // FuzzStrict checks that Strict never panics, and that it agrees with the YAML library on files that the
 // library accepts.
 func FuzzStrict(f *testing.F) {
 	for _, text := range []string{
 		"name: s1\nkeeper_port: 7401\n", "disks:\n\t- path: a\n", "\ufeffname: s1", utf16le("name: s1"), "a: &a {b: *a}", "<<: {name: a}",
-		"? [a]\n: b", "name: !!binary aGk=",
+		"? [a]\n: b", "name: !!binary aGk=", "name: 00\n:", "name: a\n~: b",
 	} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		var got, plain sample
 		err := Strict(file, &got)
+		if err != nil && nullKey.MatchString(err.Error()) {
+			return
+		}
 		d := yaml.NewDecoder(strings.NewReader(string(file)))
 		d.KnownFields(true)
 		if d.Decode(&plain) == nil && errors.Is(d.Decode(new(any)), io.EOF) && !reflect.DeepEqual(got, plain) {
