@@ -13,6 +13,7 @@ import (
 
 	"quorate/disk"
 	"quorate/internal/testkit/skip"
+	"quorate/internal/testkit/wait"
 	"quorate/test/lab/lio"
 	"quorate/test/lab/tgt/tgttest"
 )
@@ -152,5 +153,21 @@ func fenceSilentNodes(t *testing.T, through func(disk.LUN) disk.LUN, limit time.
 			t.Errorf("Fence of a silent node took %v, want at most %v", took, limit)
 		}
 		must(t, g.WriteAt(ctx, make([]byte, 4096), 0))
+		must(t, cmd.Process.Kill())
+		awaitLogin(t, node(o, "victim"))
 	}
+}
+
+// awaitLogin logs in repeatedly, as a node does after a restart, until the target accepts it.
+func awaitLogin(t *testing.T, o Options) {
+	t.Helper()
+	begin := time.Now()
+	must(t, wait.Poll(t.Context(), time.Minute, func() error {
+		l, err := Open(t.Context(), o)
+		if err != nil {
+			return fmt.Errorf("log in as the fenced node: %w", err)
+		}
+		return l.Close()
+	}))
+	t.Logf("the fenced node logged in again after %v", time.Since(begin))
 }
