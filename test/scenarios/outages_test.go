@@ -51,7 +51,7 @@ func storageScenarios() []scenario {
 			play: sanAway,
 		},
 		{
-			name: "san-network-blinks", story: "the SAN's network drops all packets for 1 to 5 s, as when a switch reconverges: the VM keeps running",
+			name: "san-network-blinks", story: "the SAN's network is out for 1 to 5 s, as when a switch reconverges: the VM keeps running",
 			nodes: 2, play: sanNetworkBlinks,
 		},
 	}
