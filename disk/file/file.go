@@ -141,7 +141,7 @@ func (d *Device) Flush(ctx context.Context) error {
 		return fmt.Errorf("flush %s: an earlier flush failed: %w", d.info.URL, disk.ErrPathLost)
 	}
 	for {
-		err := unix.Fdatasync(int(d.f.Fd()))
+		err := d.fdatasync()
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
@@ -151,6 +151,18 @@ func (d *Device) Flush(ctx context.Context) error {
 		}
 		return nil
 	}
+}
+
+// fdatasync holds a reference to the descriptor, which a concurrent Close would otherwise free for another file.
+func (d *Device) fdatasync() error {
+	raw, err := d.f.SyscallConn()
+	if err != nil {
+		return err
+	}
+	if closed := raw.Control(func(fd uintptr) { err = unix.Fdatasync(int(fd)) }); closed != nil {
+		return os.ErrClosed
+	}
+	return err
 }
 
 // fillStep is how much Fill writes at a time, in bytes.
