@@ -39,9 +39,14 @@ const (
 	fenceRounds     = 5  // attempts at the whole sequence
 	fenceResets     = 3  // LOGICAL UNIT RESETs sent in one round
 	fenceAttentions = 16 // unit attentions cleared per command
-	// endSessionsTimeout is the timeout for terminating the victim's sessions.
+	// endSessionsTimeout is the time in which the victim's sessions are terminated, by the fence or by the target.
+	// LIO closes a session whose write data is 3 s overdue (NA_DATAOUT_TIMEOUT in Linux's
+	// include/target/iscsi/iscsi_target_core.h).
 	endSessionsTimeout = 5 * time.Second
 )
+
+// vendorLIO is the default vendor identification of Linux's target (drivers/target/target_core_device.c).
+const vendorLIO = "LIO-ORG"
 
 // Fence stops the victim's writes. It terminates the victim's sessions if possible, sends PREEMPT, sends
 // LOGICAL UNIT RESET until the target acknowledges it, and then reads the keys and the reservation back.
@@ -146,10 +151,15 @@ func (f *fencer) preempt(ctx context.Context) (Reservations, error) {
 		return r, fmt.Errorf("the LUN has a reservation of type %d, not %d", r.Type, f.req.Type)
 	}
 	if r.Has(f.req.Victim) {
-		f.endSessions(ctx)
+		ending, cancel := context.WithTimeout(ctx, endSessionsTimeout)
+		defer cancel()
+		mayStall := f.endSessions(ending)
 		err := reserve(ctx, f.lun, ReserveOut{Action: Preempt, Key: f.req.Own, ServiceKey: f.req.Victim, Type: f.req.Type})
 		if err != nil {
 			return r, fmt.Errorf("PREEMPT: %w", err)
+		}
+		if mayStall {
+			<-ending.Done()
 		}
 		if r, err = readReservations(ctx, f.lun); err != nil {
 			return r, err
@@ -163,21 +173,26 @@ func (f *fencer) preempt(ctx context.Context) (Reservations, error) {
 	return r, nil
 }
 
-// endSessions keeps the target from waiting for an unresponsive victim. Otherwise LIO does not respond to a
-// reset while a write's data is missing, for minutes or forever. It runs before the PREEMPT, because only
-// registered initiators are known by name. The proof does not depend on it, so errors are ignored.
-func (f *fencer) endSessions(ctx context.Context) {
+// endSessions keeps the target from waiting for an unresponsive victim. It runs before the PREEMPT, because only
+// registered initiators are known by name. The proof does not depend on it.
+//
+// It reports whether a session may be left that stalls a reset: LIO never responds to a reset that arrives while a
+// write's data is missing, so the reset must wait until LIO has closed that session. Appliances with LIO have their
+// own vendor names, so any target that refuses the login is treated as LIO. A witness, the only user of
+// WriteExclusive, sends the data of a write together with its command.
+func (f *fencer) endSessions(ctx context.Context) (mayStall bool) {
 	e, ok := f.lun.(SessionEnder)
 	if !ok {
-		return
+		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, endSessionsTimeout)
-	defer cancel()
-	for n := 0; n < fenceAttentions; n++ {
-		if err := e.EndSessions(ctx, f.req.Victim); !attentionOnSession(ctx, f.lun, err) {
-			return
+	var err error
+	for range fenceAttentions {
+		if err = e.EndSessions(ctx, f.req.Victim); !attentionOnSession(ctx, f.lun, err) {
+			break
 		}
 	}
+	left := errors.Is(err, ErrPathLost) || errors.Is(err, ErrUnsupported) && f.lun.Info().Vendor == vendorLIO
+	return left && f.req.Type != WriteExclusive
 }
 
 // reset is the only step that proves that no late write can take effect.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 // fencePair returns a LUN with a type 5 reservation, and a and b registered.
@@ -83,6 +85,59 @@ func TestFenceEndsSessions(t *testing.T) {
 	proved(t, m, proof)
 	if len(e.asked) != 1 || e.asked[0] != 0xb {
 		t.Errorf("Fence called EndSessions for keys %v, want only 0xb", e.asked)
+	}
+}
+
+// keptSessions is a LUN of the given vendor whose EndSessions returns err. It records the time of the first reset.
+type keptSessions struct {
+	LUN
+	vendor string
+	err    error
+	reset  time.Time
+}
+
+func (k *keptSessions) EndSessions(context.Context, Key) error { return k.err }
+
+func (k *keptSessions) Info() Info {
+	info := k.LUN.Info()
+	info.Vendor = k.vendor
+	return info
+}
+
+func (k *keptSessions) ResetUnit(ctx context.Context) error {
+	if k.reset.IsZero() {
+		k.reset = time.Now()
+	}
+	return k.LUN.ResetUnit(ctx)
+}
+
+func TestResetWaitsUntilTheTargetClosesAKeptSession(t *testing.T) {
+	for name, c := range map[string]struct {
+		vendor string
+		err    error
+		typ    Type
+		want   time.Duration
+	}{
+		"session ended":             {vendorLIO, nil, WriteExclusiveRegistrantsOnly, 0},
+		"login refused":             {"QNAP", ErrPathLost, WriteExclusiveRegistrantsOnly, endSessionsTimeout},
+		"login refused for witness": {vendorLIO, ErrPathLost, WriteExclusive, 0},
+		"kernel's LUN on LIO":       {vendorLIO, ErrUnsupported, WriteExclusiveRegistrantsOnly, endSessionsTimeout},
+		"kernel's LUN on an array":  {"NETAPP", ErrUnsupported, WriteExclusiveRegistrantsOnly, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := NewMemory(64*testBlock, testBlock)
+				lun := &keptSessions{LUN: m.Nexus("a"), vendor: c.vendor, err: c.err}
+				must(t, lun.Reserve(t.Context(), ReserveOut{Action: RegisterIgnore, ServiceKey: 0xa}))
+				must(t, m.Nexus("b").Reserve(t.Context(), ReserveOut{Action: RegisterIgnore, ServiceKey: 0xb}))
+				begin := time.Now()
+				_, err := Fence(t.Context(), lun, FenceRequest{Own: 0xa, Victim: 0xb, Type: c.typ})
+				must(t, err)
+				if got := lun.reset.Sub(begin); got != c.want {
+					t.Errorf("the reset was sent after %v, want %v", got, c.want)
+				}
+			})
+		})
 	}
 }
 

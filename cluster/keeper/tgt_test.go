@@ -76,7 +76,12 @@ func TestTarget(t *testing.T) {
 	_, err = b.api.FenceKey(background, connect.NewRequest(&keeperpb.FenceKeyRequest{Volume: "Volume1", VictimKey: 0x101, VictimNode: 1}))
 	must(t, err)
 	fencedIn := time.Since(begin)
-	r.coordinate(b, 2, 1)
+	// The agent repeats this call too. QEMU's network delivers logins late that were abandoned while LIO restarted,
+	// and each of them ends the node's session.
+	must(t, wait.Poll(t.Context(), time.Minute, func() error {
+		_, err := b.api.Coordinate(background, connect.NewRequest(&keeperpb.CoordinateRequest{Volume: "Volume1", Epoch: 2, Evicted: []uint64{1}}))
+		return err
+	}))
 	r.attach(b, 0x102, b, 2)
 	must(t, os.WriteFile(filepath.Join(pb, "z"), []byte("new coordinator"), 0o600))
 	t.Logf("fenced in %v, writing again after %v", fencedIn, time.Since(begin))

@@ -130,8 +130,12 @@ type withoutTakeover struct {
 	disk.Sessioned
 }
 
+func (withoutTakeover) EndSessions(context.Context, disk.Key) error {
+	return fmt.Errorf("the login is refused: %w", disk.ErrPathLost)
+}
+
 func TestFenceOfASilentNodeWhoseSessionStays(t *testing.T) {
-	fenceSilentNodes(t, func(l disk.LUN) disk.LUN { return withoutTakeover{l, l.(disk.Sessioned)} }, time.Minute)
+	fenceSilentNodes(t, func(l disk.LUN) disk.LUN { return withoutTakeover{l, l.(disk.Sessioned)} }, 15*time.Second)
 }
 
 func fenceSilentNodes(t *testing.T, through func(disk.LUN) disk.LUN, limit time.Duration) {
