@@ -3,6 +3,7 @@ package notifier
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
 	"strconv"
@@ -33,7 +34,8 @@ func Journal(ctx context.Context, c Cluster, db *replica.Database, path string, 
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		log.Warn("events may be written to this log again", zap.Error(err))
 	}
-	last, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
+	line, _, _ := strings.Cut(string(text), "\n")
+	last, _ := strconv.ParseUint(strings.TrimSpace(line), 10, 64)
 	for said := ""; ; {
 		next, before := db.NextEvent(), last
 		var fresh []*pb.Event
@@ -49,7 +51,7 @@ func Journal(ctx context.Context, c Cluster, db *replica.Database, path string, 
 			last = e.Id
 		}
 		if last != before {
-			if err := os.WriteFile(path, []byte(strconv.FormatUint(last, 10)+"\n"), 0o600); err != nil && err.Error() != said {
+			if err := storeID(path, last); err != nil && err.Error() != said {
 				said = err.Error()
 				log.Warn("after a restart, events are written to this log again", zap.Error(err))
 			}
@@ -60,6 +62,17 @@ func Journal(ctx context.Context, c Cluster, db *replica.Database, path string, 
 		case <-next:
 		}
 	}
+}
+
+// storeID overwrites the file in place, with a text of fixed length. Truncating it for each event would make ext4 write
+// it back at once (auto_da_alloc in ext4(5)), on the disk that each commit waits for.
+func storeID(path string, id uint64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "%-20d\n", id)
+	return errors.Join(err, f.Close())
 }
 
 func write(log *zap.Logger, e *pb.Event) {
