@@ -29,6 +29,9 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	case *apipb.VmChangeRequest_AddDisk, *apipb.VmChangeRequest_SetDisk, *apipb.VmChangeRequest_GrowDisk, *apipb.VmChangeRequest_RemoveDisk:
 		op = pb.Operation_OPERATION_DISK_CHANGE
 	}
+	if onlyLimits(r.Msg) { // no file changes, so a backup can continue
+		op = pb.Operation_OPERATION_SETTINGS_CHANGE
+	}
 	if err := m.Claims.Refusal(ctx, op, name); err != nil {
 		return nil, err
 	}
@@ -69,6 +72,11 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	return connect.NewResponse(res), err
 }
 
+// onlyLimits reports whether a request changes nothing but the limits of a disk.
+func onlyLimits(r *apipb.VmChangeRequest) bool {
+	return r.GetSetDisk() != nil && r.GetSetDisk().Bus == ""
+}
+
 // checkDiskChange refuses an impossible disk change before its claim interrupts a backup. Claims for other
 // changes have no such cost.
 func checkDiskChange(ctx context.Context, m *member.Member, name, folder string, c changes.Change) error {
@@ -102,7 +110,7 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
 			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
-		case !saved || r.GetSet() != nil:
+		case !saved || r.GetSet() != nil || onlyLimits(r):
 		default:
 			err = fmt.Errorf("%s is saved, and will resume with its current devices: "+
 				"start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))

@@ -22,6 +22,9 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 		}
 		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	if err := cluster.Has(s, cluster.SizingFormat); err != nil && (r.GetMaxMemoryMib() != 0 || r.GetMaxCpus() != 0) {
+		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
+	}
 	var secureBoot, tpm *bool
 	if r != nil {
 		secureBoot, tpm = r.SecureBoot, r.Tpm
@@ -29,7 +32,7 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	return vm.Hardware{
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
 		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
-		Tags: r.GetTags(),
+		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()),
 	}, nil
 }
 

@@ -26,7 +26,9 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 		if d.Bus == vm.Flash {
 			continue // the firmware's variable store
 		}
-		res.Disks = append(res.Disks, &apipb.VmDiskInfo{Path: d.Path, Format: d.Format, Size: d.Size, Bus: cmp.Or(d.Bus, vm.VirtIO)})
+		res.Disks = append(res.Disks, &apipb.VmDiskInfo{
+			Path: d.Path, Format: d.Format, Size: d.Size, Bus: cmp.Or(d.Bus, vm.VirtIO), MaxIops: d.MaxIOPS, MaxThroughput: d.MaxThroughput,
+		})
 	}
 	for _, n := range next.Networks {
 		res.Cards = append(res.Cards, &apipb.VmCardInfo{Mac: n.MAC, Network: n.Name, Model: cmp.Or(n.Model, vm.VirtIO), Vlan: uint32(n.VLAN)})

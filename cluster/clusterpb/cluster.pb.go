@@ -7879,20 +7879,21 @@ type Group struct {
 	Restarts      uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
 	NotBeforeMs   int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
 	HardStop      bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
-	Address       string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                             // the address of the cluster group
-	StorageMove   *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"` // the latest storage move
-	Cards         *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                // unset: not known
-	Saving        *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                              // set while the VM's memory is written to its volume
-	Saved         *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                // set while the VM has a saved state to resume from
-	NotSaved      string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`          // why the latest save or quick migration failed, or empty
-	Asked         uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                               // the ID of the disarm period in which an administrator requested a start anyway
-	Resumed       uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                           // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
-	Policy        *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                              // unset: the default policy
-	Failovers     []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                        // the failovers after the group's own failures, within the period of its policy
-	Cpus          uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                 // vCPUs; 0: not known
-	Away          uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                 // the group's node before it failed over; 0: it has not failed over, or was moved since
-	BalancedMs    int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`   // when the VM was last migrated for load balancing
-	Resources     []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                        // the resources of a group of resources, in the order in which they were added
+	Address       string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                              // the address of the cluster group
+	StorageMove   *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"`  // the latest storage move
+	Cards         *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                 // unset: not known
+	Saving        *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                               // set while the VM's memory is written to its volume
+	Saved         *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                 // set while the VM has a saved state to resume from
+	NotSaved      string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`           // why the latest save or quick migration failed, or empty
+	Asked         uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
+	Resumed       uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
+	Policy        *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
+	Failovers     []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                         // the failovers after the group's own failures, within the period of its policy
+	DiskVolumes   []string               `protobuf:"bytes,1660,rep,name=disk_volumes,json=diskVolumes,proto3" json:"disk_volumes,omitempty"` // the volumes of the disks outside the VM's directory, sorted
+	Cpus          uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                  // vCPUs; 0: not known
+	Away          uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                  // the group's node before it failed over; 0: it has not failed over, or was moved since
+	BalancedMs    int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`    // when the VM was last migrated for load balancing
+	Resources     []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                         // the resources of a group of resources, in the order in which they were added
 	Backups       *Backups               `protobuf:"bytes,1020,opt,name=backups,proto3" json:"backups,omitempty"`
 	Health        *GuestHealth           `protobuf:"bytes,320,opt,name=health,proto3" json:"health,omitempty"`                                       // the latest health check results from the owner
 	Answers       []*WatchAnswer         `protobuf:"bytes,321,rep,name=answers,proto3" json:"answers,omitempty"`                                     // the responses to failed health checks, within the period of the policy
@@ -8092,6 +8093,13 @@ func (x *Group) GetPolicy() *GroupPolicy {
 func (x *Group) GetFailovers() []*Failover {
 	if x != nil {
 		return x.Failovers
+	}
+	return nil
+}
+
+func (x *Group) GetDiskVolumes() []string {
+	if x != nil {
+		return x.DiskVolumes
 	}
 	return nil
 }
@@ -10616,6 +10624,7 @@ type Command struct {
 	//	*Command_TrashSet
 	//	*Command_GroupIdentify
 	//	*Command_GroupFiles
+	//	*Command_GroupVolumes
 	//	*Command_TaskBegin
 	//	*Command_TaskCommit
 	//	*Command_TaskEnd
@@ -11906,6 +11915,15 @@ func (x *Command) GetGroupFiles() *GroupFiles {
 	return nil
 }
 
+func (x *Command) GetGroupVolumes() *GroupVolumes {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupVolumes); ok {
+			return x.GroupVolumes
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetTaskBegin() *TaskBegin {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_TaskBegin); ok {
@@ -12523,6 +12541,10 @@ type Command_GroupFiles struct {
 	GroupFiles *GroupFiles `protobuf:"bytes,1442,opt,name=group_files,json=groupFiles,proto3,oneof"`
 }
 
+type Command_GroupVolumes struct {
+	GroupVolumes *GroupVolumes `protobuf:"bytes,1660,opt,name=group_volumes,json=groupVolumes,proto3,oneof"`
+}
+
 type Command_TaskBegin struct {
 	TaskBegin *TaskBegin `protobuf:"bytes,1401,opt,name=task_begin,json=taskBegin,proto3,oneof"`
 }
@@ -12824,6 +12846,8 @@ func (*Command_TrashSet) isCommand_Kind() {}
 func (*Command_GroupIdentify) isCommand_Kind() {}
 
 func (*Command_GroupFiles) isCommand_Kind() {}
+
+func (*Command_GroupVolumes) isCommand_Kind() {}
 
 func (*Command_TaskBegin) isCommand_Kind() {}
 
@@ -21643,6 +21667,75 @@ func (x *GroupIdentify) GetIdentity() *MachineIdentity {
 	return nil
 }
 
+// GroupVolumes records the volumes of the disks outside a VM's directory. It is committed before the VM's process opens such a disk.
+type GroupVolumes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Volumes       []string               `protobuf:"bytes,3,rep,name=volumes,proto3" json:"volumes,omitempty"`
+	Keep          bool                   `protobuf:"varint,4,opt,name=keep,proto3" json:"keep,omitempty"` // the recorded volumes stay, and these are added
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupVolumes) Reset() {
+	*x = GroupVolumes{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupVolumes) ProtoMessage() {}
+
+func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
+func (*GroupVolumes) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+}
+
+func (x *GroupVolumes) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupVolumes) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *GroupVolumes) GetVolumes() []string {
+	if x != nil {
+		return x.Volumes
+	}
+	return nil
+}
+
+func (x *GroupVolumes) GetKeep() bool {
+	if x != nil {
+		return x.Keep
+	}
+	return false
+}
+
 // GroupFiles reports which files of a running VM were deleted.
 type GroupFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -21655,7 +21748,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21667,7 +21760,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21680,7 +21773,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -22516,7 +22609,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xdb\v\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\x85\f\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -22542,7 +22635,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05asked\x18\xbe\x01 \x01(\x04R\x05asked\x12\x19\n" +
 	"\aresumed\x18\xa3\x01 \x01(\x04R\aresumed\x128\n" +
 	"\x06policy\x18\xc8\x01 \x01(\v2\x1f.quorate.cluster.v1.GroupPolicyR\x06policy\x12;\n" +
-	"\tfailovers\x18\xc9\x01 \x03(\v2\x1c.quorate.cluster.v1.FailoverR\tfailovers\x12\x13\n" +
+	"\tfailovers\x18\xc9\x01 \x03(\v2\x1c.quorate.cluster.v1.FailoverR\tfailovers\x12(\n" +
+	"\fdisk_volumes\x18\xfc\f \x03(\tB\x04\x88\xb5\x18\x10R\vdiskVolumes\x12\x13\n" +
 	"\x04cpus\x18\xd2\x01 \x01(\rR\x04cpus\x12\x13\n" +
 	"\x04away\x18\xca\x01 \x01(\x04R\x04away\x12 \n" +
 	"\vbalanced_ms\x18\xf0\x01 \x01(\x03R\n" +
@@ -22774,7 +22868,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x9bT\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xebT\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -22959,7 +23053,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\ttrash_set\x18\xa0\v \x01(\v2\x1c.quorate.cluster.v1.TrashSetB\x04\x88\xb5\x18\x10H\x00R\btrashSet\x12Q\n" +
 	"\x0egroup_identify\x18\xa1\v \x01(\v2!.quorate.cluster.v1.GroupIdentifyB\x04\x88\xb5\x18\x10H\x00R\rgroupIdentify\x12H\n" +
 	"\vgroup_files\x18\xa2\v \x01(\v2\x1e.quorate.cluster.v1.GroupFilesB\x04\x88\xb5\x18\x10H\x00R\n" +
-	"groupFiles\x12E\n" +
+	"groupFiles\x12N\n" +
+	"\rgroup_volumes\x18\xfc\f \x01(\v2 .quorate.cluster.v1.GroupVolumesB\x04\x88\xb5\x18\x10H\x00R\fgroupVolumes\x12E\n" +
 	"\n" +
 	"task_begin\x18\xf9\n" +
 	" \x01(\v2\x1d.quorate.cluster.v1.TaskBeginB\x04\x88\xb5\x18\x10H\x00R\ttaskBegin\x12H\n" +
@@ -23602,7 +23697,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\rGroupIdentify\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12?\n" +
-	"\bidentity\x18\x03 \x01(\v2#.quorate.cluster.v1.MachineIdentityR\bidentity\"J\n" +
+	"\bidentity\x18\x03 \x01(\v2#.quorate.cluster.v1.MachineIdentityR\bidentity\"f\n" +
+	"\fGroupVolumes\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\avolumes\x18\x03 \x03(\tR\avolumes\x12\x12\n" +
+	"\x04keep\x18\x04 \x01(\bR\x04keep\"J\n" +
 	"\n" +
 	"GroupFiles\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -23786,7 +23886,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 267)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -24054,58 +24154,59 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*TrashSet)(nil),                      // 263: quorate.cluster.v1.TrashSet
 	(*MachineIdentity)(nil),               // 264: quorate.cluster.v1.MachineIdentity
 	(*GroupIdentify)(nil),                 // 265: quorate.cluster.v1.GroupIdentify
-	(*GroupFiles)(nil),                    // 266: quorate.cluster.v1.GroupFiles
-	nil,                                   // 267: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 268: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 269: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 270: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 271: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 272: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 273: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 274: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 275: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 276: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 277: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 278: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 279: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 280: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 281: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 282: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 283: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 284: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 285: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 286: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 287: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 288: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 289: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 290: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 291: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 292: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 293: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 294: google.protobuf.MessageOptions
+	(*GroupVolumes)(nil),                  // 266: quorate.cluster.v1.GroupVolumes
+	(*GroupFiles)(nil),                    // 267: quorate.cluster.v1.GroupFiles
+	nil,                                   // 268: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 269: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 270: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 271: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 272: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 273: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 274: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 275: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 276: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 277: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 278: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 279: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 280: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 281: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 282: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 283: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 284: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 285: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 286: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 287: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 288: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 289: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 290: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 291: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 292: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 293: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 294: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 295: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	267, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	268, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
 	83,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	268, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	269, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	270, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	269, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	270, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	271, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
 	115, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
 	116, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	271, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	272, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	273, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	272, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	273, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	274, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	47,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	274, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	275, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	276, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	275, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	276, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	277, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	42,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	43,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	277, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	278, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	278, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	279, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	38,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	279, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	280, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	26,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	26,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	28,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
@@ -24119,11 +24220,11 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	115, // 31: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
 	34,  // 32: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
 	36,  // 33: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	280, // 34: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	281, // 34: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
 	38,  // 35: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
 	39,  // 36: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	281, // 37: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	282, // 38: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	282, // 37: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	283, // 38: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	2,   // 39: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
 	40,  // 40: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
 	41,  // 41: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
@@ -24159,7 +24260,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	8,   // 71: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
 	63,  // 72: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 73: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	283, // 74: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	284, // 74: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
 	72,  // 75: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	10,  // 76: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
 	82,  // 77: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
@@ -24168,10 +24269,10 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	68,  // 80: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
 	70,  // 81: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
 	67,  // 82: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	284, // 83: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	285, // 83: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
 	11,  // 84: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	285, // 85: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	286, // 86: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	286, // 85: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	287, // 86: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
 	80,  // 87: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
 	78,  // 88: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
 	77,  // 89: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
@@ -24179,14 +24280,14 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	75,  // 91: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
 	74,  // 92: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
 	79,  // 93: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	287, // 94: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	288, // 94: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
 	12,  // 95: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
 	81,  // 96: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
 	13,  // 97: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
 	14,  // 98: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	288, // 99: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	289, // 99: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
 	85,  // 100: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	289, // 101: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	290, // 101: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
 	88,  // 102: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
 	87,  // 103: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
 	91,  // 104: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
@@ -24213,7 +24314,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	18,  // 125: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
 	18,  // 126: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
 	17,  // 127: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	290, // 128: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	291, // 128: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
 	97,  // 129: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
 	98,  // 130: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
 	19,  // 131: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
@@ -24368,99 +24469,100 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	251, // 280: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
 	263, // 281: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
 	265, // 282: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	266, // 283: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	119, // 284: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	120, // 285: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	121, // 286: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	122, // 287: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	123, // 288: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	125, // 289: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	126, // 290: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	250, // 291: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	189, // 292: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 293: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	124, // 294: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	29,  // 295: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	31,  // 296: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 297: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 298: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	40,  // 299: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	40,  // 300: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	42,  // 301: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	41,  // 302: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	45,  // 303: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	45,  // 304: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 305: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	44,  // 306: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	53,  // 307: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	66,  // 308: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	81,  // 309: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	67,  // 310: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	73,  // 311: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	72,  // 312: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	84,  // 313: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	85,  // 314: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 315: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	89,  // 316: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	87,  // 317: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	92,  // 318: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	101, // 319: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	96,  // 320: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	94,  // 321: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 322: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	102, // 323: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	59,  // 324: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	56,  // 325: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 326: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 327: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 328: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	60,  // 329: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 330: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	113, // 331: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	112, // 332: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	109, // 333: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	224, // 334: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	225, // 335: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	107, // 336: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	104, // 337: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	105, // 338: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	63,  // 339: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	62,  // 340: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 341: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	244, // 342: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	71,  // 343: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	291, // 344: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	249, // 345: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 346: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	264, // 347: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	66,  // 348: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	84,  // 349: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	86,  // 350: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	92,  // 351: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	64,  // 352: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	65,  // 353: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	102, // 354: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	29,  // 355: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	41,  // 356: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	44,  // 357: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	33,  // 358: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 359: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	27,  // 360: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	40,  // 361: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	69,  // 362: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	69,  // 363: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	89,  // 364: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	292, // 365: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	292, // 366: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	292, // 367: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	293, // 368: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	293, // 369: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	294, // 370: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	371, // [371:371] is the sub-list for method output_type
-	371, // [371:371] is the sub-list for method input_type
-	371, // [371:371] is the sub-list for extension type_name
-	365, // [365:371] is the sub-list for extension extendee
-	0,   // [0:365] is the sub-list for field type_name
+	267, // 283: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	266, // 284: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	119, // 285: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	120, // 286: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	121, // 287: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	122, // 288: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	123, // 289: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	125, // 290: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	126, // 291: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	250, // 292: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	189, // 293: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 294: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	124, // 295: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	29,  // 296: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	31,  // 297: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 298: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 299: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	40,  // 300: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	40,  // 301: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 302: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	41,  // 303: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	45,  // 304: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	45,  // 305: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	40,  // 306: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	44,  // 307: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	53,  // 308: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	66,  // 309: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	81,  // 310: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	67,  // 311: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	73,  // 312: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 313: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	84,  // 314: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	85,  // 315: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 316: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	89,  // 317: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	87,  // 318: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	92,  // 319: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	101, // 320: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	96,  // 321: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	94,  // 322: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 323: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	102, // 324: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	59,  // 325: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	56,  // 326: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	54,  // 327: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 328: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 329: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	60,  // 330: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 331: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	113, // 332: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	112, // 333: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	109, // 334: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	224, // 335: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	225, // 336: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	107, // 337: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	104, // 338: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	105, // 339: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	63,  // 340: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	62,  // 341: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 342: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	244, // 343: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	71,  // 344: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	292, // 345: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	249, // 346: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 347: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	264, // 348: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	66,  // 349: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	84,  // 350: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	86,  // 351: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	92,  // 352: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	64,  // 353: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	65,  // 354: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	102, // 355: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	29,  // 356: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	41,  // 357: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	44,  // 358: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	33,  // 359: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	35,  // 360: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	27,  // 361: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	40,  // 362: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	69,  // 363: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	69,  // 364: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	89,  // 365: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	293, // 366: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	293, // 367: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	293, // 368: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	294, // 369: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	294, // 370: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	295, // 371: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	372, // [372:372] is the sub-list for method output_type
+	372, // [372:372] is the sub-list for method input_type
+	372, // [372:372] is the sub-list for extension type_name
+	366, // [366:372] is the sub-list for extension extendee
+	0,   // [0:366] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -24604,6 +24706,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_TrashSet)(nil),
 		(*Command_GroupIdentify)(nil),
 		(*Command_GroupFiles)(nil),
+		(*Command_GroupVolumes)(nil),
 		(*Command_TaskBegin)(nil),
 		(*Command_TaskCommit)(nil),
 		(*Command_TaskEnd)(nil),
@@ -24629,7 +24732,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      25,
-			NumMessages:   267,
+			NumMessages:   268,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

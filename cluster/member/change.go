@@ -47,6 +47,11 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	if err != nil {
 		return out, err
 	}
+	grown, err := m.admitGrowth(ctx, name, mc, c)
+	if err != nil {
+		return out, err
+	}
+	defer grown()
 	var asked []changes.Difference
 	out, err = changes.Run(ctx, m.Host, folder, mc, c, func(was, next vm.Settings) error {
 		asked = changes.Differences(was, next)
@@ -62,7 +67,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 		}
 		return nil
 	})
-	if saved {
+	if saved && !changes.OnlyLimits(c) {
 		out.Waits = asked
 	}
 	if errors.Is(err, changes.ErrRefused) {
@@ -121,13 +126,21 @@ func (m *Member) errBusy(ctx context.Context, name string) error {
 	return rpcerr.Refusedf("%s cannot be changed now: %s", name, why)
 }
 
+// formatFor returns the oldest format of the database in which all nodes know these settings.
+func formatFor(s vm.Settings) uint32 {
+	format := uint32(cluster.OldestFormat)
+	for format < cluster.Format && !reflect.DeepEqual(s, resources.AsOf(s, format)) {
+		format++
+	}
+	return format
+}
+
 // mayChange refuses new settings that older nodes could not read, and NICs with the MAC address of another
 // VM.
 func (m *Member) mayChange(name, folder string, was, next vm.Settings) (err error) {
 	m.DB.View(func(s *pb.State) {
-		older := func(v vm.Settings) bool { return reflect.DeepEqual(v, resources.AsOf(v, cluster.FormatOf(s))) }
-		if older(was) && !older(next) {
-			err = cluster.Has(s, cluster.MachineFormat)
+		if formatFor(was) <= cluster.FormatOf(s) {
+			err = cluster.Has(s, formatFor(next))
 		}
 	})
 	if err != nil {

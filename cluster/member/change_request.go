@@ -18,9 +18,11 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		return settingsOf(k.Set), nil
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
-		return changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus}, m.DiskSizeCheck(volume)(d.Size)
+		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
+		return c, m.DiskSizeCheck(volume)(d.Size)
 	case *apipb.VmChangeRequest_SetDisk:
-		return changes.SetDisk{Disk: k.SetDisk.Disk, Bus: k.SetDisk.Bus}, nil
+		d := k.SetDisk
+		return changes.SetDisk{Disk: d.Disk, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}, nil
 	case *apipb.VmChangeRequest_GrowDisk:
 		return changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}, m.DiskSizeCheck(volume)(k.GrowDisk.Size)
 	case *apipb.VmChangeRequest_RemoveDisk:
@@ -53,6 +55,7 @@ func settingsOf(s *apipb.VmSet) changes.Set {
 		model := agent.ModelNamed(*s.CpuModel)
 		c.CPUModel = &model
 	}
+	c.MaxMemoryMiB, c.MaxCPUs = s.MaxMemoryMib, optionalInt(s.MaxCpus)
 	if s.Tags != nil {
 		c.Tags = &s.Tags.All
 	}

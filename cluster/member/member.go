@@ -14,6 +14,7 @@ package member
 import (
 	"context"
 	"net/http"
+	"sync"
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb/apipbconnect"
@@ -70,4 +71,5 @@ type Member struct {
 	Local apipbconnect.NodeServiceHandler
 
 	claiming agent.Lanes // the disks that this node is preparing
+	growing  sync.Mutex  // held while a running VM gets memory or vCPUs
 }

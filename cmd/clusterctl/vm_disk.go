@@ -18,10 +18,11 @@ const busHelp = "bus of the disk: `virtio`, scsi or sata"
 type nounVMDisk struct{ app *app }
 
 func (n nounVMDisk) command() *cobra.Command {
-	return noun("disk", "Add, enlarge and remove a VM's disks",
-		`Changes the disks of a VM. virtio and scsi disks are hot-plugged into and out of a running VM. All
-other changes apply the next time the VM is stopped and started, and so does the first disk that
-is added to a VM from an earlier version: the command reports this.`,
+	return noun("disk", "Add, enlarge, limit and remove a VM's disks",
+		`Changes the disks of a VM. virtio and scsi disks are hot-plugged into and out of a running VM, and
+sizes and limits change immediately. All other changes apply the next time the VM is stopped and
+started, and so does the first disk that is added to a VM from an earlier version: the command
+reports this.`,
 		`  clusterctl vm disk list web1
   clusterctl vm disk add web1 --size 20GiB
   clusterctl vm disk grow web1 disk1.raw --size 40GiB`,
@@ -50,9 +51,9 @@ func (c *cmdVMDiskList) run(ctx context.Context, cl *client.Client, args []strin
 	}
 	var rows []table.Row
 	for _, d := range res.Msg.Disks {
-		rows = append(rows, row(d.Path, formatSize(d.Size), d.Bus, d.Format, waitOf(res.Msg, "disk "+d.Path)))
+		rows = append(rows, row(d.Path, formatSize(d.Size), d.Bus, d.Format, limitsText(d), waitOf(res.Msg, "disk "+d.Path)))
 	}
-	printTable(c.app.out, table.Row{"Disk", "Size", "Bus", "Format", "At the next start"}, rows)
+	printTable(c.app.out, table.Row{"Disk", "Size", "Bus", "Format", "Limits", "At the next start"}, rows)
 	c.app.printLeaving(res.Msg, "disk ")
 	return nil
 }
@@ -82,9 +83,10 @@ func (a *app) printLeaving(m *apipb.VmShowResponse, kind string) {
 }
 
 type cmdVMDiskAdd struct {
-	app  *app
-	disk apipb.VmDiskAdd
-	size size
+	app    *app
+	disk   apipb.VmDiskAdd
+	size   size
+	limits diskLimitFlags
 }
 
 func (c *cmdVMDiskAdd) command() *cobra.Command {
@@ -102,6 +104,7 @@ prints the disk's name, and whether a running VM gets the disk immediately.`,
 	f.StringVar(&c.disk.Path, "file", "", "existing `file` in the VM's directory to use unchanged")
 	f.StringVar(&c.disk.Format, "format", "", "with --file: `raw` or qcow2 (default: by file name)")
 	f.StringVar(&c.disk.Bus, "bus", "", busHelp+" (default: same as the first disk)")
+	c.limits.add(cmd)
 	cmd.MarkFlagsOneRequired("size", "file")
 	cmd.MarkFlagsMutuallyExclusive("size", "file")
 	complete(cmd, "bus", busWords)
@@ -115,7 +118,7 @@ func (c *cmdVMDiskAdd) run(ctx context.Context, cl *client.Client, args []string
 	if c.disk.Path == "" && c.size < 1<<20 {
 		return usage("--size %s is less than 1 MiB: add a unit, as in 20GiB", c.size.String())
 	}
-	c.disk.Size = int64(c.size)
+	c.disk.Size, c.disk.MaxIops, c.disk.MaxThroughput = int64(c.size), c.limits.iops.orZero(), c.limits.throughput.orZero()
 	return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddDisk{AddDisk: &c.disk}},
 		"%[2]s was added to %[1]s.")
 }
@@ -144,26 +147,33 @@ and the file system in the guest.`,
 }
 
 type cmdVMDiskSet struct {
-	app *app
-	bus string
+	app    *app
+	bus    string
+	limits diskLimitFlags
 }
 
 func (c *cmdVMDiskSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME DISK", Short: "Change the bus of a disk", Args: cobra.ExactArgs(2),
-		Long: `Changes the bus of a disk, from the VM's next start. The guest needs a driver for the bus. For
+		Use: "set NAME DISK", Short: "Change the limits or the bus of a disk", Args: cobra.ExactArgs(2),
+		Long: `Limits the guest's reads and writes on a disk, immediately. The disk stays within both limits.
+Backups, merges and storage moves are not limited.
+
+--bus changes the bus of a disk, from the VM's next start. The guest needs a driver for the bus. For
 Windows on a sata disk: add a small virtio disk, install its driver from the virtio-win ISO image,
 and then change the bus of the other disks.`,
-		Example:           "  clusterctl vm disk set win1 disk0.raw --bus virtio",
+		Example: `  clusterctl vm disk set web1 disk0.raw --max-iops 500 --max-throughput 100MiB/s
+  clusterctl vm disk set web1 disk0.raw --max-iops none
+  clusterctl vm disk set win1 disk0.raw --bus virtio`,
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			set := &apipb.VmDiskSet{Disk: args[1], Bus: c.bus}
+			set := &apipb.VmDiskSet{Disk: args[1], Bus: c.bus, MaxIops: c.limits.iops.value, MaxThroughput: c.limits.throughput.value}
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}},
 				"The disk of %s was changed.")
 		}),
 	}
 	cmd.Flags().StringVar(&c.bus, "bus", "", busHelp)
-	_ = cmd.MarkFlagRequired("bus") // the flag exists
+	c.limits.add(cmd)
+	cmd.MarkFlagsOneRequired("bus", "max-iops", "max-throughput")
 	complete(cmd, "bus", busWords)
 	return cmd
 }

@@ -10,6 +10,7 @@ import (
 type hardwareFlags struct {
 	req             apipb.VmHardware
 	secureBoot, tpm bool
+	growth          growthFlags
 }
 
 // add adds the flags to a command.
@@ -29,6 +30,7 @@ func (h *hardwareFlags) add(a *app, cmd *cobra.Command) {
 		"restart or stay-off (default: restart)")
 	f.StringVar(&h.req.Description, "description", "", "`text` that describes the VM")
 	f.StringArrayVar(&h.req.Tags, "tag", nil, "`word` to find the VM by; can be repeated")
+	h.growth.add(cmd)
 	for _, flag := range []string{"os", "firmware", "disk-bus", "card", "clock", "boot", "on-shutdown"} {
 		complete(cmd, flag, cobra.FixedCompletions(wordLists[flag].words, cobra.ShellCompDirectiveNoFileComp))
 	}
@@ -40,6 +42,7 @@ func (h *hardwareFlags) request(a *app, cmd *cobra.Command) (*apipb.VmHardware, 
 	given := false
 	for _, flag := range []string{
 		"os", "firmware", "secure-boot", "tpm", "disk-bus", "card", "clock", "sockets", "drivers", "boot", "on-shutdown", "description", "tag",
+		"max-memory", "max-cpus",
 	} {
 		given = given || cmd.Flags().Changed(flag)
 	}
@@ -52,6 +55,7 @@ func (h *hardwareFlags) request(a *app, cmd *cobra.Command) (*apipb.VmHardware, 
 	if cmd.Flags().Changed("tpm") {
 		h.req.Tpm = &h.tpm
 	}
+	h.req.MaxMemoryMib, h.req.MaxCpus = h.growth.memoryMiB.orZero(), int32(h.growth.cpus.orZero())
 	var err error
 	h.req.Drivers, err = a.fileOrMedium(h.req.Drivers)
 	return &h.req, err

@@ -17,6 +17,7 @@ type cmdVMSet struct {
 	app                                  *app
 	memory                               size
 	cpus, sockets                        int32
+	growth                               growthFlags
 	model, boot, onShutdown, description string
 	name                                 string
 	tags                                 []string
@@ -26,9 +27,10 @@ type cmdVMSet struct {
 func (c *cmdVMSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME", Short: "Change a VM's settings", Args: cobra.ExactArgs(1),
-		Long: `Changes the settings that you name and keeps the others. The memory and vCPUs of a running VM
-change the next time it is stopped and started; vm show lists such pending changes. Other settings
-apply immediately. A VM can be renamed only while it is off.
+		Long: `Changes the settings that you name and keeps the others. A running VM gets more memory and vCPUs
+immediately, up to the --max-memory and --max-cpus that it was started with. Other changes of its
+hardware apply the next time it is stopped and started; vm show lists such pending changes. Other
+settings apply immediately. A VM can be renamed only while it is off.
 
 Disks and NICs have their own commands: vm disk and vm nic.`,
 		Example: `  clusterctl vm set vWS08-SQL01 --memory 8GiB --cpus 4
@@ -40,6 +42,7 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 	f.StringVar(&c.name, "name", "", "new `name`")
 	f.Var(memorySize{&c.memory}, "memory", "memory, as in 2GiB")
 	f.Int32Var(&c.cpus, "cpus", 0, "`number` of vCPUs")
+	c.growth.add(cmd)
 	f.Int32Var(&c.sockets, "sockets", 0, "`number` of sockets that the vCPUs are divided among; 0: the default, one socket")
 	f.StringVar(&c.model, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model")
 	f.DurationVar(&c.stopTimeout, "stop-timeout", 0, "`time` that the guest has to shut down; 0: the default, 1m")
@@ -89,6 +92,7 @@ func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
 	if set("cpus") {
 		r.Cpus = &c.cpus
 	}
+	c.growth.applyTo(r)
 	if set("sockets") {
 		r.Sockets = &c.sockets
 	}

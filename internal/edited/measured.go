@@ -21,6 +21,7 @@ var measures = map[string]func(text string) (int64, error){
 		bytes, err := quantity.Size(text, quantity.Memory)
 		return bytes >> 20, err
 	},
+	"rate": quantity.Rate,
 	"time": func(text string) (int64, error) {
 		t, err := quantity.Time(text)
 		return int64(t), err

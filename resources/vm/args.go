@@ -48,7 +48,7 @@ func (v invocation) args() ([]string, *passedFiles) {
 		"-uuid", s.UUID,
 		"-nodefaults", "-no-user-config", "-S", "-msg", "timestamp=on",
 		"-machine", machine, "-accel", v.accelOption(), "-cpu", v.cpu(),
-		"-m", fmt.Sprintf("size=%dM", s.MemoryMiB), "-smp", s.processors(),
+		"-m", s.memoryOption(), "-smp", s.processors(),
 		"-rtc", v.clock(), "-boot", "menu=off,strict=on",
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
 		"-chardev", "socket,id=qmp,server=on,wait=off,path="+escape(p.qmp()), "-mon", "chardev=qmp,mode=control",
@@ -61,6 +61,7 @@ func (v invocation) args() ([]string, *passedFiles) {
 	if v.incoming {
 		a = append(a, "-incoming", "defer")
 	}
+	a = append(a, s.addedArgs(v.accel)...)
 	a = append(a, s.busArgs()...)
 	a = append(a, v.diskArgs(files)...)
 	a = append(a, v.driveArgs(files)...)
@@ -165,6 +166,7 @@ func (v invocation) clock() string {
 func (v invocation) cpu() string {
 	s := v.settings
 	return cpumodel.Guest{
-		Model: s.CPUModel, KVM: v.accel == AccelKVM, HyperV: s.HyperV, MemoryMiB: s.MemoryMiB, Widen: s.VHost, FixedBits: s.FixedAddressBits,
+		Model: s.CPUModel, KVM: v.accel == AccelKVM, HyperV: s.HyperV, MemoryMiB: s.addressedMiB(), Widen: s.VHost,
+		FixedBits: s.FixedAddressBits,
 	}.Option()
 }

@@ -56,7 +56,7 @@ func (s Settings) busArgs() (a []string) {
 	}
 	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
 	// differ.
-	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.CPUs, scsiPlace))
+	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.bootCPUs(), scsiPlace))
 }
 
 // diskDevice is the option for a disk's device. The memory of the firmware is part of the VM.
@@ -76,7 +76,7 @@ func (s Settings) diskDevice(i int) []string {
 		device = fmt.Sprintf("scsi-hd,id=%s-dev,bus=scsi0.0,scsi-id=%d,lun=0", id, d.Slot)
 	default:
 		if device = "virtio-blk-pci"; d.Slot != 0 {
-			device = fmt.Sprintf("virtio-blk-pci,id=%s-dev,bus=port%d,num-queues=%d", id, d.Slot, s.CPUs)
+			device = fmt.Sprintf("virtio-blk-pci,id=%s-dev,bus=port%d,num-queues=%d", id, d.Slot, s.bootCPUs())
 		}
 	}
 	return []string{"-device", device + rest}
@@ -142,12 +142,4 @@ func (s Settings) cardDevice(i int) string {
 		return "e1000e," + options
 	}
 	return "virtio-net-pci," + options + s.featureOptions()
-}
-
-// processors returns the -smp option for the VM's vCPUs.
-func (s Settings) processors() string {
-	if s.Sockets == 0 {
-		return fmt.Sprintf("cpus=%d", s.CPUs)
-	}
-	return fmt.Sprintf("cpus=%d,sockets=%d,cores=%d,threads=1", s.CPUs, s.Sockets, s.CPUs/s.Sockets)
 }

@@ -67,6 +67,9 @@ type Hardware struct {
 	Sockets    int
 	DiskBus    string
 	CardModel  string
+	// MaxMemoryMiB and MaxCPUs are as in Settings.
+	MaxMemoryMiB int64
+	MaxCPUs      int
 	// Drivers is an ISO image for the second CD drive; it is not copied.
 	Drivers string
 	// OnShutdown, Description and Tags are as in Settings.
@@ -98,6 +101,7 @@ func (h Hardware) applyTo(s Settings) Settings {
 		s.TPM = *h.TPM
 	}
 	s.Boot, s.Drivers, s.OnShutdown, s.Description, s.Tags = h.Boot, h.Drivers, h.OnShutdown, h.Description, h.Tags
+	s.MaxMemoryMiB, s.MaxCPUs = h.MaxMemoryMiB, h.MaxCPUs
 	if h.Legacy {
 		return s
 	}
@@ -116,6 +120,7 @@ func (h Hardware) applyTo(s Settings) Settings {
 // it stays the same when the VM migrates, or resumes from a saved state or a checkpoint.
 func (s Settings) ForBoot() Settings {
 	s.GuestAgent, s.CDDrive, s.VHost = true, true, true
+	s.DIMMs, s.AddedCPUs = nil, nil
 	// Red Hat's machine types switch host-phys-bits on.
 	s.FixedAddressBits = strings.Contains(s.MachineType, "-rhel")
 	// The kernels of some cloud images, such as Debian 12's genericcloud, have no AHCI driver and would not find cloud-init's ISO image.
@@ -170,8 +175,8 @@ func (s Settings) validateHardware() (faults []error) {
 	} else if s.variables() == 0 {
 		fault("disks[0] is the boot disk: move the disk with the bus flash to the end")
 	}
-	if s.Sockets < 0 || s.Sockets > 0 && s.CPUs%s.Sockets != 0 {
-		fault("sockets %d must divide the %d vCPUs into equal parts", s.Sockets, s.CPUs)
+	if s.Sockets < 0 || s.Sockets > 0 && s.possibleCPUs()%s.Sockets != 0 {
+		fault("sockets %d must divide the %d vCPUs into equal parts", s.Sockets, s.possibleCPUs())
 	}
 	if len(s.Description) > maxDescription || !utf8.ValidString(s.Description) {
 		fault("description has %d bytes; at most %d of UTF-8 are allowed", len(s.Description), maxDescription)

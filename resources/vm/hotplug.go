@@ -41,6 +41,8 @@ func (m *Machine) current() record {
 
 // updateRecord changes and saves the VM's record.
 func (m *Machine) updateRecord(change func(*record)) error {
+	m.recording.Lock()
+	defer m.recording.Unlock()
 	r := m.current()
 	change(&r)
 	if err := r.save(m.paths); err != nil {
@@ -153,9 +155,16 @@ func (m *Machine) AddDisk(ctx context.Context, d Disk) (why string, err error) {
 		}
 		return q.DeviceAdd(ctx, deviceOptions(with.diskDevice(i)[1]))
 	})
-	return m.hotplugResult(ctx, with.diskID(i), err, func(q *qmp.Monitor) error {
+	why, err = m.hotplugResult(ctx, with.diskID(i), err, func(q *qmp.Monitor) error {
 		return errors.Join(closeUnused(ctx, q, diskNode), m.rerecordDevices(present))
 	})
+	if why != "" || err != nil || !d.limited() {
+		return why, err
+	}
+	if m.withMonitor(ctx, func(q *qmp.Monitor) error { return with.throttle(ctx, q, i) }) != nil {
+		return whySilent, nil
+	}
+	return "", nil
 }
 
 // hotplugResult determines whether a device was added, given the attempt's error. undo cleans up after a

@@ -34,6 +34,8 @@ type Machine struct {
 	// changed replaces record once the VM has changed. It is read without mu, which may be held for as long
 	// as QEMU hangs.
 	changed atomic.Pointer[record]
+	// recording is held while the record is changed: a change of the settings may run beside a merge or a storage move.
+	recording sync.Mutex
 
 	mu struct {
 		sync.Mutex

@@ -57,6 +57,9 @@ func (m *Machine) Now(ctx context.Context) (Settings, error) {
 		if s, err = s.plugged(ctx, q); err != nil {
 			return err
 		}
+		if s, err = s.withAdded(ctx, q); err != nil {
+			return err
+		}
 		d, err := drive(ctx, q)
 		switch {
 		case errors.Is(err, ErrNoDrive):

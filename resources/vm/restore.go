@@ -46,7 +46,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 		return nil, err
 	}
 	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the VM's name
-	m, started, err := h.launch(ctx, head.Settings, folder, true)
+	m, started, err := h.launch(ctx, head.Settings.withCurrentLimits(ctx, folder), folder, true)
 	if err != nil {
 		return nil, err
 	}

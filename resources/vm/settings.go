@@ -39,6 +39,13 @@ type Settings struct {
 	MemoryMiB int64 `yaml:"memory_mib" measure:"memory-mib"`
 	// CPUs is the number of vCPUs.
 	CPUs int `yaml:"cpus"`
+	// MaxMemoryMiB and MaxCPUs are the limits up to which a running VM can get memory and vCPUs; 0: it gets none.
+	MaxMemoryMiB int64 `yaml:"max_memory_mib,omitempty" measure:"memory-mib" since:"16"`
+	MaxCPUs      int   `yaml:"max_cpus,omitempty" since:"16"`
+	// DIMMs and AddedCPUs are set in the settings of a running VM: the part of MemoryMiB, and the indexes of those of its CPUs, that
+	// it got after it booted. They are never in a settings file.
+	DIMMs     []DIMM `yaml:"dimms,omitempty" since:"16"`
+	AddedCPUs []int  `yaml:"added_cpus,omitempty" since:"16"`
 	// CPUModel is cluster, host, x86-64-v2, x86-64-v3, or one of QEMU's models.
 	CPUModel string `yaml:"cpu_model"`
 	// CPUFrom is cluster in the settings of a running VM that was started with the cluster's
@@ -125,6 +132,9 @@ type Disk struct {
 	// Slot is the disk's slot on its bus, from 1. It is 0 in a VM of an earlier version, where the order of
 	// the devices determines the slot.
 	Slot int `yaml:"slot,omitempty" since:"12"`
+	// MaxIOPS and MaxThroughput limit the guest's reads and writes together, in requests and in bytes per second; 0: no limit.
+	MaxIOPS       int64 `yaml:"max_iops,omitempty" since:"16"`
+	MaxThroughput int64 `yaml:"max_throughput,omitempty" measure:"rate" since:"16"`
 }
 
 // Network is a NIC and its network.

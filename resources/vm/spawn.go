@@ -92,6 +92,9 @@ func (m *Machine) finishStart(ctx context.Context) error {
 	if err := m.awaitMonitor(ctx); err != nil {
 		return err
 	}
+	if err := m.applyLimits(ctx); err != nil {
+		return err
+	}
 	select {
 	case <-inScope:
 	case <-limit:

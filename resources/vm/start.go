@@ -56,7 +56,13 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 			return m, nil // the process exists; Status shows whether it hangs
 		}
 	}
-	if err := m.firstCont(ctx); err != nil {
+	if !started { // the interrupted start may not have come that far
+		err = m.applyLimits(ctx)
+	}
+	if err == nil {
+		err = m.firstCont(ctx)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("vm: %s was started, but does not run: %w", s.Name, errors.Join(err, m.Kill(context.WithoutCancel(ctx))))
 	}
 	h.o.Log.Info("VM started", zap.String("vm", s.Name), zap.Int("pid", m.PID()))

@@ -68,7 +68,9 @@ func (s Settings) Validate() error {
 		fault("initrd and append need a kernel")
 	}
 	faults = append(faults, s.validateHardware()...)
+	faults = append(faults, s.validateCapacity()...)
 	faults = append(faults, s.validateDisks()...)
+	faults = append(faults, s.validateLimits()...)
 	faults = append(faults, s.validateNetworks()...)
 	return errors.Join(faults...)
 }

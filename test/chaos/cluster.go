@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +21,7 @@ type vmInfo struct {
 	Name, State, Detail, Owner, Desired, Volume string
 	MigratingTo                                 string `json:"migrating_to"`
 	StorageTo                                   string `json:"storage_to"`
+	MemoryMiB                                   int    `json:"memory_mib"`
 }
 
 func (vm vmInfo) id() string { return vmID(vm.Name) }
@@ -30,7 +32,9 @@ type vmDetails struct {
 	Disks    []struct {
 		Disk string
 		Size int64
+		IOPS int64 `json:"max_iops"`
 	}
+	Waits []struct{ Setting, Now, Next string }
 	Cards []struct{ MAC string }
 }
 
@@ -125,6 +129,7 @@ func (r *run) readFacts(ctx context.Context) (map[string]facts, error) {
 		for _, d := range details.Disks {
 			f[fmt.Sprint("disk:", d.Size)] = present
 		}
+		maps.Copy(f, details.sizeFacts())
 		for _, nic := range details.Cards {
 			f["nic:"+nic.MAC] = present
 		}

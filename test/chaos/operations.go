@@ -47,6 +47,8 @@ var operations = []*operation{
 	{name: "describe", weight: 2, do: (*admin).describe},
 	{name: "add-disk", weight: 1, do: (*admin).addDisk},
 	{name: "remove-disk", weight: 1, states: "offline", do: (*admin).removeDisk},
+	{name: "limit-disk", weight: 2, needs: "task", do: (*admin).limitDisk},
+	{name: "grow", weight: 4, needs: "task", do: (*admin).grow},
 	{name: "add-nic", weight: 1, do: (*admin).addNIC},
 	{name: "remove-nic", weight: 1, states: "offline", do: (*admin).removeNIC},
 	{name: "cancel", weight: 1, do: (*admin).cancel},
@@ -193,7 +195,7 @@ func (a *admin) restore() {
 		return
 	}
 	a.stallPoint(id)
-	effects := []effect{{"name", a.vm.Name}, {"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}}
+	effects := []effect{{"name", a.vm.Name}, {"description", anyValue}, {"nic:*", anyValue}, {"disk:*", anyValue}, {"size:*", anyValue}}
 	a.issue(&command{disk: m, effects: effects}, "backup", "restore", a.vm.Name+"@"+id, "--replace", "--yes")
 }
 

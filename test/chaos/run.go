@@ -178,6 +178,7 @@ func (r *run) playRound(ctx context.Context, round uint64) {
 	}
 	r.check(ctx, "processes", soon(r.checkProcesses))
 	r.check(ctx, "files", soon(r.checkFiles))
+	r.check(ctx, "size-miscounted", soon(r.checkSizes))
 	r.check(ctx, "same-identity", r.checkIdentities)
 	r.check(ctx, "volume-damaged", r.checkVolumes)
 	r.check(ctx, "point-damaged", r.checkPoints)

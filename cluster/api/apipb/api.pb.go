@@ -19827,6 +19827,8 @@ type VmHardware struct {
 	Tpm           *bool                  `protobuf:"varint,4,opt,name=tpm,proto3,oneof" json:"tpm,omitempty"`
 	Clock         string                 `protobuf:"bytes,5,opt,name=clock,proto3" json:"clock,omitempty"`
 	Sockets       int32                  `protobuf:"varint,6,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	MaxMemoryMib  int64                  `protobuf:"varint,1660,opt,name=max_memory_mib,json=maxMemoryMib,proto3" json:"max_memory_mib,omitempty"` // the limit for adding memory while the VM runs; 0: none can be added
+	MaxCpus       int32                  `protobuf:"varint,1661,opt,name=max_cpus,json=maxCpus,proto3" json:"max_cpus,omitempty"`                  // the limit for adding vCPUs while the VM runs; 0: none can be added
 	DiskBus       string                 `protobuf:"bytes,7,opt,name=disk_bus,json=diskBus,proto3" json:"disk_bus,omitempty"`
 	CardModel     string                 `protobuf:"bytes,8,opt,name=card_model,json=cardModel,proto3" json:"card_model,omitempty"`
 	Drivers       string                 `protobuf:"bytes,9,opt,name=drivers,proto3" json:"drivers,omitempty"` // an ISO image for a second CD drive, in the same form as iso
@@ -19906,6 +19908,20 @@ func (x *VmHardware) GetClock() string {
 func (x *VmHardware) GetSockets() int32 {
 	if x != nil {
 		return x.Sockets
+	}
+	return 0
+}
+
+func (x *VmHardware) GetMaxMemoryMib() int64 {
+	if x != nil {
+		return x.MaxMemoryMib
+	}
+	return 0
+}
+
+func (x *VmHardware) GetMaxCpus() int32 {
+	if x != nil {
+		return x.MaxCpus
 	}
 	return 0
 }
@@ -20812,6 +20828,7 @@ type VmDeleteResponse struct {
 	Saved           bool                   `protobuf:"varint,3,opt,name=saved,proto3" json:"saved,omitempty"`                                     // the VM has a saved state, which is deleted too
 	Foreign         []string               `protobuf:"bytes,4,rep,name=foreign,proto3" json:"foreign,omitempty"`                                  // other files in the VM's directory, which are deleted too
 	Stays           []string               `protobuf:"bytes,5,rep,name=stays,proto3" json:"stays,omitempty"`                                      // the VM's disks outside its directory, which are not deleted
+	Disks           []string               `protobuf:"bytes,1660,rep,name=disks,proto3" json:"disks,omitempty"`                                   // the VM's disks on other volumes, which are deleted with it
 	Trash           string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"`                                   // the entry of the trash that has the VM now; empty: there is none
 	TrashKeepMs     int64                  `protobuf:"varint,1441,opt,name=trash_keep_ms,json=trashKeepMs,proto3" json:"trash_keep_ms,omitempty"` // how long the trash keeps an entry; 0: the trash is off
 	unknownFields   protoimpl.UnknownFields
@@ -20879,6 +20896,13 @@ func (x *VmDeleteResponse) GetForeign() []string {
 func (x *VmDeleteResponse) GetStays() []string {
 	if x != nil {
 		return x.Stays
+	}
+	return nil
+}
+
+func (x *VmDeleteResponse) GetDisks() []string {
+	if x != nil {
+		return x.Disks
 	}
 	return nil
 }
@@ -23637,6 +23661,8 @@ type VmSet struct {
 	MemoryMib     *int64                 `protobuf:"varint,1,opt,name=memory_mib,json=memoryMib,proto3,oneof" json:"memory_mib,omitempty"`
 	Cpus          *int32                 `protobuf:"varint,2,opt,name=cpus,proto3,oneof" json:"cpus,omitempty"`
 	Sockets       *int32                 `protobuf:"varint,3,opt,name=sockets,proto3,oneof" json:"sockets,omitempty"`
+	MaxMemoryMib  *int64                 `protobuf:"varint,1660,opt,name=max_memory_mib,json=maxMemoryMib,proto3,oneof" json:"max_memory_mib,omitempty"` // the limit for adding memory while the VM runs; 0: none can be added
+	MaxCpus       *int32                 `protobuf:"varint,1661,opt,name=max_cpus,json=maxCpus,proto3,oneof" json:"max_cpus,omitempty"`                  // the limit for adding vCPUs while the VM runs; 0: none can be added
 	CpuModel      *string                `protobuf:"bytes,4,opt,name=cpu_model,json=cpuModel,proto3,oneof" json:"cpu_model,omitempty"`
 	Description   *string                `protobuf:"bytes,5,opt,name=description,proto3,oneof" json:"description,omitempty"`
 	Tags          *VmTags                `protobuf:"bytes,6,opt,name=tags,proto3" json:"tags,omitempty"`
@@ -23694,6 +23720,20 @@ func (x *VmSet) GetCpus() int32 {
 func (x *VmSet) GetSockets() int32 {
 	if x != nil && x.Sockets != nil {
 		return *x.Sockets
+	}
+	return 0
+}
+
+func (x *VmSet) GetMaxMemoryMib() int64 {
+	if x != nil && x.MaxMemoryMib != nil {
+		return *x.MaxMemoryMib
+	}
+	return 0
+}
+
+func (x *VmSet) GetMaxCpus() int32 {
+	if x != nil && x.MaxCpus != nil {
+		return *x.MaxCpus
 	}
 	return 0
 }
@@ -23786,10 +23826,13 @@ func (x *VmTags) GetAll() []string {
 
 type VmDiskAdd struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`     // an existing file in the VM's directory; empty: create a new file
-	Format        string                 `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"` // the format of an existing file, raw or qcow2; empty: derived from its name
-	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`    // the size of a new file
-	Bus           string                 `protobuf:"bytes,4,opt,name=bus,proto3" json:"bus,omitempty"`       // virtio, scsi or sata; empty: that of the VM's first disk
+	Path          string                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`                                            // an existing file in the VM's directory; empty: create a new file
+	Format        string                 `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"`                                        // the format of an existing file, raw or qcow2; empty: derived from its name
+	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`                                           // the size of a new file
+	Bus           string                 `protobuf:"bytes,4,opt,name=bus,proto3" json:"bus,omitempty"`                                              // virtio, scsi or sata; empty: that of the VM's first disk
+	MaxIops       int64                  `protobuf:"varint,1660,opt,name=max_iops,json=maxIops,proto3" json:"max_iops,omitempty"`                   // reads and writes per second; 0: no limit
+	MaxThroughput int64                  `protobuf:"varint,1661,opt,name=max_throughput,json=maxThroughput,proto3" json:"max_throughput,omitempty"` // bytes per second; 0: no limit
+	Volume        string                 `protobuf:"bytes,1662,opt,name=volume,proto3" json:"volume,omitempty"`                                     // the volume for a new file; empty: that of the VM's directory
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23852,10 +23895,33 @@ func (x *VmDiskAdd) GetBus() string {
 	return ""
 }
 
+func (x *VmDiskAdd) GetMaxIops() int64 {
+	if x != nil {
+		return x.MaxIops
+	}
+	return 0
+}
+
+func (x *VmDiskAdd) GetMaxThroughput() int64 {
+	if x != nil {
+		return x.MaxThroughput
+	}
+	return 0
+}
+
+func (x *VmDiskAdd) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
 type VmDiskSet struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Disk          string                 `protobuf:"bytes,1,opt,name=disk,proto3" json:"disk,omitempty"`
-	Bus           string                 `protobuf:"bytes,2,opt,name=bus,proto3" json:"bus,omitempty"`
+	Bus           string                 `protobuf:"bytes,2,opt,name=bus,proto3" json:"bus,omitempty"`                                                    // empty: unchanged
+	MaxIops       *int64                 `protobuf:"varint,1660,opt,name=max_iops,json=maxIops,proto3,oneof" json:"max_iops,omitempty"`                   // reads and writes per second; 0: no limit
+	MaxThroughput *int64                 `protobuf:"varint,1661,opt,name=max_throughput,json=maxThroughput,proto3,oneof" json:"max_throughput,omitempty"` // bytes per second; 0: no limit
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23902,6 +23968,20 @@ func (x *VmDiskSet) GetBus() string {
 		return x.Bus
 	}
 	return ""
+}
+
+func (x *VmDiskSet) GetMaxIops() int64 {
+	if x != nil && x.MaxIops != nil {
+		return *x.MaxIops
+	}
+	return 0
+}
+
+func (x *VmDiskSet) GetMaxThroughput() int64 {
+	if x != nil && x.MaxThroughput != nil {
+		return *x.MaxThroughput
+	}
+	return 0
 }
 
 type VmDiskGrow struct {
@@ -24339,6 +24419,9 @@ type VmDiskInfo struct {
 	Format        string                 `protobuf:"bytes,2,opt,name=format,proto3" json:"format,omitempty"`
 	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	Bus           string                 `protobuf:"bytes,4,opt,name=bus,proto3" json:"bus,omitempty"`
+	MaxIops       int64                  `protobuf:"varint,1660,opt,name=max_iops,json=maxIops,proto3" json:"max_iops,omitempty"`                   // reads and writes per second; 0: no limit
+	MaxThroughput int64                  `protobuf:"varint,1661,opt,name=max_throughput,json=maxThroughput,proto3" json:"max_throughput,omitempty"` // bytes per second; 0: no limit
+	Volume        string                 `protobuf:"bytes,1662,opt,name=volume,proto3" json:"volume,omitempty"`                                     // empty: the disk is not on a volume
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24397,6 +24480,27 @@ func (x *VmDiskInfo) GetSize() int64 {
 func (x *VmDiskInfo) GetBus() string {
 	if x != nil {
 		return x.Bus
+	}
+	return ""
+}
+
+func (x *VmDiskInfo) GetMaxIops() int64 {
+	if x != nil {
+		return x.MaxIops
+	}
+	return 0
+}
+
+func (x *VmDiskInfo) GetMaxThroughput() int64 {
+	if x != nil {
+		return x.MaxThroughput
+	}
+	return 0
+}
+
+func (x *VmDiskInfo) GetVolume() string {
+	if x != nil {
+		return x.Volume
 	}
 	return ""
 }
@@ -29347,7 +29451,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bhostname\x18\x03 \x01(\tR\bhostname\x12\x18\n" +
 	"\aaddress\x18\x04 \x01(\tR\aaddress\x12\x18\n" +
 	"\agateway\x18\x05 \x01(\tR\agateway\x12\x10\n" +
-	"\x03dns\x18\x06 \x03(\tR\x03dns\"\xfc\x02\n" +
+	"\x03dns\x18\x06 \x03(\tR\x03dns\"\xbf\x03\n" +
 	"\n" +
 	"VmHardware\x12\x0e\n" +
 	"\x02os\x18\x01 \x01(\tR\x02os\x12\x1a\n" +
@@ -29356,7 +29460,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"secureBoot\x88\x01\x01\x12\x15\n" +
 	"\x03tpm\x18\x04 \x01(\bH\x01R\x03tpm\x88\x01\x01\x12\x14\n" +
 	"\x05clock\x18\x05 \x01(\tR\x05clock\x12\x18\n" +
-	"\asockets\x18\x06 \x01(\x05R\asockets\x12\x19\n" +
+	"\asockets\x18\x06 \x01(\x05R\asockets\x12%\n" +
+	"\x0emax_memory_mib\x18\xfc\f \x01(\x03R\fmaxMemoryMib\x12\x1a\n" +
+	"\bmax_cpus\x18\xfd\f \x01(\x05R\amaxCpus\x12\x19\n" +
 	"\bdisk_bus\x18\a \x01(\tR\adiskBus\x12\x1d\n" +
 	"\n" +
 	"card_model\x18\b \x01(\tR\tcardModel\x12\x18\n" +
@@ -29433,15 +29539,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0fVmDeleteRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x14\n" +
-	"\x05check\x18\x03 \x01(\bR\x05check\"\xf8\x01\n" +
+	"\x05check\x18\x03 \x01(\bR\x05check\"\x96\x02\n" +
 	"\x10VmDeleteResponse\x12\x16\n" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12)\n" +
 	"\x10highly_available\x18\x02 \x01(\bR\x0fhighlyAvailable\x12\x14\n" +
 	"\x05saved\x18\x03 \x01(\bR\x05saved\x12\x18\n" +
 	"\aforeign\x18\x04 \x03(\tR\aforeign\x12\x14\n" +
 	"\x05stays\x18\x05 \x03(\tR\x05stays\x12\x15\n" +
+	"\x05disks\x18\xfc\f \x03(\tR\x05disks\x12\x15\n" +
 	"\x05trash\x18\xa0\v \x01(\tR\x05trash\x12#\n" +
-	"\rtrash_keep_ms\x18\xa1\v \x01(\x03R\vtrashKeepMs:\x1fҵ\x18\x1bfolder foreign stays trash?\"\xc3\x01\n" +
+	"\rtrash_keep_ms\x18\xa1\v \x01(\x03R\vtrashKeepMs:&ҵ\x18\"folder foreign stays disks? trash?\"\xc3\x01\n" +
 	"\x0eVmCloneRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1f\n" +
 	"\bnew_name\x18\x02 \x01(\tB\x04\x80\xb5\x18\x03R\anewName\x12\x1c\n" +
@@ -29643,23 +29750,27 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bset_card\x18\b \x01(\v2\x19.quorate.api.v1.VmCardSetH\x00R\asetCard\x12?\n" +
 	"\vremove_card\x18\t \x01(\v2\x1c.quorate.api.v1.VmCardRemoveH\x00R\n" +
 	"removeCardB\b\n" +
-	"\x06change\"\xb3\x03\n" +
+	"\x06change\"\xa0\x04\n" +
 	"\x05VmSet\x12\"\n" +
 	"\n" +
 	"memory_mib\x18\x01 \x01(\x03H\x00R\tmemoryMib\x88\x01\x01\x12\x17\n" +
 	"\x04cpus\x18\x02 \x01(\x05H\x01R\x04cpus\x88\x01\x01\x12\x1d\n" +
-	"\asockets\x18\x03 \x01(\x05H\x02R\asockets\x88\x01\x01\x12 \n" +
-	"\tcpu_model\x18\x04 \x01(\tH\x03R\bcpuModel\x88\x01\x01\x12%\n" +
-	"\vdescription\x18\x05 \x01(\tH\x04R\vdescription\x88\x01\x01\x12*\n" +
+	"\asockets\x18\x03 \x01(\x05H\x02R\asockets\x88\x01\x01\x12*\n" +
+	"\x0emax_memory_mib\x18\xfc\f \x01(\x03H\x03R\fmaxMemoryMib\x88\x01\x01\x12\x1f\n" +
+	"\bmax_cpus\x18\xfd\f \x01(\x05H\x04R\amaxCpus\x88\x01\x01\x12 \n" +
+	"\tcpu_model\x18\x04 \x01(\tH\x05R\bcpuModel\x88\x01\x01\x12%\n" +
+	"\vdescription\x18\x05 \x01(\tH\x06R\vdescription\x88\x01\x01\x12*\n" +
 	"\x04tags\x18\x06 \x01(\v2\x16.quorate.api.v1.VmTagsR\x04tags\x12+\n" +
-	"\x0fstop_timeout_ms\x18\a \x01(\x03H\x05R\rstopTimeoutMs\x88\x01\x01\x12$\n" +
-	"\von_shutdown\x18\b \x01(\tH\x06R\n" +
+	"\x0fstop_timeout_ms\x18\a \x01(\x03H\aR\rstopTimeoutMs\x88\x01\x01\x12$\n" +
+	"\von_shutdown\x18\b \x01(\tH\bR\n" +
 	"onShutdown\x88\x01\x01\x12\x17\n" +
-	"\x04boot\x18\t \x01(\tH\aR\x04boot\x88\x01\x01B\r\n" +
+	"\x04boot\x18\t \x01(\tH\tR\x04boot\x88\x01\x01B\r\n" +
 	"\v_memory_mibB\a\n" +
 	"\x05_cpusB\n" +
 	"\n" +
-	"\b_socketsB\f\n" +
+	"\b_socketsB\x11\n" +
+	"\x0f_max_memory_mibB\v\n" +
+	"\t_max_cpusB\f\n" +
 	"\n" +
 	"_cpu_modelB\x0e\n" +
 	"\f_descriptionB\x12\n" +
@@ -29667,15 +29778,22 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\f_on_shutdownB\a\n" +
 	"\x05_boot\"\x1a\n" +
 	"\x06VmTags\x12\x10\n" +
-	"\x03all\x18\x01 \x03(\tR\x03all\"]\n" +
+	"\x03all\x18\x01 \x03(\tR\x03all\"\xc0\x01\n" +
 	"\tVmDiskAdd\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x10\n" +
-	"\x03bus\x18\x04 \x01(\tR\x03bus\"1\n" +
+	"\x03bus\x18\x04 \x01(\tR\x03bus\x12\x1a\n" +
+	"\bmax_iops\x18\xfc\f \x01(\x03R\amaxIops\x12&\n" +
+	"\x0emax_throughput\x18\xfd\f \x01(\x03R\rmaxThroughput\x12\x1d\n" +
+	"\x06volume\x18\xfe\f \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\x9f\x01\n" +
 	"\tVmDiskSet\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x10\n" +
-	"\x03bus\x18\x02 \x01(\tR\x03bus\"4\n" +
+	"\x03bus\x18\x02 \x01(\tR\x03bus\x12\x1f\n" +
+	"\bmax_iops\x18\xfc\f \x01(\x03H\x00R\amaxIops\x88\x01\x01\x12+\n" +
+	"\x0emax_throughput\x18\xfd\f \x01(\x03H\x01R\rmaxThroughput\x88\x01\x01B\v\n" +
+	"\t_max_iopsB\x11\n" +
+	"\x0f_max_throughput\"4\n" +
 	"\n" +
 	"VmDiskGrow\x12\x12\n" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x12\n" +
@@ -29709,13 +29827,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fVmDifference\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\tR\x03now\x12\x12\n" +
-	"\x04next\x18\x03 \x01(\tR\x04next\"}\n" +
+	"\x04next\x18\x03 \x01(\tR\x04next\"\xfc\x01\n" +
 	"\n" +
 	"VmDiskInfo\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06format\x18\x02 \x01(\tR\x06format\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12\x10\n" +
-	"\x03bus\x18\x04 \x01(\tR\x03bus:\x1dҵ\x18\x19disk=path format size bus\"b\n" +
+	"\x03bus\x18\x04 \x01(\tR\x03bus\x12\x1a\n" +
+	"\bmax_iops\x18\xfc\f \x01(\x03R\amaxIops\x12&\n" +
+	"\x0emax_throughput\x18\xfd\f \x01(\x03R\rmaxThroughput\x12\x17\n" +
+	"\x06volume\x18\xfe\f \x01(\tR\x06volume:?ҵ\x18;disk=path format size bus volume? max_iops? max_throughput?\"b\n" +
 	"\n" +
 	"VmCardInfo\x12\x10\n" +
 	"\x03mac\x18\x01 \x01(\tR\x03mac\x12\x18\n" +
@@ -31259,6 +31380,7 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
 	file_cluster_api_apipb_api_proto_msgTypes[362].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[365].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[369].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[393].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[405].OneofWrappers = []any{}

@@ -53,11 +53,16 @@ type Set struct {
 	CPUModel, Boot, OnShutdown, Description *string
 	Tags                                    *[]string
 	StopTimeout                             *time.Duration
+	// MaxMemoryMiB and MaxCPUs apply from the next start.
+	MaxMemoryMiB *int64
+	MaxCPUs      *int
 }
 
 func (c Set) apply(s, _ *vm.Settings) (err error) {
 	set(&s.MemoryMiB, c.MemoryMiB)
 	set(&s.CPUs, c.CPUs)
+	set(&s.MaxMemoryMiB, c.MaxMemoryMiB)
+	set(&s.MaxCPUs, c.MaxCPUs)
 	set(&s.Sockets, c.Sockets)
 	set(&s.CPUModel, c.CPUModel)
 	set(&s.Description, c.Description)

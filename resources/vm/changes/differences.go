@@ -21,6 +21,7 @@ type Difference struct {
 // restart, those that only a running VM has, and the device lists.
 var notCompared = map[string]bool{
 	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
+	"dimms": true, "added_cpus": true,
 	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
 	"scsi_drive": true, "fixed_address_bits": true,
 }
@@ -56,6 +57,7 @@ func Differences(s, next vm.Settings) []Difference {
 	}
 	disks, diskOrder := diskTexts(s, next)
 	devices("disk", disks[0], disks[1], diskOrder)
+	out = append(out, limitDifferences(s, next)...)
 	cards, cardOrder := cardTexts(s, next)
 	devices("card", cards[0], cards[1], cardOrder)
 	return out
@@ -65,7 +67,7 @@ func valueText(key string, v reflect.Value) string {
 	if v.IsZero() {
 		return defaults[key]
 	}
-	if key == "memory_mib" {
+	if strings.HasSuffix(key, "memory_mib") {
 		return fmt.Sprintf("%d MiB", v.Int())
 	}
 	return fmt.Sprint(v)

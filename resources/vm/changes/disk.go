@@ -23,6 +23,8 @@ type AddDisk struct {
 	Size   int64 // bytes
 	// Bus is virtio, scsi or sata; empty: that of the first disk.
 	Bus string
+	// MaxIOPS and MaxThroughput are as in vm.Disk.
+	MaxIOPS, MaxThroughput int64
 	// blank: the file does not exist yet.
 	blank bool
 }
@@ -40,7 +42,9 @@ func (c AddDisk) apply(s, running *vm.Settings) error {
 		return fmt.Errorf("%s is already one of its disks", c.Path)
 	}
 	slot, err := freeSlot(*s, running, bus)
-	s.Disks = append(s.Disks, vm.Disk{Path: c.Path, Format: c.Format, Size: vm.DiskSize(c.Size), Bus: bus, Slot: slot})
+	s.Disks = append(s.Disks, vm.Disk{
+		Path: c.Path, Format: c.Format, Size: vm.DiskSize(c.Size), Bus: bus, Slot: slot, MaxIOPS: c.MaxIOPS, MaxThroughput: c.MaxThroughput,
+	})
 	return err
 }
 
@@ -59,15 +63,23 @@ func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 	return 0, fmt.Errorf("all its slots for %s are taken: remove a device", bus)
 }
 
-// SetDisk gives a disk another bus, from the next start of the VM.
+// SetDisk gives a disk other limits, or another bus from the next start of the VM.
 type SetDisk struct {
+	// Bus may be empty if a limit is set.
 	Disk, Bus string
+	// MaxIOPS and MaxThroughput are as in vm.Disk. Nil leaves them unchanged.
+	MaxIOPS, MaxThroughput *int64
 }
 
 func (c SetDisk) apply(s, running *vm.Settings) error {
 	d, err := diskNamed(s, c.Disk)
 	if err != nil {
 		return err
+	}
+	set(&d.MaxIOPS, c.MaxIOPS)
+	set(&d.MaxThroughput, c.MaxThroughput)
+	if OnlyLimits(c) {
+		return nil
 	}
 	bus, err := choice.Of(c.Bus, vm.DiskBuses)
 	if err != nil {

@@ -82,17 +82,30 @@ func Run(
 		return out, err
 	}
 	if m != nil {
-		out.Waits = r.pendingDifferences(out.Why, *running)
+		out.Waits = r.pendingDifferences(ctx, c, out.Why, *running)
 	}
 	return out, nil
 }
 
 // pendingDifferences returns the part of the change that the running process does not have. before holds the
 // process's settings before the change, which are used if why is set.
-func (r *run) pendingDifferences(why string, before vm.Settings) []Difference {
+func (r *run) pendingDifferences(ctx context.Context, c Change, why string, before vm.Settings) []Difference {
 	has, asked := r.m.Settings(), map[string]bool{}
 	if why != "" { // the record may already have a device that QEMU lacks
 		has = before
+	}
+	switch k := c.(type) { // what was named is pending even if the file already had it
+	case Set:
+		asked["memory_mib"], asked["cpus"] = k.MemoryMiB != nil, k.CPUs != nil
+		if why == "" {
+			break
+		}
+		if now, err := r.m.Now(ctx); err == nil { // QEMU may have got a part of the change
+			has = now
+		}
+	case SetDisk:
+		d, _ := diskNamed(&r.next, k.Disk)
+		asked[limitsOf+d.Path] = k.setsLimits()
 	}
 	for _, d := range Differences(r.was, r.next) {
 		asked[d.Setting] = true
@@ -150,6 +163,12 @@ func (r *run) writeSettings(c Change) (putBack func() error, err error) {
 // applyLive changes the running VM, if that is possible.
 func (r *run) applyLive(ctx context.Context, c Change) (why string, err error) {
 	switch k := c.(type) {
+	case Set:
+		return k.grow(ctx, r.m), nil
+	case SetDisk:
+		if d, _ := diskNamed(&r.next, k.Disk); k.setsLimits() {
+			return r.m.LimitDisk(ctx, *d)
+		}
 	case AddDisk:
 		return r.m.AddDisk(ctx, r.next.Disks[len(r.next.Disks)-1])
 	case GrowDisk:

@@ -65,6 +65,12 @@ func (g Guest) Option() string {
 	return base
 }
 
+// Driver returns the name of the vCPUs' device type (X86_CPU_TYPE_NAME in target/i386/cpu.h of QEMU).
+func (g Guest) Driver() string {
+	model, _, _ := strings.Cut(g.Option(), ",")
+	return model + "-x86_64-cpu"
+}
+
 const (
 	// usualBits is the number of physical address bits that QEMU gives a CPU by default.
 	usualBits = 40

@@ -1,0 +1,46 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/resources"
+)
+
+// SizingFormat is the first database format in which running VMs get memory and vCPUs, and disks have limits or are on other volumes.
+const SizingFormat = 16
+
+// CheckGrowth returns an error if a running VM cannot have that much memory and that many vCPUs on its node: if the node lacks the
+// capacity, or if the cluster protects a reserve that the VM would use.
+func CheckGrowth(s *pb.State, name string, memoryMiB uint64, cpus uint32) error {
+	g := s.Groups[name]
+	if g == nil {
+		return nil
+	}
+	more := resources.Need{Group: name, MemoryMiB: memoryMiB - min(memoryMiB, g.MemoryMib), CPUs: uint64(cpus - min(cpus, g.Cpus))}
+	if more.MemoryMiB+more.CPUs == 0 {
+		return nil
+	}
+	owner := slices.DeleteFunc(Candidates(s), func(c resources.Candidate) bool { return c.ID != g.Owner })
+	for i := range owner {
+		owner[i].Up, owner[i].Unfit = true, "" // the VM already runs there
+	}
+	if p := resources.Place(more, owner); p.Node == 0 && len(p.Rejected) > 0 {
+		return fmt.Errorf("%s cannot grow on %s: %s. Migrate it or another VM first, or make the change while it is off "+
+			"(`clusterctl placement show`)", name, p.Rejected[0].Node, p.Rejected[0].Why)
+	}
+	if p := s.Cluster.GetPlacement(); !p.GetRefuse() || p.Reserve == 0 {
+		return nil
+	}
+	grown := proto.CloneOf(s)
+	g = grown.Groups[name]
+	g.MemoryMib, g.Cpus, g.Next = g.MemoryMib+more.MemoryMiB, g.Cpus+uint32(more.CPUs), nil
+	if short := Shortages(grown, HoldingsOf(grown), nil, 0); len(short) > 0 {
+		return fmt.Errorf("%s cannot grow, because it would use the reserve for the loss of %s: %s. See `clusterctl placement show`",
+			name, reserveWords(s), DescribeShortage(grown, short[0]))
+	}
+	return nil
+}
