@@ -68,6 +68,9 @@ func activitiesOf(s *pb.State, g *pb.Group) (out []activity) {
 	addMoves(s, g, add)
 	addCheckpointWork(g, add)
 	addBackups(s, g, add)
+	if ctl := g.Control; ctl != nil && !ctl.Paused {
+		add(activity{op: ctl.Operation, ref: ctl.Id, silent: ctl.Silent, idle: ctl.Silent})
+	}
 	state, current := g.Status.GetState(), g.Status.GetEpoch() == g.Epoch
 	switch starting := current && state == pb.GroupState_GROUP_STATE_STARTING; {
 	case g.Desire == pb.Desire_DESIRE_STARTED && (!current || !hasProcess(state)):
@@ -187,6 +190,9 @@ func (d *Database) admitUnless(c *pb.Command, name string, op pb.Operation, refu
 	own := claimByID(d.s, c.GetClaim())
 	if c.GetClaim() != 0 && own == nil {
 		return refuseLostClaim(d.s, c.GetClaim())
+	}
+	if res := refuseInShutdown(d.s, name, op); res != nil {
+		return res
 	}
 	if own != nil && !own.Waiting && (own.Machine == name || own.NewName == name) {
 		return nil // the claim has already excluded all conflicting operations

@@ -379,6 +379,7 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	out = append(out, addressActions(s, h, l)...)
 	out = append(out, reportDrained(s, l)...)
 	out = append(out, resumeAfterRestart(s, me, l)...)
+	out = append(out, reportPowerOn(s, l)...)
 	out = append(out, updateActions(s, l)...)
 	out = append(out, abandonedClaims(s, l)...)
 	out = append(out, leftoverActions(s, l)...)
@@ -629,6 +630,9 @@ func reportEnding(l Local, g *pb.Group) []Action {
 
 // actionsWhenRunning returns the actions for a VM that this node owns and that has a process.
 func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves *migrationPlanner) []Action {
+	if out, handled := controlActions(s, l, g, m); handled {
+		return out
+	}
 	if out, handled := saveActions(s, l, g, m); handled {
 		return out
 	}

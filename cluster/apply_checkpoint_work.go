@@ -16,7 +16,7 @@ import (
 // mayBeginWork reports whether no other operation is using a VM's disks.
 func mayBeginWork(g *pb.Group) bool {
 	return g.Migration == nil && g.Saving == nil && g.Saved.GetTo() == 0 && activeStorageMove(g) == nil && !CaptureOpen(g) &&
-		(isOnline(g) || isStopped(g))
+		g.Control == nil && (isOnline(g) || isStopped(g))
 }
 
 // workClaimed reports whether a claim blocks the next checkpoint operation on a VM.

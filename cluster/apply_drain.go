@@ -139,6 +139,8 @@ func blocksDrain(s *pb.State, g *pb.Group, n *pb.Node) bool {
 	case g.Type == TypeCluster:
 		gone := st.GetState() == pb.GroupState_GROUP_STATE_OFFLINE || st.GetState() == pb.GroupState_GROUP_STATE_FAILED
 		return !gone || st.Epoch != g.Epoch || addressElsewhere(s, g, n.Id) != 0
+	case shuttingDown(s):
+		return mayHaveProcess(g)
 	case !isStopped(g), activeStorageMove(g) != nil:
 		return true
 	}

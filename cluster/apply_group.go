@@ -44,6 +44,7 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 	g.Policy, g.Failovers, g.Away, g.Health, g.Answers = nil, nil, 0, nil, nil
 	g.Next, g.StopTimeoutMs, g.Checkpoints = nil, 0, nil
 	g.Identity, g.LostFiles = nil, nil
+	g.Control, g.Tags, g.Guest, g.HeldByShutdown = nil, nil, nil, false
 	g.Backups = d.firstBackups(c)
 	g.Epoch, g.Desire, g.Migration, g.StorageMove, g.Restarts = 1, pb.Desire_DESIRE_STOPPED, nil, nil, 0
 	g.Status = &pb.GroupStatus{State: pb.GroupState_GROUP_STATE_OFFLINE, Node: g.Owner, Epoch: 1, AtMs: c.AtMs}
@@ -126,6 +127,7 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		}
 	}
 	d.forgetHeld(g.Name)
+	g.HeldByShutdown = false
 	if g.Desire != k.Desire {
 		word := "started"
 		if k.Desire == pb.Desire_DESIRE_STOPPED {
@@ -136,6 +138,7 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
 		d.cancelSave(c, g, "it was asked to keep running")
+		d.endPause(g, "the VM was asked to run")
 		if g.Saved != nil {
 			g.Saved.Fault = ""
 		}
@@ -282,6 +285,9 @@ func (d *Database) groupReport(c *pb.Command, k *pb.GroupReport) *pb.Result {
 		d.cancelSave(c, g, "its process ended, and it starts again") // the state being saved would soon be older than the disk
 		d.recordColdStart(c, g)
 		g.Health = nil
+		if g.Saved == nil && k.Status.Detail != movedHere {
+			g.Guest = nil
+		}
 		if !mutant.On("copy outlives a start") {
 			d.cancelStorageMove(c, g, "the VM was started on its old volume")
 		}

@@ -28,6 +28,9 @@ func (d *Database) groupSave(c *pb.Command, k *pb.GroupSave) *pb.Result {
 	if res := d.refuseTarget(g, k.To); res != nil {
 		return res
 	}
+	if res := refuseInShutdown(d.s, g.Name, opMigration); res != nil && k.To != 0 {
+		return res
+	}
 	d.beginSave(c, g, k.To)
 	return &pb.Result{Number: g.Saving.Id}
 }
@@ -43,7 +46,7 @@ func (d *Database) refuseSave(g *pb.Group) *pb.Result {
 		return refuse(pb.Code_CODE_REFUSED, "%s is already saved: continue it with `clusterctl vm start`", g.Name)
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
-	case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE || g.Status.Epoch != g.Epoch:
+	case !isOnline(g) && !pausedOnRequest(g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s): only a running VM can be saved",
 			g.Name, GroupStateOf(g.Status.GetState()))
 	}

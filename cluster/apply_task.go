@@ -95,6 +95,8 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 			return tooLate("its memory is already saved")
 		}
 		d.cancelSave(c, g, why)
+	case opRestart, opReset, opPause, opResume:
+		d.cancelControl(g, why)
 	case opMigration:
 		return d.migrationCancel(c, &pb.MigrationCancel{Group: g.Name, Reason: why})
 	case opStorageMove:

@@ -52,6 +52,10 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "its node is down"
 	case g.Migration != nil && !yieldsInQueue(s, g.Migration.Begun), g.Saved.GetTo() != 0:
 		return "it is being moved to another node"
+	case shuttingDown(s):
+		return inShutdown
+	case g.Control != nil:
+		return "it is " + controlState(g.Control)
 	case g.Saving != nil:
 		return "it is being saved"
 	case activeStorageMove(g) != nil && !sharesDisks(g) && !yieldsInQueue(s, g.StorageMove.Begun):

@@ -35,7 +35,8 @@ func KeepOf(b *pb.BackupSchedule) schedule.Keep {
 
 // Covers reports whether a schedule backs a group up.
 func Covers(b *pb.BackupSchedule, g *pb.Group) bool {
-	return g.Type == TypeVM && (len(b.Machines) == 0 || slices.Contains(b.Machines, g.Name)) && !slices.Contains(b.Except, g.Name)
+	chosen := len(b.Machines)+len(b.Tags) == 0 || slices.Contains(b.Machines, g.Name) || HasTag(g.Tags, b.Tags)
+	return g.Type == TypeVM && chosen && !slices.Contains(b.Except, g.Name)
 }
 
 // clockSkew is the tolerated difference between the clocks of two leaders. A completed slot further in the

@@ -50,7 +50,7 @@ func (d *Database) outageUnknown(g *pb.Group, j *pb.BackupJob) bool {
 // isScheduled reports whether a schedule covers the VM of a name, or would if the cluster had it.
 func isScheduled(s *pb.State, name string) bool {
 	for _, b := range s.BackupSchedules {
-		if Covers(b, &pb.Group{Name: name, Type: TypeVM}) {
+		if Covers(b, &pb.Group{Name: name, Type: TypeVM, Tags: s.Groups[name].GetTags()}) {
 			return true
 		}
 	}

@@ -69,7 +69,7 @@ func waitsForCheckpoints(a Action) bool {
 	switch a.(type) {
 	case RecoverMachine:
 		return !mutant.On("merge is not committed first")
-	case StartMachine, SaveMachine, MoveMachine, MoveStorage:
+	case StartMachine, SaveMachine, MoveMachine, MoveStorage, ControlMachine:
 		return true
 	}
 	return false

@@ -86,6 +86,7 @@ type Controller struct {
 	roomNext time.Time // when the reserve is checked next
 	balances balanceMemory
 	updating updateSeen
+	shutdown shutdownMemory
 }
 
 // upSince records when this leader first saw a node up at an epoch.
@@ -135,7 +136,10 @@ func (c *Controller) Step(in Input) Decisions {
 	}
 	d.Commands = append(d.Commands, c.reassignVolumes(in)...)
 	d.Commands = append(d.Commands, c.handOver(in)...)
-	if !held {
+	d.Commands = append(d.Commands, c.advanceShutdown(in)...)
+	if !held && shuttingDown(in.State) { // the cluster's address and the volumes still leave a node that is switched off
+		d.Commands = slices.Concat(d.Commands, c.reassignGroups(in), c.drain(in))
+	} else if !held {
 		d.Commands = append(d.Commands, c.spreadVolumes(in)...)
 		d.Commands = append(d.Commands, c.reassignGroups(in)...)
 		d.Commands = append(d.Commands, c.followRules(in)...)

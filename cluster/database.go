@@ -111,6 +111,7 @@ func (d *Database) Apply(c *pb.Command, term uint64) (*pb.Result, error) {
 func (d *Database) execute(c *pb.Command) *pb.Result {
 	changed, all := d.holdings.changes(c)
 	res := d.apply(c)
+	d.followControls(changed, all)
 	for _, name := range changed {
 		d.holdings.follow(d.s, name)
 	}

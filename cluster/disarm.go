@@ -101,6 +101,8 @@ func StartHeld(s *pb.State, g *pb.Group) string {
 	switch n := s.Nodes[g.Owner]; {
 	case g.Type == TypeCluster:
 		return ""
+	case shutdownHolds(s, g) != "":
+		return shutdownHolds(s, g)
 	case drained(n):
 		return n.Name + " is drained"
 	case disarmed(s) != nil && g.Asked != disarmed(s).Id:

@@ -142,12 +142,18 @@ func (p *planner) leave(g *pb.Group) Leave {
 	state := g.Status.GetState()
 	current := g.Status.GetEpoch() == g.Epoch && g.Status.GetNode() == g.Owner
 	switch owner := p.s.Nodes[g.Owner]; {
+	case shuttingDown(p.s) && mayHaveProcess(g):
+		l.How, l.Why = LeaveWaits, inShutdown
+	case shuttingDown(p.s):
+		l.How, l.Why = LeaveStays, inShutdown
 	case owner.GetState() != pb.NodeState_NODE_STATE_UP && !isStopped(g):
 		l.How, l.Why = LeaveWaits, nodeNamed(p.s, g.Owner)+" is down: another node takes over"
 	case g.Migration != nil:
 		l.How, l.To, l.Why = LeaveWaits, g.Migration.To, "it is being moved"
 	case g.Saving != nil || g.Saved.GetTo() != 0:
 		l.How, l.Why = LeaveWaits, "it is being saved"
+	case g.Control != nil && !g.Control.Paused:
+		l.How, l.Why = LeaveWaits, "it is "+controlState(g.Control)
 	case activeStorageMove(g) != nil:
 		l.How, l.Why = LeaveWaits, "its files move to another volume"+storageMoveHint(p.s, g)
 	case g.Checkpoints.GetRequest() != nil, isStopped(g) && checkpointsBusy(g):

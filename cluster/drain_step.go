@@ -88,7 +88,7 @@ func (c *Controller) drain(in Input) []*pb.Command {
 			out = append(out, &pb.Command{Kind: &pb.Command_NodeResume{NodeResume: &pb.NodeResume{Node: id, Failback: true}}})
 		case draining(n):
 			out = append(out, c.drainNode(in, n)...)
-		case n.Returning != nil && n.State == pb.NodeState_NODE_STATE_UP:
+		case n.Returning != nil && n.State == pb.NodeState_NODE_STATE_UP && !shuttingDown(in.State):
 			out = append(out, c.giveBack(in, n)...)
 		}
 	}
@@ -159,7 +159,7 @@ func (c *Controller) drainNode(in Input, n *pb.Node) []*pb.Command {
 // restartHeld starts VMs that were stopped for a drain on other nodes, if possible: a VM
 // that cannot move while it runs may still start there.
 func restartHeld(in Input, n *pb.Node) []*pb.Command {
-	if len(n.Drain.Held) == 0 || !otherAccepting(in.State, n.Id) {
+	if len(n.Drain.Held) == 0 || shuttingDown(in.State) || !otherAccepting(in.State, n.Id) {
 		return nil
 	}
 	var out []*pb.Command

@@ -223,6 +223,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_TrashSet, *pb.Command_DirectorySeen:
 		return nil, false
+	case *pb.Command_GroupTags, *pb.Command_GroupGuest, *pb.Command_ShutdownNodeBack:
+		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false
 	case *pb.Command_NodeUp: // this turns off groups with the priority no-auto-start
@@ -305,6 +307,12 @@ func onlyGroup(c *pb.Command) (name string, is bool) {
 		return k.CheckpointRevert.Group, true
 	case *pb.Command_CheckpointsStep: // this may start the VM
 		return k.CheckpointsStep.Group, true
+	case *pb.Command_GroupControl:
+		return k.GroupControl.Name, true
+	case *pb.Command_GroupControlEnd:
+		return k.GroupControlEnd.Name, true
+	case *pb.Command_ShutdownHold:
+		return k.ShutdownHold.Group, true
 	case *pb.Command_DrainHold:
 		return k.DrainHold.Group, true
 	case *pb.Command_TaskBegin: // this may interrupt a backup

@@ -99,6 +99,9 @@ func (d *Database) networkSet(c *pb.Command, k *pb.NetworkSet) *pb.Result {
 	if len(k.Name) > maxName {
 		return refuse(pb.Code_CODE_INVALID, "the name of a network has at most %d characters", maxName)
 	}
+	if err := checkOneLine(k.Name); err != nil && FormatOf(d.s) >= TagFormat {
+		return refuse(pb.Code_CODE_INVALID, "%q cannot be the name of a network: %v", k.Name, err)
+	}
 	role := n.Role
 	if k.Role != pb.NetworkRole_NETWORK_ROLE_UNSPECIFIED {
 		role = k.Role

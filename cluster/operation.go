@@ -29,6 +29,10 @@ const (
 	opDelete          = pb.Operation_OPERATION_DELETE
 	opSettingsChange  = pb.Operation_OPERATION_SETTINGS_CHANGE
 	opDiskChange      = pb.Operation_OPERATION_DISK_CHANGE
+	opRestart         = pb.Operation_OPERATION_RESTART
+	opReset           = pb.Operation_OPERATION_RESET
+	opPause           = pb.Operation_OPERATION_PAUSE
+	opResume          = pb.Operation_OPERATION_RESUME
 )
 
 // Overlap says how a new operation on a VM is handled while another operation is in progress.
@@ -72,31 +76,36 @@ const (
 // operations is the one table that says what may happen to a VM at the same time. The columns are in the order of the rows:
 //
 //	start stop save migration | storage-move cleanup | checkpoint revert merge | backup replication |
-//	restore clone checkpoint-clone | create import | rename template delete | settings disks
+//	restore clone checkpoint-clone | create import | rename template delete | settings disks |
+//	restart reset pause resume
 //
 // Apply reads it, so a cell between two operations of the kind byOwner that is or becomes Refused must depend on the format.
 var operations = map[pb.Operation]operation{
-	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww", byOwner},
-	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww", byOwner},
-	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR", byOwner},
-	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR", byOwner},
-	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR", byOwner},
-	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww", byOwner},
-	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww", byOwner},
-	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww", byOwner},
-	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw", byOwner},
-	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi", byOwner},
-	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi", byOwner},
-	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR", byHandlerWhileOff},
-	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR", byHandlerWhileOff},
-	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR", byHandler},
-	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR", byHandler},
-	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR", byHandler},
-	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
-	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
-	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR", byHandlerWhileOff},
-	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww", byHandler},
-	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww", byHandler},
+	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
+	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
+	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR", byOwner},
+	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR", byOwner},
+	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR", byOwner},
+	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb", byOwner},
+	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR", byOwner},
+	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR", byOwner},
+	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii", byOwner},
+	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii", byOwner},
+	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii", byOwner},
+	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandlerWhileOff},
+	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR", byHandlerWhileOff},
+	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb", byHandler},
+	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandler},
+	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandler},
+	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
+	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
+	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
+	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww", byHandler},
+	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww", byHandler},
+	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
+	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
+	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi", byOwner},
+	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
 }
 
 // OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.

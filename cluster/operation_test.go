@@ -138,6 +138,10 @@ var players = map[pb.Operation]player{
 	opDelete:          claimer(opDelete, false, true),
 	opSettingsChange:  claimer(opSettingsChange, true, true),
 	opDiskChange:      claimer(opDiskChange, true, true),
+	opRestart:         {running: true, ask: asks(control(opRestart)), begin: func(*db) {}, begins: is[StopMachine]},
+	opReset:           {running: true, ask: asks(control(opReset)), begin: func(*db) {}, begins: is[ControlMachine]},
+	opPause:           {running: true, ask: asks(control(opPause)), begin: func(*db) {}, begins: is[ControlMachine]},
+	opResume:          {running: true, ask: asks(control(opResume)), begin: func(*db) {}, begins: is[ControlMachine]},
 }
 
 // during returns a database in which an operation is in progress, and the operation's task.
@@ -251,6 +255,8 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 		begins = !d.taskOf(second).Waiting
 	case next.begins == nil, second == opStart && first != opCheckpoint && operations[first].kind == byOwner, second == opStop:
 		begins = answer == Beside // the operations share the VM's lane on its owner, or have no action of their own
+	case second == opRestart && answer == Interrupts, first == opPause && second == opResume:
+		// The operations share the VM's lane too, and a backup needs no running process to end.
 	case takesTurn: // the agent's storage move waits for the end of the attempt, which the simulator checks
 		begins = slices.ContainsFunc(acts, is[MoveMachine])
 	case first == opMerge && (second == opCheckpoint || second == opMigration):
@@ -271,6 +277,8 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 		interrupted = MergeYields(d.s, g, runs)
 	case opSave:
 		interrupted = g.Saving == nil
+	case opRestart, opReset, opPause, opResume:
+		interrupted = ControlTask(d.s, "sql", first, 1).Outcome != pb.TaskOutcome_TASK_OUTCOME_NONE
 	default:
 		return
 	}

@@ -24,7 +24,7 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 			break
 		}
 		reason := given.needsOwnerBecause(g)
-		if reason == "" {
+		if reason == "" || shuttingDown(in.State) && g.Type != TypeCluster {
 			continue
 		}
 		if candidates == nil {

@@ -75,7 +75,8 @@ func (d *Database) followTasksOf(c *pb.Command, name string) {
 				a.task.By = c.AskedBy
 			}
 			for _, t := range d.s.Tasks[name].GetList() {
-				if a.op == opStorageCleanup && t.Operation == opStorageMove { // the cleanup is the last part of the storage move's task
+				// The cleanup is the last part of a storage move, and the start that of a restart.
+				if a.op == opStorageCleanup && t.Operation == opStorageMove || a.op == opStart && t.Operation == opRestart {
 					a.task.By = t.By
 				}
 			}

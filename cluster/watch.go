@@ -269,7 +269,8 @@ func (d *Database) groupAnswer(c *pb.Command, k *pb.GroupAnswer) *pb.Result {
 		return stale("group "+g.Name, g.Epoch, k.Epoch)
 	case disarmed(d.s) != nil && !mutant.On("acts while disarmed"):
 		return refuse(pb.Code_CODE_REFUSED, "the cluster is disarmed: %s is left as it is", g.Name)
-	case g.Policy.GetWatch() == nil, g.Desire != pb.Desire_DESIRE_STARTED, g.Migration != nil, g.Saving != nil, g.Saved != nil:
+	case g.Policy.GetWatch() == nil, g.Desire != pb.Desire_DESIRE_STARTED, g.Migration != nil, g.Saving != nil, g.Saved != nil,
+		g.Control != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is not watched, or another operation on it is in progress", g.Name)
 	}
 	recent := AnswersOf(g, c.AtMs)

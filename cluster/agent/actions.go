@@ -99,6 +99,8 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 		return a.save(ctx, act)
 	case cluster.StopMachine:
 		return a.stop(ctx, act)
+	case cluster.ControlMachine:
+		return a.control(ctx, act)
 	case cluster.KillMachine:
 		return a.kill(ctx, act)
 	case cluster.ReportShutdown:

@@ -131,6 +131,7 @@ type Agent struct {
 	jobs     jobFailures
 	taken    takenAddresses
 	sizes    *sizes
+	resets   sync.Map // by VM: the ID of the last reset that was executed
 	trash    trashes
 	// acceleration is the result of the latest probe by watchKVM.
 	acceleration atomic.Pointer[probeResult]

@@ -72,10 +72,13 @@ type audit struct {
 	// suspected holds the files that were missing at the last poll. A merge or a storage move may replace a
 	// file during a poll, so only files missing at two polls are reported.
 	suspected []string
+	// guestSeen is when the process guestPID was first seen, and guestAsked when its guest agent was last queried.
+	guestPID              int
+	guestSeen, guestAsked time.Time
 }
 
-// auditMachines reports deleted files of the running VMs, and keeps their identities current, until the agent
-// stops.
+// auditMachines reports deleted files of the running VMs, and keeps their identities and the reports of their
+// guests current, until the agent stops.
 func (a *Agent) auditMachines() {
 	audits := map[string]*audit{}
 	for a.sleep(a.Ctx, auditEvery) == nil {
@@ -114,6 +117,7 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 		if err := a.refreshIdentity(g.Name, mc.Settings()); err != nil {
 			return err
 		}
+		a.recordResult("guest/"+g.Name, a.refreshGuestInfo(g.Name, g.Epoch, mc, au))
 		folder := a.Folder(g.Volume, g.Folder)
 		now := au.lostFiles(mc.PID(), mc.Settings(), folder)
 		if len(now) > 0 { // the recorded settings may list a disk that QEMU has released or not opened yet

@@ -31,6 +31,7 @@ type readSize struct {
 	size   *pb.MachineSize
 	folder string
 	file   os.FileInfo
+	tags   []string
 }
 
 func newSizes(a *Agent) *sizes {
@@ -83,7 +84,7 @@ func (z *sizes) refresh() {
 		z.reading[volume] = true
 		go func() {
 			for name, folder := range folders {
-				z.readOne(name, folder)
+				z.a.publishTags(z.a.Ctx, name, func() ([]string, bool) { return z.readOne(name, folder) })
 			}
 			z.mu.Lock()
 			defer z.mu.Unlock()
@@ -93,10 +94,10 @@ func (z *sizes) refresh() {
 }
 
 // readOne rereads the settings of a VM if they have changed. Invalid settings are ignored, because the VM
-// would not start with them.
-func (z *sizes) readOne(name, folder string) {
+// would not start with them. It returns the VM's current tags, if they are known.
+func (z *sizes) readOne(name, folder string) (tags []string, known bool) {
 	if z.a.Ctx.Err() != nil {
-		return
+		return nil, false
 	}
 	z.mu.Lock()
 	was := z.all[name]
@@ -104,15 +105,16 @@ func (z *sizes) readOne(name, folder string) {
 	file, err := os.Stat(vm.SettingsPath(folder))
 	if err != nil || was.folder == folder && os.SameFile(file, was.file) && file.ModTime().Equal(was.file.ModTime()) &&
 		file.Size() == was.file.Size() {
-		return
+		return was.tags, err == nil
 	}
 	s, err := vm.Load(folder)
 	if err != nil {
-		return
+		return nil, false
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	z.all[name] = readSize{machineSize(s), folder, file}
+	z.all[name] = readSize{machineSize(s), folder, file, s.Tags}
+	return s.Tags, true
 }
 
 // SizeNow returns a VM's size from its current settings file, or nil if the file cannot be read.

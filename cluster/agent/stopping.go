@@ -89,7 +89,7 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		a.DB.View(func(s *pb.State) {
 			g := s.Groups[mc.Name()]
 			may, hard, wanted = max(may, time.Duration(g.GetStopTimeoutMs())*time.Millisecond), g.GetHardStop(),
-				g.GetDesire() == pb.Desire_DESIRE_STARTED
+				g.GetDesire() == pb.Desire_DESIRE_STARTED && !cluster.Restarting(g)
 		})
 		left := may - a.since(began)
 		if hard {

@@ -33,6 +33,7 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 	return &apipb.BackupScheduleInfo{
 		Name: b.Name, Target: b.Target, Machines: slices.Clone(b.Machines), Except: slices.Clone(b.Except), Every: schedule.EveryText(plan.Every),
 		Window: plan.Window.String(), TimeZone: cmp.Or(b.Zone, "UTC"), Keep: cluster.KeepOf(b).String(), NextMs: next.From.UnixMilli(),
+		Tags: slices.Clone(b.Tags),
 	}
 }
 

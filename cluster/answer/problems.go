@@ -27,6 +27,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 		out = append(out, &apipb.ProblemInfo{Severity: severity, Kind: kind, Subject: subject, Text: text, Means: means, Remedy: remedy})
 	}
 	quorumProblems(s, add)
+	shutdownProblem(s.Shutdown, add)
 	for _, n := range s.Nodes {
 		nodeProblem(n, add)
 	}
@@ -196,6 +197,8 @@ func groupProblem(g *apipb.GroupInfo, add problemAdder) {
 	case g.State == "failed":
 		add(Critical, noun, g.Name, g.Name+" has failed"+why, "The start is retried after a few seconds, and then on another node.",
 			"If this persists: "+see)
+	case g.State == "paused" && g.Detail == cluster.PausedOnRequest:
+		add(Weak, noun, g.Name, g.Name+" is paused"+why, "It is not backed up, and cannot migrate.", "clusterctl vm resume "+shell.Quote(g.Name))
 	case g.State == "paused":
 		add(Critical, noun, g.Name, g.Name+" is paused"+why, "It is suspended, and no data is lost.", "It resumes when its storage is back: "+see)
 	case g.State == "pending" || g.Desired == "started" && g.State == "offline":

@@ -214,7 +214,10 @@ func Group(s *pb.State, g *pb.Group) *apipb.GroupInfo {
 	}
 	addSavedState(s, g, out)
 	addCheckpointInfo(g, out)
-	out.LostFiles = cluster.LostFiles(g)
+	out.LostFiles, out.Tags = cluster.LostFiles(g), slices.Clone(g.Tags)
+	if guest := cluster.GuestOf(g); guest != nil {
+		out.Guest = &apipb.GuestDetails{HostName: guest.HostName, System: guest.System, Addresses: slices.Clone(guest.Addresses)}
+	}
 	out.Policy, out.Watch = Policy(s, g), Watch(g)
 	out.Resources = Resources(g, time.Now())
 	if g.StorageMove.GetStep() == pb.StorageStep_STORAGE_STEP_COPYING {

@@ -46,6 +46,12 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		defer at.done()
 		return at.there.VmChange(ctx, connect.NewRequest(r.Msg))
 	}
+	if tags := r.Msg.GetSet().GetTags(); tags != nil {
+		if err := cluster.CheckTags(tags.All...); err != nil {
+			return nil, connect.NewError(connect.CodeInvalidArgument, err)
+		}
+		defer m.PublishTags(ctx, name)
+	}
 	c, err := m.ChangeOf(at.volume, r.Msg)
 	if err != nil {
 		return nil, err

@@ -25,6 +25,9 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 	if err := cluster.Has(s, cluster.SizingFormat); err != nil && (r.GetMaxMemoryMib() != 0 || r.GetMaxCpus() != 0) {
 		return vm.Hardware{}, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	if err := cluster.CheckTags(r.GetTags()...); err != nil {
+		return vm.Hardware{}, connect.NewError(connect.CodeInvalidArgument, err)
+	}
 	var secureBoot, tpm *bool
 	if r != nil {
 		secureBoot, tpm = r.SecureBoot, r.Tpm

@@ -154,6 +154,7 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	}}}}); err != nil {
 		return nil, err
 	}
+	m.PublishTags(ctx, r.Msg.Name)
 	g, err := m.GroupInfo(r.Msg.Name)
 	return &apipb.VmAddResponse{Group: g}, err
 }

@@ -53,6 +53,10 @@ const (
 	Operation_OPERATION_DELETE           Operation = 19
 	Operation_OPERATION_SETTINGS_CHANGE  Operation = 20 // any change of a VM that leaves its disks alone
 	Operation_OPERATION_DISK_CHANGE      Operation = 21
+	Operation_OPERATION_RESTART          Operation = 22
+	Operation_OPERATION_RESET            Operation = 23
+	Operation_OPERATION_PAUSE            Operation = 24
+	Operation_OPERATION_RESUME           Operation = 25
 )
 
 // Enum value maps for Operation.
@@ -80,6 +84,10 @@ var (
 		19: "OPERATION_DELETE",
 		20: "OPERATION_SETTINGS_CHANGE",
 		21: "OPERATION_DISK_CHANGE",
+		22: "OPERATION_RESTART",
+		23: "OPERATION_RESET",
+		24: "OPERATION_PAUSE",
+		25: "OPERATION_RESUME",
 	}
 	Operation_value = map[string]int32{
 		"OPERATION_UNSPECIFIED":      0,
@@ -104,6 +112,10 @@ var (
 		"OPERATION_DELETE":           19,
 		"OPERATION_SETTINGS_CHANGE":  20,
 		"OPERATION_DISK_CHANGE":      21,
+		"OPERATION_RESTART":          22,
+		"OPERATION_RESET":            23,
+		"OPERATION_PAUSE":            24,
+		"OPERATION_RESUME":           25,
 	}
 )
 
@@ -1250,6 +1262,61 @@ func (AffinityKind) EnumDescriptor() ([]byte, []int) {
 	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
+type ShutdownPhase int32
+
+const (
+	ShutdownPhase_SHUTDOWN_PHASE_STOPPING        ShutdownPhase = 0
+	ShutdownPhase_SHUTDOWN_PHASE_DOWN            ShutdownPhase = 1 // no group runs
+	ShutdownPhase_SHUTDOWN_PHASE_STARTING_HIGH   ShutdownPhase = 2 // groups of high priority may start
+	ShutdownPhase_SHUTDOWN_PHASE_STARTING_MEDIUM ShutdownPhase = 3
+	ShutdownPhase_SHUTDOWN_PHASE_ENDED           ShutdownPhase = 4 // only in ShutdownAdvance
+)
+
+// Enum value maps for ShutdownPhase.
+var (
+	ShutdownPhase_name = map[int32]string{
+		0: "SHUTDOWN_PHASE_STOPPING",
+		1: "SHUTDOWN_PHASE_DOWN",
+		2: "SHUTDOWN_PHASE_STARTING_HIGH",
+		3: "SHUTDOWN_PHASE_STARTING_MEDIUM",
+		4: "SHUTDOWN_PHASE_ENDED",
+	}
+	ShutdownPhase_value = map[string]int32{
+		"SHUTDOWN_PHASE_STOPPING":        0,
+		"SHUTDOWN_PHASE_DOWN":            1,
+		"SHUTDOWN_PHASE_STARTING_HIGH":   2,
+		"SHUTDOWN_PHASE_STARTING_MEDIUM": 3,
+		"SHUTDOWN_PHASE_ENDED":           4,
+	}
+)
+
+func (x ShutdownPhase) Enum() *ShutdownPhase {
+	p := new(ShutdownPhase)
+	*p = x
+	return p
+}
+
+func (x ShutdownPhase) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (ShutdownPhase) Descriptor() protoreflect.EnumDescriptor {
+	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
+}
+
+func (ShutdownPhase) Type() protoreflect.EnumType {
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
+}
+
+func (x ShutdownPhase) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use ShutdownPhase.Descriptor instead.
+func (ShutdownPhase) EnumDescriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+}
+
 type StorageStep int32
 
 const (
@@ -1289,11 +1356,11 @@ func (x StorageStep) String() string {
 }
 
 func (StorageStep) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[22].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
 }
 
 func (StorageStep) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[22]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
 }
 
 func (x StorageStep) Number() protoreflect.EnumNumber {
@@ -1302,7 +1369,7 @@ func (x StorageStep) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StorageStep.Descriptor instead.
 func (StorageStep) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 // Ending is how a VM was stopped.
@@ -1342,11 +1409,11 @@ func (x Ending) String() string {
 }
 
 func (Ending) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[23].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
 }
 
 func (Ending) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[23]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
 }
 
 func (x Ending) Number() protoreflect.EnumNumber {
@@ -1355,7 +1422,7 @@ func (x Ending) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Ending.Descriptor instead.
 func (Ending) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 type Code int32
@@ -1397,11 +1464,11 @@ func (x Code) String() string {
 }
 
 func (Code) Descriptor() protoreflect.EnumDescriptor {
-	return file_cluster_clusterpb_cluster_proto_enumTypes[24].Descriptor()
+	return file_cluster_clusterpb_cluster_proto_enumTypes[25].Descriptor()
 }
 
 func (Code) Type() protoreflect.EnumType {
-	return &file_cluster_clusterpb_cluster_proto_enumTypes[24]
+	return &file_cluster_clusterpb_cluster_proto_enumTypes[25]
 }
 
 func (x Code) Number() protoreflect.EnumNumber {
@@ -1410,7 +1477,7 @@ func (x Code) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Code.Descriptor instead.
 func (Code) EnumDescriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 // State is the whole database.
@@ -1448,7 +1515,8 @@ type State struct {
 	EndedTasks      []*Task                    `protobuf:"bytes,1402,rep,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`                                                                                          // the newest, oldest first
 	NextTask        uint64                     `protobuf:"varint,1403,opt,name=next_task,json=nextTask,proto3" json:"next_task,omitempty"`                                                                                               // the last ID given to a task
 	Leftovers       []*Leftover                `protobuf:"bytes,1404,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
-	Directories     []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"` // the most recently reported last
+	Directories     []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"`                     // the most recently reported last
+	NextControl     uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"` // the last ID given to a control or a shutdown
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1712,6 +1780,13 @@ func (x *State) GetDirectories() []*KnownDirectory {
 		return x.Directories
 	}
 	return nil
+}
+
+func (x *State) GetNextControl() uint64 {
+	if x != nil {
+		return x.NextControl
+	}
+	return 0
 }
 
 // Task is one operation on one VM.
@@ -2560,6 +2635,7 @@ type BackupSchedule struct {
 	SlotMs        int64                  `protobuf:"varint,11,opt,name=slot_ms,json=slotMs,proto3" json:"slot_ms,omitempty"`                                                                // the start of the last slot that was handled; 0: none
 	UntilMs       int64                  `protobuf:"varint,12,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`                                                             // the end of that slot while its jobs may still be queued; otherwise 0
 	Removed       map[string]string      `protobuf:"bytes,1480,rep,name=removed,proto3" json:"removed,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // UUIDs, by name, of the listed VMs that have left the cluster
+	Tags          []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`                                                                                 // the VMs with one of these tags are backed up too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2681,6 +2757,13 @@ func (x *BackupSchedule) GetUntilMs() int64 {
 func (x *BackupSchedule) GetRemoved() map[string]string {
 	if x != nil {
 		return x.Removed
+	}
+	return nil
+}
+
+func (x *BackupSchedule) GetTags() []string {
+	if x != nil {
+		return x.Tags
 	}
 	return nil
 }
@@ -4081,6 +4164,8 @@ type Cluster struct {
 	Update           *Update                `protobuf:"bytes,241,opt,name=update,proto3" json:"update,omitempty"`                                        // the latest update
 	Trust            *Trust                 `protobuf:"bytes,430,opt,name=trust,proto3" json:"trust,omitempty"`                                          // unset: the trust settings of format 9 and earlier apply
 	TrashKeepMs      *int64                 `protobuf:"varint,1440,opt,name=trash_keep_ms,json=trashKeepMs,proto3,oneof" json:"trash_keep_ms,omitempty"` // how long the trash of volumes keeps an entry; 0: the trash is off; unset: the default
+	Shutdown         *Shutdown              `protobuf:"bytes,1700,opt,name=shutdown,proto3" json:"shutdown,omitempty"`                                   // set from the request to shut the cluster down until all groups may start again
+	SaveRate         uint64                 `protobuf:"varint,1701,opt,name=save_rate,json=saveRate,proto3" json:"save_rate,omitempty"`                  // MiB of memory per second that the last shutdown has saved; 0: never measured
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -4251,6 +4336,20 @@ func (x *Cluster) GetTrust() *Trust {
 func (x *Cluster) GetTrashKeepMs() int64 {
 	if x != nil && x.TrashKeepMs != nil {
 		return *x.TrashKeepMs
+	}
+	return 0
+}
+
+func (x *Cluster) GetShutdown() *Shutdown {
+	if x != nil {
+		return x.Shutdown
+	}
+	return nil
+}
+
+func (x *Cluster) GetSaveRate() uint64 {
+	if x != nil {
+		return x.SaveRate
 	}
 	return 0
 }
@@ -7865,45 +7964,49 @@ func (x *Pauses) GetLongestMs() int64 {
 }
 
 type Group struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type          string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // "vm", "cluster", "role"
-	Volume        string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
-	Folder        string                 `protobuf:"bytes,4,opt,name=folder,proto3" json:"folder,omitempty"` // the VM's directory on the volume
-	Desire        Desire                 `protobuf:"varint,5,opt,name=desire,proto3,enum=quorate.cluster.v1.Desire" json:"desire,omitempty"`
-	Owner         uint64                 `protobuf:"varint,6,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised with each owner
-	Status        *GroupStatus           `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
-	Migration     *Migration             `protobuf:"bytes,9,opt,name=migration,proto3" json:"migration,omitempty"`
-	MemoryMib     uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	Restarts      uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
-	NotBeforeMs   int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
-	HardStop      bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
-	Address       string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                              // the address of the cluster group
-	StorageMove   *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"`  // the latest storage move
-	Cards         *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                 // unset: not known
-	Saving        *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                               // set while the VM's memory is written to its volume
-	Saved         *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                 // set while the VM has a saved state to resume from
-	NotSaved      string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`           // why the latest save or quick migration failed, or empty
-	Asked         uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
-	Resumed       uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
-	Policy        *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
-	Failovers     []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                         // the failovers after the group's own failures, within the period of its policy
-	DiskVolumes   []string               `protobuf:"bytes,1660,rep,name=disk_volumes,json=diskVolumes,proto3" json:"disk_volumes,omitempty"` // the volumes of the disks outside the VM's directory, sorted
-	Cpus          uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                  // vCPUs; 0: not known
-	Away          uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                  // the group's node before it failed over; 0: it has not failed over, or was moved since
-	BalancedMs    int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`    // when the VM was last migrated for load balancing
-	Resources     []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                         // the resources of a group of resources, in the order in which they were added
-	Backups       *Backups               `protobuf:"bytes,1020,opt,name=backups,proto3" json:"backups,omitempty"`
-	Health        *GuestHealth           `protobuf:"bytes,320,opt,name=health,proto3" json:"health,omitempty"`                                       // the latest health check results from the owner
-	Answers       []*WatchAnswer         `protobuf:"bytes,321,rep,name=answers,proto3" json:"answers,omitempty"`                                     // the responses to failed health checks, within the period of the policy
-	Next          *MachineSize           `protobuf:"bytes,700,opt,name=next,proto3" json:"next,omitempty"`                                           // the size at the next start; unset: unchanged
-	StopTimeoutMs int64                  `protobuf:"varint,701,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the shutdown timeout for the current stop; 0: the timeout in the VM's settings
-	Checkpoints   *Checkpoints           `protobuf:"bytes,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                            // unset: the VM never had checkpoints
-	Identity      *MachineIdentity       `protobuf:"bytes,1440,opt,name=identity,proto3" json:"identity,omitempty"`                                  // the identity with which the VM runs or last ran; no other group shares a part of it
-	LostFiles     []string               `protobuf:"bytes,1441,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`               // files that were deleted while the VM runs with them
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type           string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"` // "vm", "cluster", "role"
+	Volume         string                 `protobuf:"bytes,3,opt,name=volume,proto3" json:"volume,omitempty"`
+	Folder         string                 `protobuf:"bytes,4,opt,name=folder,proto3" json:"folder,omitempty"` // the VM's directory on the volume
+	Desire         Desire                 `protobuf:"varint,5,opt,name=desire,proto3,enum=quorate.cluster.v1.Desire" json:"desire,omitempty"`
+	Owner          uint64                 `protobuf:"varint,6,opt,name=owner,proto3" json:"owner,omitempty"`
+	Epoch          uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"` // raised with each owner
+	Status         *GroupStatus           `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"`
+	Migration      *Migration             `protobuf:"bytes,9,opt,name=migration,proto3" json:"migration,omitempty"`
+	MemoryMib      uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	Restarts       uint32                 `protobuf:"varint,11,opt,name=restarts,proto3" json:"restarts,omitempty"`                            // failed starts since the group was last online
+	NotBeforeMs    int64                  `protobuf:"varint,12,opt,name=not_before_ms,json=notBeforeMs,proto3" json:"not_before_ms,omitempty"` // earliest time of the next start
+	HardStop       bool                   `protobuf:"varint,13,opt,name=hard_stop,json=hardStop,proto3" json:"hard_stop,omitempty"`
+	Address        string                 `protobuf:"bytes,50,opt,name=address,proto3" json:"address,omitempty"`                              // the address of the cluster group
+	StorageMove    *StorageMove           `protobuf:"bytes,152,opt,name=storage_move,json=storageMove,proto3" json:"storage_move,omitempty"`  // the latest storage move
+	Cards          *Cards                 `protobuf:"bytes,170,opt,name=cards,proto3" json:"cards,omitempty"`                                 // unset: not known
+	Saving         *Saving                `protobuf:"bytes,160,opt,name=saving,proto3" json:"saving,omitempty"`                               // set while the VM's memory is written to its volume
+	Saved          *SavedState            `protobuf:"bytes,161,opt,name=saved,proto3" json:"saved,omitempty"`                                 // set while the VM has a saved state to resume from
+	NotSaved       string                 `protobuf:"bytes,162,opt,name=not_saved,json=notSaved,proto3" json:"not_saved,omitempty"`           // why the latest save or quick migration failed, or empty
+	Asked          uint64                 `protobuf:"varint,190,opt,name=asked,proto3" json:"asked,omitempty"`                                // the ID of the disarm period in which an administrator requested a start anyway
+	Resumed        uint64                 `protobuf:"varint,163,opt,name=resumed,proto3" json:"resumed,omitempty"`                            // the epoch in which the saved state was consumed; cleared once the VM is seen running or boots again
+	Policy         *GroupPolicy           `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                               // unset: the default policy
+	Failovers      []*Failover            `protobuf:"bytes,201,rep,name=failovers,proto3" json:"failovers,omitempty"`                         // the failovers after the group's own failures, within the period of its policy
+	DiskVolumes    []string               `protobuf:"bytes,1660,rep,name=disk_volumes,json=diskVolumes,proto3" json:"disk_volumes,omitempty"` // the volumes of the disks outside the VM's directory, sorted
+	Cpus           uint32                 `protobuf:"varint,210,opt,name=cpus,proto3" json:"cpus,omitempty"`                                  // vCPUs; 0: not known
+	Away           uint64                 `protobuf:"varint,202,opt,name=away,proto3" json:"away,omitempty"`                                  // the group's node before it failed over; 0: it has not failed over, or was moved since
+	BalancedMs     int64                  `protobuf:"varint,240,opt,name=balanced_ms,json=balancedMs,proto3" json:"balanced_ms,omitempty"`    // when the VM was last migrated for load balancing
+	Resources      []*Resource            `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`                         // the resources of a group of resources, in the order in which they were added
+	Backups        *Backups               `protobuf:"bytes,1020,opt,name=backups,proto3" json:"backups,omitempty"`
+	Health         *GuestHealth           `protobuf:"bytes,320,opt,name=health,proto3" json:"health,omitempty"`                                       // the latest health check results from the owner
+	Answers        []*WatchAnswer         `protobuf:"bytes,321,rep,name=answers,proto3" json:"answers,omitempty"`                                     // the responses to failed health checks, within the period of the policy
+	Next           *MachineSize           `protobuf:"bytes,700,opt,name=next,proto3" json:"next,omitempty"`                                           // the size at the next start; unset: unchanged
+	StopTimeoutMs  int64                  `protobuf:"varint,701,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the shutdown timeout for the current stop; 0: the timeout in the VM's settings
+	Checkpoints    *Checkpoints           `protobuf:"bytes,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                            // unset: the VM never had checkpoints
+	Identity       *MachineIdentity       `protobuf:"bytes,1440,opt,name=identity,proto3" json:"identity,omitempty"`                                  // the identity with which the VM runs or last ran; no other group shares a part of it
+	LostFiles      []string               `protobuf:"bytes,1441,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`               // files that were deleted while the VM runs with them
+	Control        *Control               `protobuf:"bytes,1700,opt,name=control,proto3" json:"control,omitempty"`
+	Tags           []string               `protobuf:"bytes,1701,rep,name=tags,proto3" json:"tags,omitempty"` // a copy of the tags in the VM's settings
+	Guest          *GuestInfo             `protobuf:"bytes,1702,opt,name=guest,proto3" json:"guest,omitempty"`
+	HeldByShutdown bool                   `protobuf:"varint,1703,opt,name=held_by_shutdown,json=heldByShutdown,proto3" json:"held_by_shutdown,omitempty"` // the cluster's shutdown has saved or stopped the group, and starts it again
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Group) Reset() {
@@ -8186,6 +8289,34 @@ func (x *Group) GetLostFiles() []string {
 		return x.LostFiles
 	}
 	return nil
+}
+
+func (x *Group) GetControl() *Control {
+	if x != nil {
+		return x.Control
+	}
+	return nil
+}
+
+func (x *Group) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *Group) GetGuest() *GuestInfo {
+	if x != nil {
+		return x.Guest
+	}
+	return nil
+}
+
+func (x *Group) GetHeldByShutdown() bool {
+	if x != nil {
+		return x.HeldByShutdown
+	}
+	return false
 }
 
 // Watch configures a VM's health checks and the response to a failure. If any check is set, QEMU itself is
@@ -9059,6 +9190,745 @@ func (x *Saving) GetMove() uint64 {
 	return 0
 }
 
+// Control is a restart, reset, pause or resume of a VM's process. It ends with that process at the latest.
+type Control struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Operation     Operation              `protobuf:"varint,2,opt,name=operation,proto3,enum=quorate.cluster.v1.Operation" json:"operation,omitempty"`
+	Paused        bool                   `protobuf:"varint,3,opt,name=paused,proto3" json:"paused,omitempty"` // the pause is complete, and the VM stays paused
+	Silent        bool                   `protobuf:"varint,4,opt,name=silent,proto3" json:"silent,omitempty"` // the resume is a step of another operation, and has no task
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Control) Reset() {
+	*x = Control{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Control) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Control) ProtoMessage() {}
+
+func (x *Control) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Control.ProtoReflect.Descriptor instead.
+func (*Control) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
+}
+
+func (x *Control) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Control) GetOperation() Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Operation_OPERATION_UNSPECIFIED
+}
+
+func (x *Control) GetPaused() bool {
+	if x != nil {
+		return x.Paused
+	}
+	return false
+}
+
+func (x *Control) GetSilent() bool {
+	if x != nil {
+		return x.Silent
+	}
+	return false
+}
+
+type GroupControl struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Operation     Operation              `protobuf:"varint,2,opt,name=operation,proto3,enum=quorate.cluster.v1.Operation" json:"operation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupControl) Reset() {
+	*x = GroupControl{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupControl) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupControl) ProtoMessage() {}
+
+func (x *GroupControl) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupControl.ProtoReflect.Descriptor instead.
+func (*GroupControl) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
+}
+
+func (x *GroupControl) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupControl) GetOperation() Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Operation_OPERATION_UNSPECIFIED
+}
+
+type GroupControlEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"`
+	Operation     Operation              `protobuf:"varint,3,opt,name=operation,proto3,enum=quorate.cluster.v1.Operation" json:"operation,omitempty"`
+	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"` // empty: the operation has succeeded
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupControlEnd) Reset() {
+	*x = GroupControlEnd{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupControlEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupControlEnd) ProtoMessage() {}
+
+func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupControlEnd.ProtoReflect.Descriptor instead.
+func (*GroupControlEnd) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
+}
+
+func (x *GroupControlEnd) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupControlEnd) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *GroupControlEnd) GetOperation() Operation {
+	if x != nil {
+		return x.Operation
+	}
+	return Operation_OPERATION_UNSPECIFIED
+}
+
+func (x *GroupControlEnd) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+type GroupTags struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Tags          []string               `protobuf:"bytes,2,rep,name=tags,proto3" json:"tags,omitempty"`
+	Before        []string               `protobuf:"bytes,3,rep,name=before,proto3" json:"before,omitempty"` // the tags in the database before the settings were read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupTags) Reset() {
+	*x = GroupTags{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupTags) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupTags) ProtoMessage() {}
+
+func (x *GroupTags) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupTags.ProtoReflect.Descriptor instead.
+func (*GroupTags) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *GroupTags) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupTags) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *GroupTags) GetBefore() []string {
+	if x != nil {
+		return x.Before
+	}
+	return nil
+}
+
+// GuestInfo is what a guest agent reports about its guest. The guest can report anything.
+type GuestInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HostName      string                 `protobuf:"bytes,1,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`
+	System        string                 `protobuf:"bytes,2,opt,name=system,proto3" json:"system,omitempty"`
+	Addresses     []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuestInfo) Reset() {
+	*x = GuestInfo{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuestInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuestInfo) ProtoMessage() {}
+
+func (x *GuestInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuestInfo.ProtoReflect.Descriptor instead.
+func (*GuestInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *GuestInfo) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
+func (x *GuestInfo) GetSystem() string {
+	if x != nil {
+		return x.System
+	}
+	return ""
+}
+
+func (x *GuestInfo) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+type GroupGuest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Guest         *GuestInfo             `protobuf:"bytes,3,opt,name=guest,proto3" json:"guest,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GroupGuest) Reset() {
+	*x = GroupGuest{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GroupGuest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GroupGuest) ProtoMessage() {}
+
+func (x *GroupGuest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GroupGuest.ProtoReflect.Descriptor instead.
+func (*GroupGuest) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *GroupGuest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GroupGuest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *GroupGuest) GetGuest() *GuestInfo {
+	if x != nil {
+		return x.Guest
+	}
+	return nil
+}
+
+// Shutdown is the orderly stop of all groups before the servers lose their power, and their return.
+type Shutdown struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Phase         ShutdownPhase          `protobuf:"varint,2,opt,name=phase,proto3,enum=quorate.cluster.v1.ShutdownPhase" json:"phase,omitempty"`
+	Stop          bool                   `protobuf:"varint,3,opt,name=stop,proto3" json:"stop,omitempty"` // VMs are shut down instead of saved
+	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`
+	SinceMs       int64                  `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Awaited       map[uint64]string      `protobuf:"bytes,6,rep,name=awaited,proto3" json:"awaited,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // the boot IDs of the nodes that were up and have not restarted since
+	AnyBack       bool                   `protobuf:"varint,7,opt,name=any_back,json=anyBack,proto3" json:"any_back,omitempty"`                                                            // a node has restarted
+	Waves         uint32                 `protobuf:"varint,8,opt,name=waves,proto3" json:"waves,omitempty"`                                                                               // the number of waves at the beginning
+	TookMs        int64                  `protobuf:"varint,9,opt,name=took_ms,json=tookMs,proto3" json:"took_ms,omitempty"`                                                               // the time until no group ran
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Shutdown) Reset() {
+	*x = Shutdown{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Shutdown) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Shutdown) ProtoMessage() {}
+
+func (x *Shutdown) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
+func (*Shutdown) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *Shutdown) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Shutdown) GetPhase() ShutdownPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return ShutdownPhase_SHUTDOWN_PHASE_STOPPING
+}
+
+func (x *Shutdown) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+func (x *Shutdown) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *Shutdown) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *Shutdown) GetAwaited() map[uint64]string {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+func (x *Shutdown) GetAnyBack() bool {
+	if x != nil {
+		return x.AnyBack
+	}
+	return false
+}
+
+func (x *Shutdown) GetWaves() uint32 {
+	if x != nil {
+		return x.Waves
+	}
+	return 0
+}
+
+func (x *Shutdown) GetTookMs() int64 {
+	if x != nil {
+		return x.TookMs
+	}
+	return 0
+}
+
+type ShutdownBegin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stop          bool                   `protobuf:"varint,1,opt,name=stop,proto3" json:"stop,omitempty"`
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownBegin) Reset() {
+	*x = ShutdownBegin{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownBegin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownBegin) ProtoMessage() {}
+
+func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownBegin.ProtoReflect.Descriptor instead.
+func (*ShutdownBegin) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *ShutdownBegin) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+func (x *ShutdownBegin) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+type ShutdownHold struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Save          bool                   `protobuf:"varint,4,opt,name=save,proto3" json:"save,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownHold) Reset() {
+	*x = ShutdownHold{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownHold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownHold) ProtoMessage() {}
+
+func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownHold.ProtoReflect.Descriptor instead.
+func (*ShutdownHold) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *ShutdownHold) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ShutdownHold) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *ShutdownHold) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ShutdownHold) GetSave() bool {
+	if x != nil {
+		return x.Save
+	}
+	return false
+}
+
+type ShutdownAdvance struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Phase         ShutdownPhase          `protobuf:"varint,2,opt,name=phase,proto3,enum=quorate.cluster.v1.ShutdownPhase" json:"phase,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownAdvance) Reset() {
+	*x = ShutdownAdvance{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownAdvance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownAdvance) ProtoMessage() {}
+
+func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownAdvance.ProtoReflect.Descriptor instead.
+func (*ShutdownAdvance) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *ShutdownAdvance) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ShutdownAdvance) GetPhase() ShutdownPhase {
+	if x != nil {
+		return x.Phase
+	}
+	return ShutdownPhase_SHUTDOWN_PHASE_STOPPING
+}
+
+type ShutdownNodeBack struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Node          uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownNodeBack) Reset() {
+	*x = ShutdownNodeBack{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownNodeBack) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownNodeBack) ProtoMessage() {}
+
+func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownNodeBack.ProtoReflect.Descriptor instead.
+func (*ShutdownNodeBack) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *ShutdownNodeBack) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *ShutdownNodeBack) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+type ShutdownCancel struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownCancel) Reset() {
+	*x = ShutdownCancel{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownCancel) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownCancel) ProtoMessage() {}
+
+func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownCancel.ProtoReflect.Descriptor instead.
+func (*ShutdownCancel) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
+}
+
 // SavedState is a VM's memory and devices in a file of its directory. It is used once.
 type SavedState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9079,7 +9949,7 @@ type SavedState struct {
 
 func (x *SavedState) Reset() {
 	*x = SavedState{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9091,7 +9961,7 @@ func (x *SavedState) String() string {
 func (*SavedState) ProtoMessage() {}
 
 func (x *SavedState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9104,7 +9974,7 @@ func (x *SavedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedState.ProtoReflect.Descriptor instead.
 func (*SavedState) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *SavedState) GetId() uint64 {
@@ -9212,7 +10082,7 @@ type Checkpoints struct {
 
 func (x *Checkpoints) Reset() {
 	*x = Checkpoints{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9224,7 +10094,7 @@ func (x *Checkpoints) String() string {
 func (*Checkpoints) ProtoMessage() {}
 
 func (x *Checkpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9237,7 +10107,7 @@ func (x *Checkpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoints.ProtoReflect.Descriptor instead.
 func (*Checkpoints) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *Checkpoints) GetList() []*Checkpoint {
@@ -9377,7 +10247,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9389,7 +10259,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9402,7 +10272,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Checkpoint) GetId() uint64 {
@@ -9486,7 +10356,7 @@ type CheckpointDisk struct {
 
 func (x *CheckpointDisk) Reset() {
 	*x = CheckpointDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9498,7 +10368,7 @@ func (x *CheckpointDisk) String() string {
 func (*CheckpointDisk) ProtoMessage() {}
 
 func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9511,7 +10381,7 @@ func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDisk.ProtoReflect.Descriptor instead.
 func (*CheckpointDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *CheckpointDisk) GetPath() string {
@@ -9553,7 +10423,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9565,7 +10435,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9578,7 +10448,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *CheckpointRequest) GetId() uint64 {
@@ -9658,7 +10528,7 @@ type SavedBy struct {
 
 func (x *SavedBy) Reset() {
 	*x = SavedBy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9670,7 +10540,7 @@ func (x *SavedBy) String() string {
 func (*SavedBy) ProtoMessage() {}
 
 func (x *SavedBy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9683,7 +10553,7 @@ func (x *SavedBy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedBy.ProtoReflect.Descriptor instead.
 func (*SavedBy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *SavedBy) GetNode() string {
@@ -9782,7 +10652,7 @@ type StorageMove struct {
 
 func (x *StorageMove) Reset() {
 	*x = StorageMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9794,7 +10664,7 @@ func (x *StorageMove) String() string {
 func (*StorageMove) ProtoMessage() {}
 
 func (x *StorageMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9807,7 +10677,7 @@ func (x *StorageMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMove.ProtoReflect.Descriptor instead.
 func (*StorageMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *StorageMove) GetId() uint64 {
@@ -9892,7 +10762,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9904,7 +10774,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9917,7 +10787,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Cards) GetNetworks() []string {
@@ -9955,7 +10825,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9967,7 +10837,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9980,7 +10850,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *GroupStatus) GetState() GroupState {
@@ -10079,7 +10949,7 @@ type MachineSize struct {
 
 func (x *MachineSize) Reset() {
 	*x = MachineSize{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10091,7 +10961,7 @@ func (x *MachineSize) String() string {
 func (*MachineSize) ProtoMessage() {}
 
 func (x *MachineSize) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10104,7 +10974,7 @@ func (x *MachineSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineSize.ProtoReflect.Descriptor instead.
 func (*MachineSize) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *MachineSize) GetMemoryMib() uint64 {
@@ -10149,7 +11019,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10161,7 +11031,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10174,7 +11044,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *Migration) GetId() uint64 {
@@ -10284,7 +11154,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10296,7 +11166,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10309,7 +11179,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Event) GetId() uint64 {
@@ -10378,7 +11248,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10390,7 +11260,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10403,7 +11273,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *Applied) GetId() uint64 {
@@ -10431,7 +11301,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10443,7 +11313,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10456,7 +11326,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Result) GetCode() Code {
@@ -10622,6 +11492,15 @@ type Command struct {
 	//	*Command_BackupRead
 	//	*Command_NodeDisk
 	//	*Command_TrashSet
+	//	*Command_GroupControl
+	//	*Command_GroupControlEnd
+	//	*Command_GroupTags
+	//	*Command_GroupGuest
+	//	*Command_ShutdownBegin
+	//	*Command_ShutdownHold
+	//	*Command_ShutdownAdvance
+	//	*Command_ShutdownNodeBack
+	//	*Command_ShutdownCancel
 	//	*Command_GroupIdentify
 	//	*Command_GroupFiles
 	//	*Command_GroupVolumes
@@ -10641,7 +11520,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10653,7 +11532,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10666,7 +11545,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Command) GetId() uint64 {
@@ -11897,6 +12776,87 @@ func (x *Command) GetTrashSet() *TrashSet {
 	return nil
 }
 
+func (x *Command) GetGroupControl() *GroupControl {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupControl); ok {
+			return x.GroupControl
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGroupControlEnd() *GroupControlEnd {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupControlEnd); ok {
+			return x.GroupControlEnd
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGroupTags() *GroupTags {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupTags); ok {
+			return x.GroupTags
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetGroupGuest() *GroupGuest {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_GroupGuest); ok {
+			return x.GroupGuest
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetShutdownBegin() *ShutdownBegin {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ShutdownBegin); ok {
+			return x.ShutdownBegin
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetShutdownHold() *ShutdownHold {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ShutdownHold); ok {
+			return x.ShutdownHold
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetShutdownAdvance() *ShutdownAdvance {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ShutdownAdvance); ok {
+			return x.ShutdownAdvance
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetShutdownNodeBack() *ShutdownNodeBack {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ShutdownNodeBack); ok {
+			return x.ShutdownNodeBack
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetShutdownCancel() *ShutdownCancel {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ShutdownCancel); ok {
+			return x.ShutdownCancel
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetGroupIdentify() *GroupIdentify {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_GroupIdentify); ok {
@@ -12533,6 +13493,42 @@ type Command_TrashSet struct {
 	TrashSet *TrashSet `protobuf:"bytes,1440,opt,name=trash_set,json=trashSet,proto3,oneof"`
 }
 
+type Command_GroupControl struct {
+	GroupControl *GroupControl `protobuf:"bytes,1700,opt,name=group_control,json=groupControl,proto3,oneof"`
+}
+
+type Command_GroupControlEnd struct {
+	GroupControlEnd *GroupControlEnd `protobuf:"bytes,1701,opt,name=group_control_end,json=groupControlEnd,proto3,oneof"`
+}
+
+type Command_GroupTags struct {
+	GroupTags *GroupTags `protobuf:"bytes,1702,opt,name=group_tags,json=groupTags,proto3,oneof"`
+}
+
+type Command_GroupGuest struct {
+	GroupGuest *GroupGuest `protobuf:"bytes,1703,opt,name=group_guest,json=groupGuest,proto3,oneof"`
+}
+
+type Command_ShutdownBegin struct {
+	ShutdownBegin *ShutdownBegin `protobuf:"bytes,1704,opt,name=shutdown_begin,json=shutdownBegin,proto3,oneof"`
+}
+
+type Command_ShutdownHold struct {
+	ShutdownHold *ShutdownHold `protobuf:"bytes,1705,opt,name=shutdown_hold,json=shutdownHold,proto3,oneof"`
+}
+
+type Command_ShutdownAdvance struct {
+	ShutdownAdvance *ShutdownAdvance `protobuf:"bytes,1706,opt,name=shutdown_advance,json=shutdownAdvance,proto3,oneof"`
+}
+
+type Command_ShutdownNodeBack struct {
+	ShutdownNodeBack *ShutdownNodeBack `protobuf:"bytes,1707,opt,name=shutdown_node_back,json=shutdownNodeBack,proto3,oneof"`
+}
+
+type Command_ShutdownCancel struct {
+	ShutdownCancel *ShutdownCancel `protobuf:"bytes,1708,opt,name=shutdown_cancel,json=shutdownCancel,proto3,oneof"`
+}
+
 type Command_GroupIdentify struct {
 	GroupIdentify *GroupIdentify `protobuf:"bytes,1441,opt,name=group_identify,json=groupIdentify,proto3,oneof"`
 }
@@ -12843,6 +13839,24 @@ func (*Command_NodeDisk) isCommand_Kind() {}
 
 func (*Command_TrashSet) isCommand_Kind() {}
 
+func (*Command_GroupControl) isCommand_Kind() {}
+
+func (*Command_GroupControlEnd) isCommand_Kind() {}
+
+func (*Command_GroupTags) isCommand_Kind() {}
+
+func (*Command_GroupGuest) isCommand_Kind() {}
+
+func (*Command_ShutdownBegin) isCommand_Kind() {}
+
+func (*Command_ShutdownHold) isCommand_Kind() {}
+
+func (*Command_ShutdownAdvance) isCommand_Kind() {}
+
+func (*Command_ShutdownNodeBack) isCommand_Kind() {}
+
+func (*Command_ShutdownCancel) isCommand_Kind() {}
+
 func (*Command_GroupIdentify) isCommand_Kind() {}
 
 func (*Command_GroupFiles) isCommand_Kind() {}
@@ -12883,7 +13897,7 @@ type TaskBegin struct {
 
 func (x *TaskBegin) Reset() {
 	*x = TaskBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12895,7 +13909,7 @@ func (x *TaskBegin) String() string {
 func (*TaskBegin) ProtoMessage() {}
 
 func (x *TaskBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12908,7 +13922,7 @@ func (x *TaskBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBegin.ProtoReflect.Descriptor instead.
 func (*TaskBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *TaskBegin) GetOperation() Operation {
@@ -12970,7 +13984,7 @@ type TaskCommit struct {
 
 func (x *TaskCommit) Reset() {
 	*x = TaskCommit{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12982,7 +13996,7 @@ func (x *TaskCommit) String() string {
 func (*TaskCommit) ProtoMessage() {}
 
 func (x *TaskCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12995,7 +14009,7 @@ func (x *TaskCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCommit.ProtoReflect.Descriptor instead.
 func (*TaskCommit) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *TaskCommit) GetId() uint64 {
@@ -13017,7 +14031,7 @@ type TaskEnd struct {
 
 func (x *TaskEnd) Reset() {
 	*x = TaskEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13029,7 +14043,7 @@ func (x *TaskEnd) String() string {
 func (*TaskEnd) ProtoMessage() {}
 
 func (x *TaskEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13042,7 +14056,7 @@ func (x *TaskEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEnd.ProtoReflect.Descriptor instead.
 func (*TaskEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *TaskEnd) GetId() uint64 {
@@ -13076,7 +14090,7 @@ type TaskCancel struct {
 
 func (x *TaskCancel) Reset() {
 	*x = TaskCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13088,7 +14102,7 @@ func (x *TaskCancel) String() string {
 func (*TaskCancel) ProtoMessage() {}
 
 func (x *TaskCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13101,7 +14115,7 @@ func (x *TaskCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCancel.ProtoReflect.Descriptor instead.
 func (*TaskCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *TaskCancel) GetId() uint64 {
@@ -13128,7 +14142,7 @@ type TaskProgress struct {
 
 func (x *TaskProgress) Reset() {
 	*x = TaskProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13140,7 +14154,7 @@ func (x *TaskProgress) String() string {
 func (*TaskProgress) ProtoMessage() {}
 
 func (x *TaskProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13153,7 +14167,7 @@ func (x *TaskProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskProgress.ProtoReflect.Descriptor instead.
 func (*TaskProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *TaskProgress) GetTasks() []*TaskBytes {
@@ -13175,7 +14189,7 @@ type TaskBytes struct {
 
 func (x *TaskBytes) Reset() {
 	*x = TaskBytes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13187,7 +14201,7 @@ func (x *TaskBytes) String() string {
 func (*TaskBytes) ProtoMessage() {}
 
 func (x *TaskBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13200,7 +14214,7 @@ func (x *TaskBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBytes.ProtoReflect.Descriptor instead.
 func (*TaskBytes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *TaskBytes) GetMachine() string {
@@ -13242,7 +14256,7 @@ type ReplicaYield struct {
 
 func (x *ReplicaYield) Reset() {
 	*x = ReplicaYield{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13254,7 +14268,7 @@ func (x *ReplicaYield) String() string {
 func (*ReplicaYield) ProtoMessage() {}
 
 func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13267,7 +14281,7 @@ func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaYield.ProtoReflect.Descriptor instead.
 func (*ReplicaYield) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *ReplicaYield) GetMachine() string {
@@ -13293,7 +14307,7 @@ type LeftoverRemoved struct {
 
 func (x *LeftoverRemoved) Reset() {
 	*x = LeftoverRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13305,7 +14319,7 @@ func (x *LeftoverRemoved) String() string {
 func (*LeftoverRemoved) ProtoMessage() {}
 
 func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13318,7 +14332,7 @@ func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftoverRemoved.ProtoReflect.Descriptor instead.
 func (*LeftoverRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *LeftoverRemoved) GetMove() uint64 {
@@ -13338,7 +14352,7 @@ type NotifyAdd struct {
 
 func (x *NotifyAdd) Reset() {
 	*x = NotifyAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13350,7 +14364,7 @@ func (x *NotifyAdd) String() string {
 func (*NotifyAdd) ProtoMessage() {}
 
 func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13363,7 +14377,7 @@ func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdd.ProtoReflect.Descriptor instead.
 func (*NotifyAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *NotifyAdd) GetTarget() *NotifyTarget {
@@ -13382,7 +14396,7 @@ type NotifyRemove struct {
 
 func (x *NotifyRemove) Reset() {
 	*x = NotifyRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13394,7 +14408,7 @@ func (x *NotifyRemove) String() string {
 func (*NotifyRemove) ProtoMessage() {}
 
 func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13407,7 +14421,7 @@ func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemove.ProtoReflect.Descriptor instead.
 func (*NotifyRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *NotifyRemove) GetName() string {
@@ -13429,7 +14443,7 @@ type NotifyAdvance struct {
 
 func (x *NotifyAdvance) Reset() {
 	*x = NotifyAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13441,7 +14455,7 @@ func (x *NotifyAdvance) String() string {
 func (*NotifyAdvance) ProtoMessage() {}
 
 func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13454,7 +14468,7 @@ func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdvance.ProtoReflect.Descriptor instead.
 func (*NotifyAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *NotifyAdvance) GetName() string {
@@ -13490,7 +14504,7 @@ type BackupTargetSet struct {
 
 func (x *BackupTargetSet) Reset() {
 	*x = BackupTargetSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13502,7 +14516,7 @@ func (x *BackupTargetSet) String() string {
 func (*BackupTargetSet) ProtoMessage() {}
 
 func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13515,7 +14529,7 @@ func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSet.ProtoReflect.Descriptor instead.
 func (*BackupTargetSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *BackupTargetSet) GetTarget() *BackupTarget {
@@ -13548,7 +14562,7 @@ type BackupTargetRemove struct {
 
 func (x *BackupTargetRemove) Reset() {
 	*x = BackupTargetRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13560,7 +14574,7 @@ func (x *BackupTargetRemove) String() string {
 func (*BackupTargetRemove) ProtoMessage() {}
 
 func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13573,7 +14587,7 @@ func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemove.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *BackupTargetRemove) GetName() string {
@@ -13593,7 +14607,7 @@ type BackupScheduleSet struct {
 
 func (x *BackupScheduleSet) Reset() {
 	*x = BackupScheduleSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13605,7 +14619,7 @@ func (x *BackupScheduleSet) String() string {
 func (*BackupScheduleSet) ProtoMessage() {}
 
 func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13618,7 +14632,7 @@ func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSet.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *BackupScheduleSet) GetSchedule() *BackupSchedule {
@@ -13637,7 +14651,7 @@ type BackupScheduleRemove struct {
 
 func (x *BackupScheduleRemove) Reset() {
 	*x = BackupScheduleRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13649,7 +14663,7 @@ func (x *BackupScheduleRemove) String() string {
 func (*BackupScheduleRemove) ProtoMessage() {}
 
 func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13662,7 +14676,7 @@ func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemove.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *BackupScheduleRemove) GetName() string {
@@ -13687,7 +14701,7 @@ type BackupSlot struct {
 
 func (x *BackupSlot) Reset() {
 	*x = BackupSlot{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13699,7 +14713,7 @@ func (x *BackupSlot) String() string {
 func (*BackupSlot) ProtoMessage() {}
 
 func (x *BackupSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13712,7 +14726,7 @@ func (x *BackupSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSlot.ProtoReflect.Descriptor instead.
 func (*BackupSlot) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *BackupSlot) GetSchedule() string {
@@ -13761,7 +14775,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13773,7 +14787,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13786,7 +14800,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *BackupRun) GetMachines() []string {
@@ -13813,7 +14827,7 @@ type BackupCancel struct {
 
 func (x *BackupCancel) Reset() {
 	*x = BackupCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13825,7 +14839,7 @@ func (x *BackupCancel) String() string {
 func (*BackupCancel) ProtoMessage() {}
 
 func (x *BackupCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13838,7 +14852,7 @@ func (x *BackupCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancel.ProtoReflect.Descriptor instead.
 func (*BackupCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *BackupCancel) GetMachine() string {
@@ -13869,7 +14883,7 @@ type BackupBegin struct {
 
 func (x *BackupBegin) Reset() {
 	*x = BackupBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13881,7 +14895,7 @@ func (x *BackupBegin) String() string {
 func (*BackupBegin) ProtoMessage() {}
 
 func (x *BackupBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13894,7 +14908,7 @@ func (x *BackupBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
 func (*BackupBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *BackupBegin) GetMachine() string {
@@ -13947,7 +14961,7 @@ type BackupEnd struct {
 
 func (x *BackupEnd) Reset() {
 	*x = BackupEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13959,7 +14973,7 @@ func (x *BackupEnd) String() string {
 func (*BackupEnd) ProtoMessage() {}
 
 func (x *BackupEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13972,7 +14986,7 @@ func (x *BackupEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnd.ProtoReflect.Descriptor instead.
 func (*BackupEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *BackupEnd) GetMachine() string {
@@ -14031,7 +15045,7 @@ type BackupRead struct {
 
 func (x *BackupRead) Reset() {
 	*x = BackupRead{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14043,7 +15057,7 @@ func (x *BackupRead) String() string {
 func (*BackupRead) ProtoMessage() {}
 
 func (x *BackupRead) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14056,7 +15070,7 @@ func (x *BackupRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRead.ProtoReflect.Descriptor instead.
 func (*BackupRead) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BackupRead) GetMachine() string {
@@ -14100,7 +15114,7 @@ type BackupLatest struct {
 
 func (x *BackupLatest) Reset() {
 	*x = BackupLatest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14112,7 +15126,7 @@ func (x *BackupLatest) String() string {
 func (*BackupLatest) ProtoMessage() {}
 
 func (x *BackupLatest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14125,7 +15139,7 @@ func (x *BackupLatest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLatest.ProtoReflect.Descriptor instead.
 func (*BackupLatest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *BackupLatest) GetMachine() string {
@@ -14166,7 +15180,7 @@ type PeerInvite struct {
 
 func (x *PeerInvite) Reset() {
 	*x = PeerInvite{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14178,7 +15192,7 @@ func (x *PeerInvite) String() string {
 func (*PeerInvite) ProtoMessage() {}
 
 func (x *PeerInvite) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14191,7 +15205,7 @@ func (x *PeerInvite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInvite.ProtoReflect.Descriptor instead.
 func (*PeerInvite) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *PeerInvite) GetInvitation() *Invitation {
@@ -14211,7 +15225,7 @@ type PeerAdd struct {
 
 func (x *PeerAdd) Reset() {
 	*x = PeerAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14223,7 +15237,7 @@ func (x *PeerAdd) String() string {
 func (*PeerAdd) ProtoMessage() {}
 
 func (x *PeerAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14236,7 +15250,7 @@ func (x *PeerAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAdd.ProtoReflect.Descriptor instead.
 func (*PeerAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *PeerAdd) GetPeer() *Peer {
@@ -14264,7 +15278,7 @@ type PeerSet struct {
 
 func (x *PeerSet) Reset() {
 	*x = PeerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14276,7 +15290,7 @@ func (x *PeerSet) String() string {
 func (*PeerSet) ProtoMessage() {}
 
 func (x *PeerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14289,7 +15303,7 @@ func (x *PeerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSet.ProtoReflect.Descriptor instead.
 func (*PeerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *PeerSet) GetName() string {
@@ -14322,7 +15336,7 @@ type PeerRemove struct {
 
 func (x *PeerRemove) Reset() {
 	*x = PeerRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14334,7 +15348,7 @@ func (x *PeerRemove) String() string {
 func (*PeerRemove) ProtoMessage() {}
 
 func (x *PeerRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14347,7 +15361,7 @@ func (x *PeerRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemove.ProtoReflect.Descriptor instead.
 func (*PeerRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *PeerRemove) GetName() string {
@@ -14372,7 +15386,7 @@ type PeerHeard struct {
 
 func (x *PeerHeard) Reset() {
 	*x = PeerHeard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14384,7 +15398,7 @@ func (x *PeerHeard) String() string {
 func (*PeerHeard) ProtoMessage() {}
 
 func (x *PeerHeard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14397,7 +15411,7 @@ func (x *PeerHeard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHeard.ProtoReflect.Descriptor instead.
 func (*PeerHeard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *PeerHeard) GetPeer() string {
@@ -14450,7 +15464,7 @@ type SiteAlive struct {
 
 func (x *SiteAlive) Reset() {
 	*x = SiteAlive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14462,7 +15476,7 @@ func (x *SiteAlive) String() string {
 func (*SiteAlive) ProtoMessage() {}
 
 func (x *SiteAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14475,7 +15489,7 @@ func (x *SiteAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAlive.ProtoReflect.Descriptor instead.
 func (*SiteAlive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 type ReplicaEnable struct {
@@ -14491,7 +15505,7 @@ type ReplicaEnable struct {
 
 func (x *ReplicaEnable) Reset() {
 	*x = ReplicaEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14503,7 +15517,7 @@ func (x *ReplicaEnable) String() string {
 func (*ReplicaEnable) ProtoMessage() {}
 
 func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14516,7 +15530,7 @@ func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnable.ProtoReflect.Descriptor instead.
 func (*ReplicaEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *ReplicaEnable) GetMachine() string {
@@ -14563,7 +15577,7 @@ type ReplicaDisable struct {
 
 func (x *ReplicaDisable) Reset() {
 	*x = ReplicaDisable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14575,7 +15589,7 @@ func (x *ReplicaDisable) String() string {
 func (*ReplicaDisable) ProtoMessage() {}
 
 func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14588,7 +15602,7 @@ func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDisable.ProtoReflect.Descriptor instead.
 func (*ReplicaDisable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *ReplicaDisable) GetMachine() string {
@@ -14608,7 +15622,7 @@ type ReplicaDue struct {
 
 func (x *ReplicaDue) Reset() {
 	*x = ReplicaDue{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14620,7 +15634,7 @@ func (x *ReplicaDue) String() string {
 func (*ReplicaDue) ProtoMessage() {}
 
 func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14633,7 +15647,7 @@ func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDue.ProtoReflect.Descriptor instead.
 func (*ReplicaDue) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *ReplicaDue) GetMachine() string {
@@ -14652,7 +15666,7 @@ type ReplicaLate struct {
 
 func (x *ReplicaLate) Reset() {
 	*x = ReplicaLate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14664,7 +15678,7 @@ func (x *ReplicaLate) String() string {
 func (*ReplicaLate) ProtoMessage() {}
 
 func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14677,7 +15691,7 @@ func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLate.ProtoReflect.Descriptor instead.
 func (*ReplicaLate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *ReplicaLate) GetMachine() string {
@@ -14702,7 +15716,7 @@ type ReplicaReceive struct {
 
 func (x *ReplicaReceive) Reset() {
 	*x = ReplicaReceive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14714,7 +15728,7 @@ func (x *ReplicaReceive) String() string {
 func (*ReplicaReceive) ProtoMessage() {}
 
 func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14727,7 +15741,7 @@ func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReceive.ProtoReflect.Descriptor instead.
 func (*ReplicaReceive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *ReplicaReceive) GetPeer() string {
@@ -14777,7 +15791,7 @@ type ReplicaLeave struct {
 
 func (x *ReplicaLeave) Reset() {
 	*x = ReplicaLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14789,7 +15803,7 @@ func (x *ReplicaLeave) String() string {
 func (*ReplicaLeave) ProtoMessage() {}
 
 func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14802,7 +15816,7 @@ func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLeave.ProtoReflect.Descriptor instead.
 func (*ReplicaLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReplicaLeave) GetMachine() string {
@@ -14837,7 +15851,7 @@ type ReplicaTake struct {
 
 func (x *ReplicaTake) Reset() {
 	*x = ReplicaTake{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14849,7 +15863,7 @@ func (x *ReplicaTake) String() string {
 func (*ReplicaTake) ProtoMessage() {}
 
 func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14862,7 +15876,7 @@ func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTake.ProtoReflect.Descriptor instead.
 func (*ReplicaTake) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *ReplicaTake) GetMachine() string {
@@ -14896,7 +15910,7 @@ type ReplicaRestore struct {
 
 func (x *ReplicaRestore) Reset() {
 	*x = ReplicaRestore{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14908,7 +15922,7 @@ func (x *ReplicaRestore) String() string {
 func (*ReplicaRestore) ProtoMessage() {}
 
 func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14921,7 +15935,7 @@ func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRestore.ProtoReflect.Descriptor instead.
 func (*ReplicaRestore) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ReplicaRestore) GetReplica() *Replica {
@@ -14942,7 +15956,7 @@ type AuthorityAdd struct {
 
 func (x *AuthorityAdd) Reset() {
 	*x = AuthorityAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14954,7 +15968,7 @@ func (x *AuthorityAdd) String() string {
 func (*AuthorityAdd) ProtoMessage() {}
 
 func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14967,7 +15981,7 @@ func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdd.ProtoReflect.Descriptor instead.
 func (*AuthorityAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *AuthorityAdd) GetCertificate() []byte {
@@ -14995,7 +16009,7 @@ type AuthorityAdvance struct {
 
 func (x *AuthorityAdvance) Reset() {
 	*x = AuthorityAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15007,7 +16021,7 @@ func (x *AuthorityAdvance) String() string {
 func (*AuthorityAdvance) ProtoMessage() {}
 
 func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15020,7 +16034,7 @@ func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdvance.ProtoReflect.Descriptor instead.
 func (*AuthorityAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *AuthorityAdvance) GetId() uint64 {
@@ -15049,7 +16063,7 @@ type AdministratorAdd struct {
 
 func (x *AdministratorAdd) Reset() {
 	*x = AdministratorAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15061,7 +16075,7 @@ func (x *AdministratorAdd) String() string {
 func (*AdministratorAdd) ProtoMessage() {}
 
 func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15074,7 +16088,7 @@ func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorAdd.ProtoReflect.Descriptor instead.
 func (*AdministratorAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *AdministratorAdd) GetAdministrator() *Administrator {
@@ -15101,7 +16115,7 @@ type AdministratorRemove struct {
 
 func (x *AdministratorRemove) Reset() {
 	*x = AdministratorRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15113,7 +16127,7 @@ func (x *AdministratorRemove) String() string {
 func (*AdministratorRemove) ProtoMessage() {}
 
 func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15126,7 +16140,7 @@ func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorRemove.ProtoReflect.Descriptor instead.
 func (*AdministratorRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *AdministratorRemove) GetUser() string {
@@ -15147,7 +16161,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15159,7 +16173,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15172,7 +16186,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *GossipKey) GetGeneration() uint64 {
@@ -15199,7 +16213,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15211,7 +16225,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15224,7 +16238,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ClusterUpgrade) GetFormat() uint32 {
@@ -15243,7 +16257,7 @@ type NodeAdd struct {
 
 func (x *NodeAdd) Reset() {
 	*x = NodeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15255,7 +16269,7 @@ func (x *NodeAdd) String() string {
 func (*NodeAdd) ProtoMessage() {}
 
 func (x *NodeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15268,7 +16282,7 @@ func (x *NodeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAdd.ProtoReflect.Descriptor instead.
 func (*NodeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *NodeAdd) GetNode() *Node {
@@ -15287,7 +16301,7 @@ type NodeRemove struct {
 
 func (x *NodeRemove) Reset() {
 	*x = NodeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15299,7 +16313,7 @@ func (x *NodeRemove) String() string {
 func (*NodeRemove) ProtoMessage() {}
 
 func (x *NodeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15312,7 +16326,7 @@ func (x *NodeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemove.ProtoReflect.Descriptor instead.
 func (*NodeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *NodeRemove) GetNode() uint64 {
@@ -15332,7 +16346,7 @@ type NodeLeave struct {
 
 func (x *NodeLeave) Reset() {
 	*x = NodeLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15344,7 +16358,7 @@ func (x *NodeLeave) String() string {
 func (*NodeLeave) ProtoMessage() {}
 
 func (x *NodeLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15357,7 +16371,7 @@ func (x *NodeLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeave.ProtoReflect.Descriptor instead.
 func (*NodeLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *NodeLeave) GetNode() uint64 {
@@ -15384,7 +16398,7 @@ type NodeSet struct {
 
 func (x *NodeSet) Reset() {
 	*x = NodeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15396,7 +16410,7 @@ func (x *NodeSet) String() string {
 func (*NodeSet) ProtoMessage() {}
 
 func (x *NodeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15409,7 +16423,7 @@ func (x *NodeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSet.ProtoReflect.Descriptor instead.
 func (*NodeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *NodeSet) GetNode() uint64 {
@@ -15444,7 +16458,7 @@ type NodeDown struct {
 
 func (x *NodeDown) Reset() {
 	*x = NodeDown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15456,7 +16470,7 @@ func (x *NodeDown) String() string {
 func (*NodeDown) ProtoMessage() {}
 
 func (x *NodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15469,7 +16483,7 @@ func (x *NodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDown.ProtoReflect.Descriptor instead.
 func (*NodeDown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *NodeDown) GetNode() uint64 {
@@ -15546,7 +16560,7 @@ type FenceProof struct {
 
 func (x *FenceProof) Reset() {
 	*x = FenceProof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15558,7 +16572,7 @@ func (x *FenceProof) String() string {
 func (*FenceProof) ProtoMessage() {}
 
 func (x *FenceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15571,7 +16585,7 @@ func (x *FenceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceProof.ProtoReflect.Descriptor instead.
 func (*FenceProof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *FenceProof) GetNode() uint64 {
@@ -15606,7 +16620,7 @@ type PowerSet struct {
 
 func (x *PowerSet) Reset() {
 	*x = PowerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15618,7 +16632,7 @@ func (x *PowerSet) String() string {
 func (*PowerSet) ProtoMessage() {}
 
 func (x *PowerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15631,7 +16645,7 @@ func (x *PowerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSet.ProtoReflect.Descriptor instead.
 func (*PowerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *PowerSet) GetNode() uint64 {
@@ -15660,7 +16674,7 @@ type PowerCut struct {
 
 func (x *PowerCut) Reset() {
 	*x = PowerCut{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15672,7 +16686,7 @@ func (x *PowerCut) String() string {
 func (*PowerCut) ProtoMessage() {}
 
 func (x *PowerCut) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15685,7 +16699,7 @@ func (x *PowerCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerCut.ProtoReflect.Descriptor instead.
 func (*PowerCut) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *PowerCut) GetNode() uint64 {
@@ -15721,7 +16735,7 @@ type PowerFailed struct {
 
 func (x *PowerFailed) Reset() {
 	*x = PowerFailed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15733,7 +16747,7 @@ func (x *PowerFailed) String() string {
 func (*PowerFailed) ProtoMessage() {}
 
 func (x *PowerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15746,7 +16760,7 @@ func (x *PowerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerFailed.ProtoReflect.Descriptor instead.
 func (*PowerFailed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *PowerFailed) GetNode() uint64 {
@@ -15781,7 +16795,7 @@ type PowerRestored struct {
 
 func (x *PowerRestored) Reset() {
 	*x = PowerRestored{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15793,7 +16807,7 @@ func (x *PowerRestored) String() string {
 func (*PowerRestored) ProtoMessage() {}
 
 func (x *PowerRestored) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15806,7 +16820,7 @@ func (x *PowerRestored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerRestored.ProtoReflect.Descriptor instead.
 func (*PowerRestored) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *PowerRestored) GetNode() uint64 {
@@ -15833,7 +16847,7 @@ type NodeUp struct {
 
 func (x *NodeUp) Reset() {
 	*x = NodeUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15845,7 +16859,7 @@ func (x *NodeUp) String() string {
 func (*NodeUp) ProtoMessage() {}
 
 func (x *NodeUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15858,7 +16872,7 @@ func (x *NodeUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUp.ProtoReflect.Descriptor instead.
 func (*NodeUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *NodeUp) GetNode() uint64 {
@@ -15887,7 +16901,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15899,7 +16913,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15912,7 +16926,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *NodeReport) GetNode() uint64 {
@@ -15952,7 +16966,7 @@ type DiskAdd struct {
 
 func (x *DiskAdd) Reset() {
 	*x = DiskAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15964,7 +16978,7 @@ func (x *DiskAdd) String() string {
 func (*DiskAdd) ProtoMessage() {}
 
 func (x *DiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15977,7 +16991,7 @@ func (x *DiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAdd.ProtoReflect.Descriptor instead.
 func (*DiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DiskAdd) GetDisk() *Disk {
@@ -15999,7 +17013,7 @@ type DiskClaim struct {
 
 func (x *DiskClaim) Reset() {
 	*x = DiskClaim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16011,7 +17025,7 @@ func (x *DiskClaim) String() string {
 func (*DiskClaim) ProtoMessage() {}
 
 func (x *DiskClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16024,7 +17038,7 @@ func (x *DiskClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskClaim.ProtoReflect.Descriptor instead.
 func (*DiskClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *DiskClaim) GetDisk() string {
@@ -16057,7 +17071,7 @@ type PortalAdd struct {
 
 func (x *PortalAdd) Reset() {
 	*x = PortalAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16069,7 +17083,7 @@ func (x *PortalAdd) String() string {
 func (*PortalAdd) ProtoMessage() {}
 
 func (x *PortalAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16082,7 +17096,7 @@ func (x *PortalAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalAdd.ProtoReflect.Descriptor instead.
 func (*PortalAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *PortalAdd) GetPortal() string {
@@ -16105,7 +17119,7 @@ type QuorumSet struct {
 
 func (x *QuorumSet) Reset() {
 	*x = QuorumSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16117,7 +17131,7 @@ func (x *QuorumSet) String() string {
 func (*QuorumSet) ProtoMessage() {}
 
 func (x *QuorumSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16130,7 +17144,7 @@ func (x *QuorumSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSet.ProtoReflect.Descriptor instead.
 func (*QuorumSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *QuorumSet) GetMode() QuorumMode {
@@ -16179,7 +17193,7 @@ type WitnessHosted struct {
 
 func (x *WitnessHosted) Reset() {
 	*x = WitnessHosted{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16191,7 +17205,7 @@ func (x *WitnessHosted) String() string {
 func (*WitnessHosted) ProtoMessage() {}
 
 func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16204,7 +17218,7 @@ func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessHosted.ProtoReflect.Descriptor instead.
 func (*WitnessHosted) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *WitnessHosted) GetNode() uint64 {
@@ -16237,7 +17251,7 @@ type WitnessDropped struct {
 
 func (x *WitnessDropped) Reset() {
 	*x = WitnessDropped{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16249,7 +17263,7 @@ func (x *WitnessDropped) String() string {
 func (*WitnessDropped) ProtoMessage() {}
 
 func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16262,7 +17276,7 @@ func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessDropped.ProtoReflect.Descriptor instead.
 func (*WitnessDropped) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *WitnessDropped) GetVoter() uint64 {
@@ -16281,7 +17295,7 @@ type CsvEnable struct {
 
 func (x *CsvEnable) Reset() {
 	*x = CsvEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16293,7 +17307,7 @@ func (x *CsvEnable) String() string {
 func (*CsvEnable) ProtoMessage() {}
 
 func (x *CsvEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16306,7 +17320,7 @@ func (x *CsvEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnable.ProtoReflect.Descriptor instead.
 func (*CsvEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *CsvEnable) GetEnabled() bool {
@@ -16331,7 +17345,7 @@ type VolumeAdd struct {
 
 func (x *VolumeAdd) Reset() {
 	*x = VolumeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16343,7 +17357,7 @@ func (x *VolumeAdd) String() string {
 func (*VolumeAdd) ProtoMessage() {}
 
 func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16356,7 +17370,7 @@ func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAdd.ProtoReflect.Descriptor instead.
 func (*VolumeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *VolumeAdd) GetName() string {
@@ -16420,7 +17434,7 @@ type VolumeAssign struct {
 
 func (x *VolumeAssign) Reset() {
 	*x = VolumeAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16432,7 +17446,7 @@ func (x *VolumeAssign) String() string {
 func (*VolumeAssign) ProtoMessage() {}
 
 func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16445,7 +17459,7 @@ func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAssign.ProtoReflect.Descriptor instead.
 func (*VolumeAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *VolumeAssign) GetName() string {
@@ -16494,7 +17508,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16506,7 +17520,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16519,7 +17533,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *VolumeReport) GetName() string {
@@ -16605,7 +17619,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16617,7 +17631,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16630,7 +17644,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *VolumeMove) GetName() string {
@@ -16677,7 +17691,7 @@ type VolumeReleased struct {
 
 func (x *VolumeReleased) Reset() {
 	*x = VolumeReleased{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16689,7 +17703,7 @@ func (x *VolumeReleased) String() string {
 func (*VolumeReleased) ProtoMessage() {}
 
 func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16702,7 +17716,7 @@ func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReleased.ProtoReflect.Descriptor instead.
 func (*VolumeReleased) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *VolumeReleased) GetName() string {
@@ -16753,7 +17767,7 @@ type VolumeMaintenance struct {
 
 func (x *VolumeMaintenance) Reset() {
 	*x = VolumeMaintenance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16765,7 +17779,7 @@ func (x *VolumeMaintenance) String() string {
 func (*VolumeMaintenance) ProtoMessage() {}
 
 func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16778,7 +17792,7 @@ func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMaintenance.ProtoReflect.Descriptor instead.
 func (*VolumeMaintenance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *VolumeMaintenance) GetName() string {
@@ -16819,7 +17833,7 @@ type VolumeRemove struct {
 
 func (x *VolumeRemove) Reset() {
 	*x = VolumeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16831,7 +17845,7 @@ func (x *VolumeRemove) String() string {
 func (*VolumeRemove) ProtoMessage() {}
 
 func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16844,7 +17858,7 @@ func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemove.ProtoReflect.Descriptor instead.
 func (*VolumeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *VolumeRemove) GetName() string {
@@ -16864,7 +17878,7 @@ type VolumeRemoved struct {
 
 func (x *VolumeRemoved) Reset() {
 	*x = VolumeRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16876,7 +17890,7 @@ func (x *VolumeRemoved) String() string {
 func (*VolumeRemoved) ProtoMessage() {}
 
 func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16889,7 +17903,7 @@ func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemoved.ProtoReflect.Descriptor instead.
 func (*VolumeRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *VolumeRemoved) GetName() string {
@@ -16916,7 +17930,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16928,7 +17942,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16941,7 +17955,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -16971,7 +17985,7 @@ type VolumeUnmap struct {
 
 func (x *VolumeUnmap) Reset() {
 	*x = VolumeUnmap{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16983,7 +17997,7 @@ func (x *VolumeUnmap) String() string {
 func (*VolumeUnmap) ProtoMessage() {}
 
 func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16996,7 +18010,7 @@ func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmap.ProtoReflect.Descriptor instead.
 func (*VolumeUnmap) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *VolumeUnmap) GetName() string {
@@ -17040,7 +18054,7 @@ type VolumeGrown struct {
 
 func (x *VolumeGrown) Reset() {
 	*x = VolumeGrown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17052,7 +18066,7 @@ func (x *VolumeGrown) String() string {
 func (*VolumeGrown) ProtoMessage() {}
 
 func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17065,7 +18079,7 @@ func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeGrown.ProtoReflect.Descriptor instead.
 func (*VolumeGrown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *VolumeGrown) GetName() string {
@@ -17106,7 +18120,7 @@ type GroupAdd struct {
 
 func (x *GroupAdd) Reset() {
 	*x = GroupAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17118,7 +18132,7 @@ func (x *GroupAdd) String() string {
 func (*GroupAdd) ProtoMessage() {}
 
 func (x *GroupAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17131,7 +18145,7 @@ func (x *GroupAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAdd.ProtoReflect.Descriptor instead.
 func (*GroupAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *GroupAdd) GetGroup() *Group {
@@ -17160,7 +18174,7 @@ type GroupPolicySet struct {
 
 func (x *GroupPolicySet) Reset() {
 	*x = GroupPolicySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17172,7 +18186,7 @@ func (x *GroupPolicySet) String() string {
 func (*GroupPolicySet) ProtoMessage() {}
 
 func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17185,7 +18199,7 @@ func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicySet.ProtoReflect.Descriptor instead.
 func (*GroupPolicySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *GroupPolicySet) GetName() string {
@@ -17224,7 +18238,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17236,7 +18250,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17249,7 +18263,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *ResourceSet) GetGroup() string {
@@ -17297,7 +18311,7 @@ type ResourceRemove struct {
 
 func (x *ResourceRemove) Reset() {
 	*x = ResourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17309,7 +18323,7 @@ func (x *ResourceRemove) String() string {
 func (*ResourceRemove) ProtoMessage() {}
 
 func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17322,7 +18336,7 @@ func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemove.ProtoReflect.Descriptor instead.
 func (*ResourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *ResourceRemove) GetGroup() string {
@@ -17351,7 +18365,7 @@ type GroupHealth struct {
 
 func (x *GroupHealth) Reset() {
 	*x = GroupHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17363,7 +18377,7 @@ func (x *GroupHealth) String() string {
 func (*GroupHealth) ProtoMessage() {}
 
 func (x *GroupHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17376,7 +18390,7 @@ func (x *GroupHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupHealth.ProtoReflect.Descriptor instead.
 func (*GroupHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *GroupHealth) GetName() string {
@@ -17414,7 +18428,7 @@ type GroupAnswer struct {
 
 func (x *GroupAnswer) Reset() {
 	*x = GroupAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17426,7 +18440,7 @@ func (x *GroupAnswer) String() string {
 func (*GroupAnswer) ProtoMessage() {}
 
 func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17439,7 +18453,7 @@ func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAnswer.ProtoReflect.Descriptor instead.
 func (*GroupAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *GroupAnswer) GetName() string {
@@ -17487,7 +18501,7 @@ type AffinitySet struct {
 
 func (x *AffinitySet) Reset() {
 	*x = AffinitySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17499,7 +18513,7 @@ func (x *AffinitySet) String() string {
 func (*AffinitySet) ProtoMessage() {}
 
 func (x *AffinitySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17512,7 +18526,7 @@ func (x *AffinitySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinitySet.ProtoReflect.Descriptor instead.
 func (*AffinitySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *AffinitySet) GetAffinity() *Affinity {
@@ -17531,7 +18545,7 @@ type AffinityRemove struct {
 
 func (x *AffinityRemove) Reset() {
 	*x = AffinityRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17543,7 +18557,7 @@ func (x *AffinityRemove) String() string {
 func (*AffinityRemove) ProtoMessage() {}
 
 func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17556,7 +18570,7 @@ func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinityRemove.ProtoReflect.Descriptor instead.
 func (*AffinityRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *AffinityRemove) GetName() string {
@@ -17577,7 +18591,7 @@ type PlacementSet struct {
 
 func (x *PlacementSet) Reset() {
 	*x = PlacementSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17589,7 +18603,7 @@ func (x *PlacementSet) String() string {
 func (*PlacementSet) ProtoMessage() {}
 
 func (x *PlacementSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17602,7 +18616,7 @@ func (x *PlacementSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSet.ProtoReflect.Descriptor instead.
 func (*PlacementSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *PlacementSet) GetSettings() *PlacementSettings {
@@ -17630,7 +18644,7 @@ type QuarantineEnd struct {
 
 func (x *QuarantineEnd) Reset() {
 	*x = QuarantineEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17642,7 +18656,7 @@ func (x *QuarantineEnd) String() string {
 func (*QuarantineEnd) ProtoMessage() {}
 
 func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17655,7 +18669,7 @@ func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineEnd.ProtoReflect.Descriptor instead.
 func (*QuarantineEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *QuarantineEnd) GetNode() uint64 {
@@ -17683,7 +18697,7 @@ type BalanceSet struct {
 
 func (x *BalanceSet) Reset() {
 	*x = BalanceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17695,7 +18709,7 @@ func (x *BalanceSet) String() string {
 func (*BalanceSet) ProtoMessage() {}
 
 func (x *BalanceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17708,7 +18722,7 @@ func (x *BalanceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSet.ProtoReflect.Descriptor instead.
 func (*BalanceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *BalanceSet) GetSettings() *BalanceSettings {
@@ -17736,7 +18750,7 @@ type NodeClassify struct {
 
 func (x *NodeClassify) Reset() {
 	*x = NodeClassify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17748,7 +18762,7 @@ func (x *NodeClassify) String() string {
 func (*NodeClassify) ProtoMessage() {}
 
 func (x *NodeClassify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17761,7 +18775,7 @@ func (x *NodeClassify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClassify.ProtoReflect.Descriptor instead.
 func (*NodeClassify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *NodeClassify) GetNode() uint64 {
@@ -17788,7 +18802,7 @@ type UpdateStart struct {
 
 func (x *UpdateStart) Reset() {
 	*x = UpdateStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17800,7 +18814,7 @@ func (x *UpdateStart) String() string {
 func (*UpdateStart) ProtoMessage() {}
 
 func (x *UpdateStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17813,7 +18827,7 @@ func (x *UpdateStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStart.ProtoReflect.Descriptor instead.
 func (*UpdateStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *UpdateStart) GetUpdate() *Update {
@@ -17835,7 +18849,7 @@ type UpdateAdvance struct {
 
 func (x *UpdateAdvance) Reset() {
 	*x = UpdateAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17847,7 +18861,7 @@ func (x *UpdateAdvance) String() string {
 func (*UpdateAdvance) ProtoMessage() {}
 
 func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17860,7 +18874,7 @@ func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAdvance.ProtoReflect.Descriptor instead.
 func (*UpdateAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *UpdateAdvance) GetId() uint64 {
@@ -17897,7 +18911,7 @@ type UpdateEnd struct {
 
 func (x *UpdateEnd) Reset() {
 	*x = UpdateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17909,7 +18923,7 @@ func (x *UpdateEnd) String() string {
 func (*UpdateEnd) ProtoMessage() {}
 
 func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17922,7 +18936,7 @@ func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEnd.ProtoReflect.Descriptor instead.
 func (*UpdateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *UpdateEnd) GetId() uint64 {
@@ -17963,7 +18977,7 @@ type UpdateResume struct {
 
 func (x *UpdateResume) Reset() {
 	*x = UpdateResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17975,7 +18989,7 @@ func (x *UpdateResume) String() string {
 func (*UpdateResume) ProtoMessage() {}
 
 func (x *UpdateResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17988,7 +19002,7 @@ func (x *UpdateResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResume.ProtoReflect.Descriptor instead.
 func (*UpdateResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *UpdateResume) GetSkip() bool {
@@ -18011,7 +19025,7 @@ type UpdateBegun struct {
 
 func (x *UpdateBegun) Reset() {
 	*x = UpdateBegun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18023,7 +19037,7 @@ func (x *UpdateBegun) String() string {
 func (*UpdateBegun) ProtoMessage() {}
 
 func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18036,7 +19050,7 @@ func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBegun.ProtoReflect.Descriptor instead.
 func (*UpdateBegun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *UpdateBegun) GetId() uint64 {
@@ -18082,7 +19096,7 @@ type UpdateRan struct {
 
 func (x *UpdateRan) Reset() {
 	*x = UpdateRan{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18094,7 +19108,7 @@ func (x *UpdateRan) String() string {
 func (*UpdateRan) ProtoMessage() {}
 
 func (x *UpdateRan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18107,7 +19121,7 @@ func (x *UpdateRan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRan.ProtoReflect.Descriptor instead.
 func (*UpdateRan) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *UpdateRan) GetId() uint64 {
@@ -18162,7 +19176,7 @@ type RoomReport struct {
 
 func (x *RoomReport) Reset() {
 	*x = RoomReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18174,7 +19188,7 @@ func (x *RoomReport) String() string {
 func (*RoomReport) ProtoMessage() {}
 
 func (x *RoomReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18187,7 +19201,7 @@ func (x *RoomReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomReport.ProtoReflect.Descriptor instead.
 func (*RoomReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *RoomReport) GetShortages() []*Shortage {
@@ -18208,7 +19222,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18220,7 +19234,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18233,7 +19247,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -18270,7 +19284,7 @@ type GroupDesire struct {
 
 func (x *GroupDesire) Reset() {
 	*x = GroupDesire{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18282,7 +19296,7 @@ func (x *GroupDesire) String() string {
 func (*GroupDesire) ProtoMessage() {}
 
 func (x *GroupDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18295,7 +19309,7 @@ func (x *GroupDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDesire.ProtoReflect.Descriptor instead.
 func (*GroupDesire) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *GroupDesire) GetName() string {
@@ -18345,7 +19359,7 @@ type GroupAssign struct {
 
 func (x *GroupAssign) Reset() {
 	*x = GroupAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18357,7 +19371,7 @@ func (x *GroupAssign) String() string {
 func (*GroupAssign) ProtoMessage() {}
 
 func (x *GroupAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18370,7 +19384,7 @@ func (x *GroupAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssign.ProtoReflect.Descriptor instead.
 func (*GroupAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *GroupAssign) GetName() string {
@@ -18414,7 +19428,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18426,7 +19440,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18439,7 +19453,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *GroupReport) GetName() string {
@@ -18488,7 +19502,7 @@ type GroupSave struct {
 
 func (x *GroupSave) Reset() {
 	*x = GroupSave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18500,7 +19514,7 @@ func (x *GroupSave) String() string {
 func (*GroupSave) ProtoMessage() {}
 
 func (x *GroupSave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18513,7 +19527,7 @@ func (x *GroupSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSave.ProtoReflect.Descriptor instead.
 func (*GroupSave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *GroupSave) GetName() string {
@@ -18547,7 +19561,7 @@ type GroupSaved struct {
 
 func (x *GroupSaved) Reset() {
 	*x = GroupSaved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18559,7 +19573,7 @@ func (x *GroupSaved) String() string {
 func (*GroupSaved) ProtoMessage() {}
 
 func (x *GroupSaved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18572,7 +19586,7 @@ func (x *GroupSaved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaved.ProtoReflect.Descriptor instead.
 func (*GroupSaved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *GroupSaved) GetName() string {
@@ -18636,7 +19650,7 @@ type GroupSaveEnd struct {
 
 func (x *GroupSaveEnd) Reset() {
 	*x = GroupSaveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18648,7 +19662,7 @@ func (x *GroupSaveEnd) String() string {
 func (*GroupSaveEnd) ProtoMessage() {}
 
 func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18661,7 +19675,7 @@ func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaveEnd.ProtoReflect.Descriptor instead.
 func (*GroupSaveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *GroupSaveEnd) GetName() string {
@@ -18700,7 +19714,7 @@ type GroupResume struct {
 
 func (x *GroupResume) Reset() {
 	*x = GroupResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18712,7 +19726,7 @@ func (x *GroupResume) String() string {
 func (*GroupResume) ProtoMessage() {}
 
 func (x *GroupResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18725,7 +19739,7 @@ func (x *GroupResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResume.ProtoReflect.Descriptor instead.
 func (*GroupResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *GroupResume) GetName() string {
@@ -18773,7 +19787,7 @@ type GroupDiscard struct {
 
 func (x *GroupDiscard) Reset() {
 	*x = GroupDiscard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18785,7 +19799,7 @@ func (x *GroupDiscard) String() string {
 func (*GroupDiscard) ProtoMessage() {}
 
 func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18798,7 +19812,7 @@ func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDiscard.ProtoReflect.Descriptor instead.
 func (*GroupDiscard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *GroupDiscard) GetName() string {
@@ -18819,7 +19833,7 @@ type CheckpointCreate struct {
 
 func (x *CheckpointCreate) Reset() {
 	*x = CheckpointCreate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18831,7 +19845,7 @@ func (x *CheckpointCreate) String() string {
 func (*CheckpointCreate) ProtoMessage() {}
 
 func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18844,7 +19858,7 @@ func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreate.ProtoReflect.Descriptor instead.
 func (*CheckpointCreate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *CheckpointCreate) GetGroup() string {
@@ -18882,7 +19896,7 @@ type CheckpointRevert struct {
 
 func (x *CheckpointRevert) Reset() {
 	*x = CheckpointRevert{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18894,7 +19908,7 @@ func (x *CheckpointRevert) String() string {
 func (*CheckpointRevert) ProtoMessage() {}
 
 func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18907,7 +19921,7 @@ func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevert.ProtoReflect.Descriptor instead.
 func (*CheckpointRevert) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *CheckpointRevert) GetGroup() string {
@@ -18955,7 +19969,7 @@ type CheckpointDelete struct {
 
 func (x *CheckpointDelete) Reset() {
 	*x = CheckpointDelete{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18967,7 +19981,7 @@ func (x *CheckpointDelete) String() string {
 func (*CheckpointDelete) ProtoMessage() {}
 
 func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18980,7 +19994,7 @@ func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDelete.ProtoReflect.Descriptor instead.
 func (*CheckpointDelete) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *CheckpointDelete) GetGroup() string {
@@ -19009,7 +20023,7 @@ type CheckpointsBegin struct {
 
 func (x *CheckpointsBegin) Reset() {
 	*x = CheckpointsBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19021,7 +20035,7 @@ func (x *CheckpointsBegin) String() string {
 func (*CheckpointsBegin) ProtoMessage() {}
 
 func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19034,7 +20048,7 @@ func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsBegin.ProtoReflect.Descriptor instead.
 func (*CheckpointsBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *CheckpointsBegin) GetGroup() string {
@@ -19068,7 +20082,7 @@ type CheckpointsStep struct {
 
 func (x *CheckpointsStep) Reset() {
 	*x = CheckpointsStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19080,7 +20094,7 @@ func (x *CheckpointsStep) String() string {
 func (*CheckpointsStep) ProtoMessage() {}
 
 func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19093,7 +20107,7 @@ func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsStep.ProtoReflect.Descriptor instead.
 func (*CheckpointsStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *CheckpointsStep) GetGroup() string {
@@ -19177,7 +20191,7 @@ type LayerMade struct {
 
 func (x *LayerMade) Reset() {
 	*x = LayerMade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19189,7 +20203,7 @@ func (x *LayerMade) String() string {
 func (*LayerMade) ProtoMessage() {}
 
 func (x *LayerMade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19202,7 +20216,7 @@ func (x *LayerMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerMade.ProtoReflect.Descriptor instead.
 func (*LayerMade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *LayerMade) GetRequest() uint64 {
@@ -19230,7 +20244,7 @@ type CheckpointTaken struct {
 
 func (x *CheckpointTaken) Reset() {
 	*x = CheckpointTaken{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19242,7 +20256,7 @@ func (x *CheckpointTaken) String() string {
 func (*CheckpointTaken) ProtoMessage() {}
 
 func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19255,7 +20269,7 @@ func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaken.ProtoReflect.Descriptor instead.
 func (*CheckpointTaken) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *CheckpointTaken) GetId() uint64 {
@@ -19288,7 +20302,7 @@ type CheckpointsEnd struct {
 
 func (x *CheckpointsEnd) Reset() {
 	*x = CheckpointsEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19300,7 +20314,7 @@ func (x *CheckpointsEnd) String() string {
 func (*CheckpointsEnd) ProtoMessage() {}
 
 func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19313,7 +20327,7 @@ func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsEnd.ProtoReflect.Descriptor instead.
 func (*CheckpointsEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *CheckpointsEnd) GetGroup() string {
@@ -19370,7 +20384,7 @@ type CheckpointsAdopt struct {
 
 func (x *CheckpointsAdopt) Reset() {
 	*x = CheckpointsAdopt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19382,7 +20396,7 @@ func (x *CheckpointsAdopt) String() string {
 func (*CheckpointsAdopt) ProtoMessage() {}
 
 func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19395,7 +20409,7 @@ func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsAdopt.ProtoReflect.Descriptor instead.
 func (*CheckpointsAdopt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *CheckpointsAdopt) GetGroup() string {
@@ -19424,7 +20438,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19436,7 +20450,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19449,7 +20463,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -19484,7 +20498,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19496,7 +20510,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19509,7 +20523,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *GroupRename) GetName() string {
@@ -19537,7 +20551,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19549,7 +20563,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19562,7 +20576,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *GroupMove) GetName() string {
@@ -19595,7 +20609,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19607,7 +20621,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19620,7 +20634,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -19690,7 +20704,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19702,7 +20716,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19715,7 +20729,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -19741,7 +20755,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19753,7 +20767,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19766,7 +20780,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -19787,7 +20801,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19799,7 +20813,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19812,7 +20826,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -19848,7 +20862,7 @@ type StorageMoveBegin struct {
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19860,7 +20874,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19873,7 +20887,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -19915,7 +20929,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19927,7 +20941,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19940,7 +20954,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -19975,7 +20989,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19987,7 +21001,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20000,7 +21014,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -20035,7 +21049,7 @@ type StorageMoveEnd struct {
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20047,7 +21061,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20060,7 +21074,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -20095,7 +21109,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20107,7 +21121,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20120,7 +21134,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -20156,7 +21170,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20168,7 +21182,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20181,7 +21195,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -20222,7 +21236,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20234,7 +21248,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20247,7 +21261,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -20276,7 +21290,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20288,7 +21302,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20301,7 +21315,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Note) GetLevel() string {
@@ -20345,7 +21359,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20357,7 +21371,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20370,7 +21384,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -20417,7 +21431,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20429,7 +21443,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20442,7 +21456,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -20463,7 +21477,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20475,7 +21489,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20488,7 +21502,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -20524,7 +21538,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20536,7 +21550,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20549,7 +21563,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -20590,7 +21604,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20602,7 +21616,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20615,7 +21629,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -20646,7 +21660,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20658,7 +21672,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20671,7 +21685,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -20725,7 +21739,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20737,7 +21751,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20750,7 +21764,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -20776,7 +21790,7 @@ type KnownDirectory struct {
 
 func (x *KnownDirectory) Reset() {
 	*x = KnownDirectory{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20788,7 +21802,7 @@ func (x *KnownDirectory) String() string {
 func (*KnownDirectory) ProtoMessage() {}
 
 func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20801,7 +21815,7 @@ func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
 func (*KnownDirectory) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *KnownDirectory) GetNode() string {
@@ -20857,7 +21871,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20869,7 +21883,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20882,7 +21896,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -20908,7 +21922,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20920,7 +21934,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20933,7 +21947,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -20956,7 +21970,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20968,7 +21982,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20981,7 +21995,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -21024,7 +22038,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21036,7 +22050,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21049,7 +22063,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -21077,7 +22091,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21089,7 +22103,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21102,7 +22116,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -21133,7 +22147,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21145,7 +22159,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21158,7 +22172,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -21200,7 +22214,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21212,7 +22226,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21225,7 +22239,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -21253,7 +22267,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21265,7 +22279,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21278,7 +22292,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -21306,7 +22320,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21318,7 +22332,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21331,7 +22345,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -21359,7 +22373,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21371,7 +22385,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21384,7 +22398,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -21411,7 +22425,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21423,7 +22437,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21436,7 +22450,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -21458,7 +22472,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21470,7 +22484,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21483,7 +22497,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -21517,7 +22531,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21529,7 +22543,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21542,7 +22556,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -21563,7 +22577,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21575,7 +22589,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21588,7 +22602,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -21618,7 +22632,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21630,7 +22644,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21643,7 +22657,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -21680,7 +22694,7 @@ type GroupVolumes struct {
 
 func (x *GroupVolumes) Reset() {
 	*x = GroupVolumes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21692,7 +22706,7 @@ func (x *GroupVolumes) String() string {
 func (*GroupVolumes) ProtoMessage() {}
 
 func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21705,7 +22719,7 @@ func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
 func (*GroupVolumes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *GroupVolumes) GetName() string {
@@ -21748,7 +22762,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21760,7 +22774,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21773,7 +22787,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -21888,7 +22902,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\x82\x18\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xa6\x18\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -21935,7 +22949,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\x04R\bnextTask\x12;\n" +
 	"\tleftovers\x18\xfc\n" +
 	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x12E\n" +
-	"\vdirectories\x18\xc8\v \x03(\v2\".quorate.cluster.v1.KnownDirectoryR\vdirectories\x1aR\n" +
+	"\vdirectories\x18\xc8\v \x03(\v2\".quorate.cluster.v1.KnownDirectoryR\vdirectories\x12\"\n" +
+	"\fnext_control\x18\xa4\r \x01(\x04R\vnextControl\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12.\n" +
@@ -22056,7 +23071,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"access_key\x18\x04 \x01(\tR\taccessKey\x12\x1d\n" +
 	"\n" +
-	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xf4\x03\n" +
+	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\x8f\x04\n" +
 	"\x0eBackupSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -22072,7 +23087,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x01(\x03R\asinceMs\x12\x17\n" +
 	"\aslot_ms\x18\v \x01(\x03R\x06slotMs\x12\x19\n" +
 	"\buntil_ms\x18\f \x01(\x03R\auntilMs\x12P\n" +
-	"\aremoved\x18\xc8\v \x03(\v2/.quorate.cluster.v1.BackupSchedule.RemovedEntryB\x04\x88\xb5\x18\x10R\aremoved\x1a:\n" +
+	"\aremoved\x18\xc8\v \x03(\v2/.quorate.cluster.v1.BackupSchedule.RemovedEntryB\x04\x88\xb5\x18\x10R\aremoved\x12\x19\n" +
+	"\x04tags\x18\xa4\r \x03(\tB\x04\x88\xb5\x18\x10R\x04tags\x1a:\n" +
 	"\fRemovedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x01\n" +
@@ -22213,7 +23229,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x121\n" +
 	"\x06placed\x18\x04 \x01(\v2\x19.quorate.cluster.v1.StampR\x06placed\x125\n" +
 	"\bstarting\x18\x05 \x01(\v2\x19.quorate.cluster.v1.StampR\bstarting\x121\n" +
-	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xde\x06\n" +
+	"\x06online\x18\x06 \x01(\v2\x19.quorate.cluster.v1.StampR\x06online\"\xb7\a\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -22236,7 +23252,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\abalance\x18\xf0\x01 \x01(\v2#.quorate.cluster.v1.BalanceSettingsR\abalance\x123\n" +
 	"\x06update\x18\xf1\x01 \x01(\v2\x1a.quorate.cluster.v1.UpdateR\x06update\x120\n" +
 	"\x05trust\x18\xae\x03 \x01(\v2\x19.quorate.cluster.v1.TrustR\x05trust\x12(\n" +
-	"\rtrash_keep_ms\x18\xa0\v \x01(\x03H\x00R\vtrashKeepMs\x88\x01\x01B\x10\n" +
+	"\rtrash_keep_ms\x18\xa0\v \x01(\x03H\x00R\vtrashKeepMs\x88\x01\x01\x129\n" +
+	"\bshutdown\x18\xa4\r \x01(\v2\x1c.quorate.cluster.v1.ShutdownR\bshutdown\x12\x1c\n" +
+	"\tsave_rate\x18\xa5\r \x01(\x04R\bsaveRateB\x10\n" +
 	"\x0e_trash_keep_ms\"\xf3\x01\n" +
 	"\x05Trust\x12?\n" +
 	"\vauthorities\x18\x01 \x03(\v2\x1d.quorate.cluster.v1.AuthorityR\vauthorities\x12%\n" +
@@ -22609,7 +23627,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06counts\x18\x01 \x03(\rR\x06counts\x12\x17\n" +
 	"\alast_ms\x18\x02 \x01(\x03R\x06lastMs\x12\x1d\n" +
 	"\n" +
-	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\x85\f\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\"\xcb\r\n" +
 	"\x05Group\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x16\n" +
@@ -22650,7 +23668,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vcheckpoints\x18\xe8\a \x01(\v2\x1f.quorate.cluster.v1.CheckpointsB\x04\x88\xb5\x18\rR\vcheckpoints\x12F\n" +
 	"\bidentity\x18\xa0\v \x01(\v2#.quorate.cluster.v1.MachineIdentityB\x04\x88\xb5\x18\x10R\bidentity\x12$\n" +
 	"\n" +
-	"lost_files\x18\xa1\v \x03(\tB\x04\x88\xb5\x18\x10R\tlostFiles:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
+	"lost_files\x18\xa1\v \x03(\tB\x04\x88\xb5\x18\x10R\tlostFiles\x12<\n" +
+	"\acontrol\x18\xa4\r \x01(\v2\x1b.quorate.cluster.v1.ControlB\x04\x88\xb5\x18\x10R\acontrol\x12\x19\n" +
+	"\x04tags\x18\xa5\r \x03(\tB\x04\x88\xb5\x18\x10R\x04tags\x12:\n" +
+	"\x05guest\x18\xa6\r \x01(\v2\x1d.quorate.cluster.v1.GuestInfoB\x04\x88\xb5\x18\x10R\x05guest\x12/\n" +
+	"\x10held_by_shutdown\x18\xa7\r \x01(\bB\x04\x88\xb5\x18\x10R\x0eheldByShutdown:\x04\x88\xb5\x18\x01\"\xe3\x01\n" +
 	"\x05Watch\x12\x14\n" +
 	"\x05agent\x18\x01 \x01(\bR\x05agent\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\bR\x04disk\x12\x18\n" +
@@ -22725,7 +23747,61 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Saving\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
-	"\x04move\x18\x03 \x01(\x04R\x04move\"\x91\x02\n" +
+	"\x04move\x18\x03 \x01(\x04R\x04move\"\x86\x01\n" +
+	"\aControl\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
+	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x16\n" +
+	"\x06paused\x18\x03 \x01(\bR\x06paused\x12\x16\n" +
+	"\x06silent\x18\x04 \x01(\bR\x06silent\"_\n" +
+	"\fGroupControl\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12;\n" +
+	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\"\x88\x01\n" +
+	"\x0fGroupControlEnd\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\x12;\n" +
+	"\toperation\x18\x03 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x14\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault\"K\n" +
+	"\tGroupTags\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04tags\x18\x02 \x03(\tR\x04tags\x12\x16\n" +
+	"\x06before\x18\x03 \x03(\tR\x06before\"^\n" +
+	"\tGuestInfo\x12\x1b\n" +
+	"\thost_name\x18\x01 \x01(\tR\bhostName\x12\x16\n" +
+	"\x06system\x18\x02 \x01(\tR\x06system\x12\x1c\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"k\n" +
+	"\n" +
+	"GroupGuest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x123\n" +
+	"\x05guest\x18\x03 \x01(\v2\x1d.quorate.cluster.v1.GuestInfoR\x05guest\"\xdf\x02\n" +
+	"\bShutdown\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
+	"\x05phase\x18\x02 \x01(\x0e2!.quorate.cluster.v1.ShutdownPhaseR\x05phase\x12\x12\n" +
+	"\x04stop\x18\x03 \x01(\bR\x04stop\x12\x10\n" +
+	"\x03why\x18\x04 \x01(\tR\x03why\x12\x19\n" +
+	"\bsince_ms\x18\x05 \x01(\x03R\asinceMs\x12C\n" +
+	"\aawaited\x18\x06 \x03(\v2).quorate.cluster.v1.Shutdown.AwaitedEntryR\aawaited\x12\x19\n" +
+	"\bany_back\x18\a \x01(\bR\aanyBack\x12\x14\n" +
+	"\x05waves\x18\b \x01(\rR\x05waves\x12\x17\n" +
+	"\atook_ms\x18\t \x01(\x03R\x06tookMs\x1a:\n" +
+	"\fAwaitedEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\x04R\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"5\n" +
+	"\rShutdownBegin\x12\x12\n" +
+	"\x04stop\x18\x01 \x01(\bR\x04stop\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\"^\n" +
+	"\fShutdownHold\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x14\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04save\x18\x04 \x01(\bR\x04save\"Z\n" +
+	"\x0fShutdownAdvance\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x127\n" +
+	"\x05phase\x18\x02 \x01(\x0e2!.quorate.cluster.v1.ShutdownPhaseR\x05phase\"6\n" +
+	"\x10ShutdownNodeBack\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\x04R\x04node\"\x10\n" +
+	"\x0eShutdownCancel\"\x91\x02\n" +
 	"\n" +
 	"SavedState\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
@@ -22868,7 +23944,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xebT\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xd5Z\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -23050,7 +24126,18 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"backupRead\x12B\n" +
 	"\tnode_disk\x18\x94\n" +
 	" \x01(\v2\x1c.quorate.cluster.v1.NodeDiskB\x04\x88\xb5\x18\x10H\x00R\bnodeDisk\x12B\n" +
-	"\ttrash_set\x18\xa0\v \x01(\v2\x1c.quorate.cluster.v1.TrashSetB\x04\x88\xb5\x18\x10H\x00R\btrashSet\x12Q\n" +
+	"\ttrash_set\x18\xa0\v \x01(\v2\x1c.quorate.cluster.v1.TrashSetB\x04\x88\xb5\x18\x10H\x00R\btrashSet\x12N\n" +
+	"\rgroup_control\x18\xa4\r \x01(\v2 .quorate.cluster.v1.GroupControlB\x04\x88\xb5\x18\x10H\x00R\fgroupControl\x12X\n" +
+	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12E\n" +
+	"\n" +
+	"group_tags\x18\xa6\r \x01(\v2\x1d.quorate.cluster.v1.GroupTagsB\x04\x88\xb5\x18\x10H\x00R\tgroupTags\x12H\n" +
+	"\vgroup_guest\x18\xa7\r \x01(\v2\x1e.quorate.cluster.v1.GroupGuestB\x04\x88\xb5\x18\x10H\x00R\n" +
+	"groupGuest\x12Q\n" +
+	"\x0eshutdown_begin\x18\xa8\r \x01(\v2!.quorate.cluster.v1.ShutdownBeginB\x04\x88\xb5\x18\x10H\x00R\rshutdownBegin\x12N\n" +
+	"\rshutdown_hold\x18\xa9\r \x01(\v2 .quorate.cluster.v1.ShutdownHoldB\x04\x88\xb5\x18\x10H\x00R\fshutdownHold\x12W\n" +
+	"\x10shutdown_advance\x18\xaa\r \x01(\v2#.quorate.cluster.v1.ShutdownAdvanceB\x04\x88\xb5\x18\x10H\x00R\x0fshutdownAdvance\x12[\n" +
+	"\x12shutdown_node_back\x18\xab\r \x01(\v2$.quorate.cluster.v1.ShutdownNodeBackB\x04\x88\xb5\x18\x10H\x00R\x10shutdownNodeBack\x12T\n" +
+	"\x0fshutdown_cancel\x18\xac\r \x01(\v2\".quorate.cluster.v1.ShutdownCancelB\x04\x88\xb5\x18\x10H\x00R\x0eshutdownCancel\x12Q\n" +
 	"\x0egroup_identify\x18\xa1\v \x01(\v2!.quorate.cluster.v1.GroupIdentifyB\x04\x88\xb5\x18\x10H\x00R\rgroupIdentify\x12H\n" +
 	"\vgroup_files\x18\xa2\v \x01(\v2\x1e.quorate.cluster.v1.GroupFilesB\x04\x88\xb5\x18\x10H\x00R\n" +
 	"groupFiles\x12N\n" +
@@ -23707,7 +24794,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"GroupFiles\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04lost\x18\x03 \x03(\tR\x04lost*\xa3\x04\n" +
+	"\x04lost\x18\x03 \x03(\tR\x04lost*\xfa\x04\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_START\x10\x01\x12\x12\n" +
@@ -23731,7 +24818,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x12OPERATION_TEMPLATE\x10\x12\x12\x14\n" +
 	"\x10OPERATION_DELETE\x10\x13\x12\x1d\n" +
 	"\x19OPERATION_SETTINGS_CHANGE\x10\x14\x12\x19\n" +
-	"\x15OPERATION_DISK_CHANGE\x10\x15*p\n" +
+	"\x15OPERATION_DISK_CHANGE\x10\x15\x12\x15\n" +
+	"\x11OPERATION_RESTART\x10\x16\x12\x13\n" +
+	"\x0fOPERATION_RESET\x10\x17\x12\x13\n" +
+	"\x0fOPERATION_PAUSE\x10\x18\x12\x14\n" +
+	"\x10OPERATION_RESUME\x10\x19*p\n" +
 	"\vTaskOutcome\x12\x15\n" +
 	"\x11TASK_OUTCOME_NONE\x10\x00\x12\x15\n" +
 	"\x11TASK_OUTCOME_DONE\x10\x01\x12\x17\n" +
@@ -23846,7 +24937,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\fAffinityKind\x12\x1d\n" +
 	"\x19AFFINITY_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13AFFINITY_KIND_APART\x10\x01\x12\x1a\n" +
-	"\x16AFFINITY_KIND_TOGETHER\x10\x02*\x92\x01\n" +
+	"\x16AFFINITY_KIND_TOGETHER\x10\x02*\xa5\x01\n" +
+	"\rShutdownPhase\x12\x1b\n" +
+	"\x17SHUTDOWN_PHASE_STOPPING\x10\x00\x12\x17\n" +
+	"\x13SHUTDOWN_PHASE_DOWN\x10\x01\x12 \n" +
+	"\x1cSHUTDOWN_PHASE_STARTING_HIGH\x10\x02\x12\"\n" +
+	"\x1eSHUTDOWN_PHASE_STARTING_MEDIUM\x10\x03\x12\x18\n" +
+	"\x14SHUTDOWN_PHASE_ENDED\x10\x04*\x92\x01\n" +
 	"\vStorageStep\x12\x1c\n" +
 	"\x18STORAGE_STEP_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14STORAGE_STEP_COPYING\x10\x01\x12\x18\n" +
@@ -23885,8 +24982,8 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 25)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 268)
+var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 281)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -23910,659 +25007,692 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Priority)(0),                         // 19: quorate.cluster.v1.Priority
 	(Failback)(0),                         // 20: quorate.cluster.v1.Failback
 	(AffinityKind)(0),                     // 21: quorate.cluster.v1.AffinityKind
-	(StorageStep)(0),                      // 22: quorate.cluster.v1.StorageStep
-	(Ending)(0),                           // 23: quorate.cluster.v1.Ending
-	(Code)(0),                             // 24: quorate.cluster.v1.Code
-	(*State)(nil),                         // 25: quorate.cluster.v1.State
-	(*Task)(nil),                          // 26: quorate.cluster.v1.Task
-	(*Tasks)(nil),                         // 27: quorate.cluster.v1.Tasks
-	(*Leftover)(nil),                      // 28: quorate.cluster.v1.Leftover
-	(*NotifyTarget)(nil),                  // 29: quorate.cluster.v1.NotifyTarget
-	(*Mail)(nil),                          // 30: quorate.cluster.v1.Mail
-	(*NotifyProgress)(nil),                // 31: quorate.cluster.v1.NotifyProgress
-	(*NotifyRepeat)(nil),                  // 32: quorate.cluster.v1.NotifyRepeat
-	(*BackupTarget)(nil),                  // 33: quorate.cluster.v1.BackupTarget
-	(*BackupArchive)(nil),                 // 34: quorate.cluster.v1.BackupArchive
-	(*BackupSchedule)(nil),                // 35: quorate.cluster.v1.BackupSchedule
-	(*BackupKeep)(nil),                    // 36: quorate.cluster.v1.BackupKeep
-	(*Backups)(nil),                       // 37: quorate.cluster.v1.Backups
-	(*BackupJob)(nil),                     // 38: quorate.cluster.v1.BackupJob
-	(*BackupAttempt)(nil),                 // 39: quorate.cluster.v1.BackupAttempt
-	(*BackupPoint)(nil),                   // 40: quorate.cluster.v1.BackupPoint
-	(*Peer)(nil),                          // 41: quorate.cluster.v1.Peer
-	(*Invitation)(nil),                    // 42: quorate.cluster.v1.Invitation
-	(*Alive)(nil),                         // 43: quorate.cluster.v1.Alive
-	(*Replica)(nil),                       // 44: quorate.cluster.v1.Replica
-	(*ReplicaStanding)(nil),               // 45: quorate.cluster.v1.ReplicaStanding
-	(*Stamp)(nil),                         // 46: quorate.cluster.v1.Stamp
-	(*FailoverRecord)(nil),                // 47: quorate.cluster.v1.FailoverRecord
-	(*ProofStamp)(nil),                    // 48: quorate.cluster.v1.ProofStamp
-	(*FailoverGroup)(nil),                 // 49: quorate.cluster.v1.FailoverGroup
-	(*Cluster)(nil),                       // 50: quorate.cluster.v1.Cluster
-	(*Trust)(nil),                         // 51: quorate.cluster.v1.Trust
-	(*Authority)(nil),                     // 52: quorate.cluster.v1.Authority
-	(*Administrator)(nil),                 // 53: quorate.cluster.v1.Administrator
-	(*Update)(nil),                        // 54: quorate.cluster.v1.Update
-	(*UpdateNode)(nil),                    // 55: quorate.cluster.v1.UpdateNode
-	(*BalanceSettings)(nil),               // 56: quorate.cluster.v1.BalanceSettings
-	(*BalanceHours)(nil),                  // 57: quorate.cluster.v1.BalanceHours
-	(*BalanceRule)(nil),                   // 58: quorate.cluster.v1.BalanceRule
-	(*PlacementSettings)(nil),             // 59: quorate.cluster.v1.PlacementSettings
-	(*Shortage)(nil),                      // 60: quorate.cluster.v1.Shortage
-	(*Disarmed)(nil),                      // 61: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 62: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 63: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 64: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 65: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 66: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 67: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 68: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 69: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 70: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 71: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 72: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 73: quorate.cluster.v1.NodeFacts
-	(*SanPath)(nil),                       // 74: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 75: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 76: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 77: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 78: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 79: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 80: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 81: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 82: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 83: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 84: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 85: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 86: quorate.cluster.v1.Volume
-	(*UnmapStatus)(nil),                   // 87: quorate.cluster.v1.UnmapStatus
-	(*LeftKey)(nil),                       // 88: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 89: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 90: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 91: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 92: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 93: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 94: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 95: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 96: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 97: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 98: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 99: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 100: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 101: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 102: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 103: quorate.cluster.v1.Saving
-	(*SavedState)(nil),                    // 104: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 105: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 106: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 107: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 108: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 109: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 110: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 111: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 112: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 113: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 114: quorate.cluster.v1.Migration
-	(*Event)(nil),                         // 115: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 116: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 117: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 118: quorate.cluster.v1.Command
-	(*TaskBegin)(nil),                     // 119: quorate.cluster.v1.TaskBegin
-	(*TaskCommit)(nil),                    // 120: quorate.cluster.v1.TaskCommit
-	(*TaskEnd)(nil),                       // 121: quorate.cluster.v1.TaskEnd
-	(*TaskCancel)(nil),                    // 122: quorate.cluster.v1.TaskCancel
-	(*TaskProgress)(nil),                  // 123: quorate.cluster.v1.TaskProgress
-	(*TaskBytes)(nil),                     // 124: quorate.cluster.v1.TaskBytes
-	(*ReplicaYield)(nil),                  // 125: quorate.cluster.v1.ReplicaYield
-	(*LeftoverRemoved)(nil),               // 126: quorate.cluster.v1.LeftoverRemoved
-	(*NotifyAdd)(nil),                     // 127: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 128: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 129: quorate.cluster.v1.NotifyAdvance
-	(*BackupTargetSet)(nil),               // 130: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 131: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 132: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 133: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 134: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 135: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 136: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 137: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 138: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 139: quorate.cluster.v1.BackupRead
-	(*BackupLatest)(nil),                  // 140: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 141: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 142: quorate.cluster.v1.PeerAdd
-	(*PeerSet)(nil),                       // 143: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 144: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 145: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 146: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 147: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 148: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 149: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 150: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 151: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 152: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 153: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 154: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 155: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 156: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 157: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 158: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 159: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 160: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 161: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 162: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 163: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 164: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 165: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 166: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 167: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 168: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 169: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 170: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 171: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 172: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 173: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 174: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 175: quorate.cluster.v1.PortalAdd
-	(*QuorumSet)(nil),                     // 176: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 177: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 178: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 179: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 180: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 181: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 182: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 183: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 184: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 185: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 186: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 187: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 188: quorate.cluster.v1.VolumeSet
-	(*VolumeUnmap)(nil),                   // 189: quorate.cluster.v1.VolumeUnmap
-	(*VolumeGrown)(nil),                   // 190: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 191: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 192: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 193: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 194: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 195: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 196: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 197: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 198: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 199: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 200: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 201: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 202: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 203: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 204: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 205: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 206: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 207: quorate.cluster.v1.UpdateBegun
-	(*UpdateRan)(nil),                     // 208: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 209: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 210: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 211: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 212: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 213: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 214: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 215: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 216: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 217: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 218: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 219: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 220: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointDelete)(nil),              // 221: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 222: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 223: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 224: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 225: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 226: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 227: quorate.cluster.v1.CheckpointsAdopt
-	(*CheckpointsWarn)(nil),               // 228: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 229: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 230: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 231: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 232: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 233: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 234: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 235: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 236: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 237: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 238: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 239: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 240: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 241: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 242: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 243: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 244: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 245: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 246: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 247: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 248: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 249: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 250: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 251: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 252: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 253: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 254: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 255: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 256: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 257: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 258: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 259: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 260: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 261: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 262: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 263: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 264: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 265: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 266: quorate.cluster.v1.GroupVolumes
-	(*GroupFiles)(nil),                    // 267: quorate.cluster.v1.GroupFiles
-	nil,                                   // 268: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 269: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 270: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 271: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 272: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 273: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 274: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 275: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 276: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 277: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 278: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 279: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 280: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 281: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 282: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 283: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 284: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 285: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 286: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 287: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 288: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 289: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 290: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 291: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 292: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 293: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 294: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 295: google.protobuf.MessageOptions
+	(ShutdownPhase)(0),                    // 22: quorate.cluster.v1.ShutdownPhase
+	(StorageStep)(0),                      // 23: quorate.cluster.v1.StorageStep
+	(Ending)(0),                           // 24: quorate.cluster.v1.Ending
+	(Code)(0),                             // 25: quorate.cluster.v1.Code
+	(*State)(nil),                         // 26: quorate.cluster.v1.State
+	(*Task)(nil),                          // 27: quorate.cluster.v1.Task
+	(*Tasks)(nil),                         // 28: quorate.cluster.v1.Tasks
+	(*Leftover)(nil),                      // 29: quorate.cluster.v1.Leftover
+	(*NotifyTarget)(nil),                  // 30: quorate.cluster.v1.NotifyTarget
+	(*Mail)(nil),                          // 31: quorate.cluster.v1.Mail
+	(*NotifyProgress)(nil),                // 32: quorate.cluster.v1.NotifyProgress
+	(*NotifyRepeat)(nil),                  // 33: quorate.cluster.v1.NotifyRepeat
+	(*BackupTarget)(nil),                  // 34: quorate.cluster.v1.BackupTarget
+	(*BackupArchive)(nil),                 // 35: quorate.cluster.v1.BackupArchive
+	(*BackupSchedule)(nil),                // 36: quorate.cluster.v1.BackupSchedule
+	(*BackupKeep)(nil),                    // 37: quorate.cluster.v1.BackupKeep
+	(*Backups)(nil),                       // 38: quorate.cluster.v1.Backups
+	(*BackupJob)(nil),                     // 39: quorate.cluster.v1.BackupJob
+	(*BackupAttempt)(nil),                 // 40: quorate.cluster.v1.BackupAttempt
+	(*BackupPoint)(nil),                   // 41: quorate.cluster.v1.BackupPoint
+	(*Peer)(nil),                          // 42: quorate.cluster.v1.Peer
+	(*Invitation)(nil),                    // 43: quorate.cluster.v1.Invitation
+	(*Alive)(nil),                         // 44: quorate.cluster.v1.Alive
+	(*Replica)(nil),                       // 45: quorate.cluster.v1.Replica
+	(*ReplicaStanding)(nil),               // 46: quorate.cluster.v1.ReplicaStanding
+	(*Stamp)(nil),                         // 47: quorate.cluster.v1.Stamp
+	(*FailoverRecord)(nil),                // 48: quorate.cluster.v1.FailoverRecord
+	(*ProofStamp)(nil),                    // 49: quorate.cluster.v1.ProofStamp
+	(*FailoverGroup)(nil),                 // 50: quorate.cluster.v1.FailoverGroup
+	(*Cluster)(nil),                       // 51: quorate.cluster.v1.Cluster
+	(*Trust)(nil),                         // 52: quorate.cluster.v1.Trust
+	(*Authority)(nil),                     // 53: quorate.cluster.v1.Authority
+	(*Administrator)(nil),                 // 54: quorate.cluster.v1.Administrator
+	(*Update)(nil),                        // 55: quorate.cluster.v1.Update
+	(*UpdateNode)(nil),                    // 56: quorate.cluster.v1.UpdateNode
+	(*BalanceSettings)(nil),               // 57: quorate.cluster.v1.BalanceSettings
+	(*BalanceHours)(nil),                  // 58: quorate.cluster.v1.BalanceHours
+	(*BalanceRule)(nil),                   // 59: quorate.cluster.v1.BalanceRule
+	(*PlacementSettings)(nil),             // 60: quorate.cluster.v1.PlacementSettings
+	(*Shortage)(nil),                      // 61: quorate.cluster.v1.Shortage
+	(*Disarmed)(nil),                      // 62: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 63: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 64: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 65: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 66: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 67: quorate.cluster.v1.Node
+	(*PowerSwitch)(nil),                   // 68: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 69: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 70: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 71: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 72: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 73: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 74: quorate.cluster.v1.NodeFacts
+	(*SanPath)(nil),                       // 75: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 76: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 77: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 78: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 79: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 80: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 81: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 82: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 83: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 84: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 85: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 86: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 87: quorate.cluster.v1.Volume
+	(*UnmapStatus)(nil),                   // 88: quorate.cluster.v1.UnmapStatus
+	(*LeftKey)(nil),                       // 89: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 90: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 91: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 92: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 93: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 94: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 95: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 96: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 97: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 98: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 99: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 100: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 101: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 102: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 103: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 104: quorate.cluster.v1.Saving
+	(*Control)(nil),                       // 105: quorate.cluster.v1.Control
+	(*GroupControl)(nil),                  // 106: quorate.cluster.v1.GroupControl
+	(*GroupControlEnd)(nil),               // 107: quorate.cluster.v1.GroupControlEnd
+	(*GroupTags)(nil),                     // 108: quorate.cluster.v1.GroupTags
+	(*GuestInfo)(nil),                     // 109: quorate.cluster.v1.GuestInfo
+	(*GroupGuest)(nil),                    // 110: quorate.cluster.v1.GroupGuest
+	(*Shutdown)(nil),                      // 111: quorate.cluster.v1.Shutdown
+	(*ShutdownBegin)(nil),                 // 112: quorate.cluster.v1.ShutdownBegin
+	(*ShutdownHold)(nil),                  // 113: quorate.cluster.v1.ShutdownHold
+	(*ShutdownAdvance)(nil),               // 114: quorate.cluster.v1.ShutdownAdvance
+	(*ShutdownNodeBack)(nil),              // 115: quorate.cluster.v1.ShutdownNodeBack
+	(*ShutdownCancel)(nil),                // 116: quorate.cluster.v1.ShutdownCancel
+	(*SavedState)(nil),                    // 117: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 118: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 119: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 120: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 121: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 122: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 123: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 124: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 125: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 126: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 127: quorate.cluster.v1.Migration
+	(*Event)(nil),                         // 128: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 129: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 130: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 131: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 132: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 133: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 134: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 135: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 136: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 137: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 138: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 139: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 140: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 141: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 142: quorate.cluster.v1.NotifyAdvance
+	(*BackupTargetSet)(nil),               // 143: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 144: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 145: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 146: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 147: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 148: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 149: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 150: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 151: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 152: quorate.cluster.v1.BackupRead
+	(*BackupLatest)(nil),                  // 153: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 154: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 155: quorate.cluster.v1.PeerAdd
+	(*PeerSet)(nil),                       // 156: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 157: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 158: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 159: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 160: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 161: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 162: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 163: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 164: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 165: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 166: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 167: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 168: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 169: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 170: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 171: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 172: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 173: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 174: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 175: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 176: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 177: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 178: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 179: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 180: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 181: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 182: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 183: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 184: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 185: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 186: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 187: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 188: quorate.cluster.v1.PortalAdd
+	(*QuorumSet)(nil),                     // 189: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 190: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 191: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 192: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 193: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 194: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 195: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 196: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 197: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 198: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 199: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 200: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 201: quorate.cluster.v1.VolumeSet
+	(*VolumeUnmap)(nil),                   // 202: quorate.cluster.v1.VolumeUnmap
+	(*VolumeGrown)(nil),                   // 203: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 204: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 205: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 206: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 207: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 208: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 209: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 210: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 211: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 212: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 213: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 214: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 215: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 216: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 217: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 218: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 219: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 220: quorate.cluster.v1.UpdateBegun
+	(*UpdateRan)(nil),                     // 221: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 222: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 223: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 224: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 225: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 226: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 227: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 228: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 229: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 230: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 231: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 232: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 233: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointDelete)(nil),              // 234: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 235: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 236: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 237: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 238: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 239: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 240: quorate.cluster.v1.CheckpointsAdopt
+	(*CheckpointsWarn)(nil),               // 241: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 242: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 243: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 244: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 245: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 246: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 247: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 248: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 249: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 250: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 251: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 252: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 253: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 254: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 255: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 256: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 257: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 258: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 259: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 260: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 261: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 262: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 263: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 264: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 265: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 266: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 267: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 268: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 269: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 270: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 271: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 272: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 273: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 274: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 275: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 276: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 277: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 278: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 279: quorate.cluster.v1.GroupVolumes
+	(*GroupFiles)(nil),                    // 280: quorate.cluster.v1.GroupFiles
+	nil,                                   // 281: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 282: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 283: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 284: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 285: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 286: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 287: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 288: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 289: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 290: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 291: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 292: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 293: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 294: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 295: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 296: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 297: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 298: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 299: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 300: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 301: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 302: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 303: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 304: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 305: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 306: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 307: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 308: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 309: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
-	50,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	268, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	83,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	269, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	270, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	271, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	115, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	116, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	272, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	273, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	274, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
-	47,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	275, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	276, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	277, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
-	42,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
-	43,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	278, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	279, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
-	38,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	280, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
-	26,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
-	26,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
-	28,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	250, // 24: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	51,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
+	281, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	84,  // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	282, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	283, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	284, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	128, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	129, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	285, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	286, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	287, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	48,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
+	288, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	289, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	290, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	43,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
+	44,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
+	291, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	292, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	39,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
+	293, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	27,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
+	27,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
+	29,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
+	263, // 24: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
 	0,   // 25: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
 	1,   // 26: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	26,  // 27: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	30,  // 28: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	31,  // 29: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	32,  // 30: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	115, // 31: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	34,  // 32: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	36,  // 33: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	281, // 34: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	38,  // 35: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	39,  // 36: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	282, // 37: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	283, // 38: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	27,  // 27: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	31,  // 28: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	32,  // 29: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 30: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	128, // 31: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	35,  // 32: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	37,  // 33: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	294, // 34: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	39,  // 35: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	40,  // 36: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	295, // 37: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	296, // 38: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	2,   // 39: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	40,  // 40: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	41,  // 41: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	41,  // 40: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	42,  // 41: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
 	3,   // 42: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	40,  // 43: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 43: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
 	3,   // 44: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	46,  // 45: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	48,  // 46: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	46,  // 47: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	49,  // 48: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	47,  // 45: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	49,  // 46: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	47,  // 47: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	50,  // 48: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
 	12,  // 49: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	46,  // 50: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	46,  // 51: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	46,  // 52: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	46,  // 53: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	62,  // 54: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	61,  // 55: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	59,  // 56: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	60,  // 57: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	56,  // 58: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 59: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	51,  // 60: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	52,  // 61: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	53,  // 62: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 63: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	5,   // 64: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 65: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	55,  // 66: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 67: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 68: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	57,  // 69: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	58,  // 70: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 71: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	63,  // 72: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 73: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	284, // 74: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	72,  // 75: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 76: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	82,  // 77: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	73,  // 78: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	71,  // 79: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	68,  // 80: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	70,  // 81: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	67,  // 82: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	285, // 83: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 84: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	286, // 85: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	287, // 86: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	80,  // 87: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	78,  // 88: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	77,  // 89: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	76,  // 90: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	75,  // 91: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	74,  // 92: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	79,  // 93: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	288, // 94: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 95: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	81,  // 96: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 97: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 98: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	289, // 99: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	85,  // 100: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	290, // 101: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	88,  // 102: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	87,  // 103: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	91,  // 104: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	90,  // 105: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 106: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	112, // 107: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	114, // 108: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	110, // 109: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	111, // 110: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	103, // 111: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	104, // 112: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	101, // 113: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	100, // 114: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	96,  // 115: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	37,  // 116: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	94,  // 117: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	95,  // 118: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	113, // 119: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	105, // 120: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	264, // 121: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	17,  // 122: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 123: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 124: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 125: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 126: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 127: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	291, // 128: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	97,  // 129: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	98,  // 130: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 131: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 132: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	93,  // 133: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 134: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	109, // 135: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	106, // 136: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	107, // 137: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	108, // 138: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	104, // 139: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	22,  // 140: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 141: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	111, // 142: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	99,  // 143: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	113, // 144: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	113, // 145: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	23,  // 146: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	111, // 147: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	63,  // 148: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	117, // 149: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	24,  // 150: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	161, // 151: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	165, // 152: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	166, // 153: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	171, // 154: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	172, // 155: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	162, // 156: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	173, // 157: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	176, // 158: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	177, // 159: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	175, // 160: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	179, // 161: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	180, // 162: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	181, // 163: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	182, // 164: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	164, // 165: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	191, // 166: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	210, // 167: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	211, // 168: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	212, // 169: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	213, // 170: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	231, // 171: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	239, // 172: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	240, // 173: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	241, // 174: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	242, // 175: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	178, // 176: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	163, // 177: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	243, // 178: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	245, // 179: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	246, // 180: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	247, // 181: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	160, // 182: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	174, // 183: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	183, // 184: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	184, // 185: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	190, // 186: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	185, // 187: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	186, // 188: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	187, // 189: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	232, // 190: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	233, // 191: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	234, // 192: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	235, // 193: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	236, // 194: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	237, // 195: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	238, // 196: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	188, // 197: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	214, // 198: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	215, // 199: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	216, // 200: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	217, // 201: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	218, // 202: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	230, // 203: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	229, // 204: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	141, // 205: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	142, // 206: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	143, // 207: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	144, // 208: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	145, // 209: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	146, // 210: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	147, // 211: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	148, // 212: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	149, // 213: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	150, // 214: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	151, // 215: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	152, // 216: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	153, // 217: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	154, // 218: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	219, // 219: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	220, // 220: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	221, // 221: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	222, // 222: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	223, // 223: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	226, // 224: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	227, // 225: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	228, // 226: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	248, // 227: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	252, // 228: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	253, // 229: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	254, // 230: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	255, // 231: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	256, // 232: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	257, // 233: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	258, // 234: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	259, // 235: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	260, // 236: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	261, // 237: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	262, // 238: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	192, // 239: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	197, // 240: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	198, // 241: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	199, // 242: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	209, // 243: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	200, // 244: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	201, // 245: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	202, // 246: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	203, // 247: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	204, // 248: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	205, // 249: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	206, // 250: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	207, // 251: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	208, // 252: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	167, // 253: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	168, // 254: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	170, // 255: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	169, // 256: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	193, // 257: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	194, // 258: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	195, // 259: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	196, // 260: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	155, // 261: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	156, // 262: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	157, // 263: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	158, // 264: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	159, // 265: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	127, // 266: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	128, // 267: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	129, // 268: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	130, // 269: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	131, // 270: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	132, // 271: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	133, // 272: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	134, // 273: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	135, // 274: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	136, // 275: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	137, // 276: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	138, // 277: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	140, // 278: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	139, // 279: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	251, // 280: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	263, // 281: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	265, // 282: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	267, // 283: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	266, // 284: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	119, // 285: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	120, // 286: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	121, // 287: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	122, // 288: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	123, // 289: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	125, // 290: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	126, // 291: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	250, // 292: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	189, // 293: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 294: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	124, // 295: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	29,  // 296: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	31,  // 297: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 298: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 299: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	40,  // 300: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	40,  // 301: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	42,  // 302: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	41,  // 303: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	45,  // 304: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	45,  // 305: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	40,  // 306: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	44,  // 307: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	53,  // 308: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	66,  // 309: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	81,  // 310: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	67,  // 311: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	73,  // 312: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	72,  // 313: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	84,  // 314: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	85,  // 315: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 316: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	89,  // 317: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	87,  // 318: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	92,  // 319: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	101, // 320: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	96,  // 321: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	94,  // 322: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 323: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	102, // 324: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	59,  // 325: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	56,  // 326: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	54,  // 327: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 328: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 329: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	60,  // 330: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 331: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	113, // 332: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	112, // 333: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	109, // 334: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	224, // 335: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	225, // 336: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	107, // 337: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	104, // 338: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	105, // 339: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	63,  // 340: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	62,  // 341: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 342: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	244, // 343: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	71,  // 344: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	292, // 345: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	249, // 346: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 347: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	264, // 348: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	66,  // 349: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	84,  // 350: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	86,  // 351: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	92,  // 352: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	64,  // 353: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	65,  // 354: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	102, // 355: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	29,  // 356: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	41,  // 357: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	44,  // 358: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	33,  // 359: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	35,  // 360: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	27,  // 361: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	40,  // 362: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	69,  // 363: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	69,  // 364: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	89,  // 365: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	293, // 366: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	293, // 367: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	293, // 368: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	294, // 369: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	294, // 370: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	295, // 371: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	372, // [372:372] is the sub-list for method output_type
-	372, // [372:372] is the sub-list for method input_type
-	372, // [372:372] is the sub-list for extension type_name
-	366, // [366:372] is the sub-list for extension extendee
-	0,   // [0:366] is the sub-list for field type_name
+	47,  // 50: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	47,  // 51: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	47,  // 52: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	47,  // 53: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	63,  // 54: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	62,  // 55: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	60,  // 56: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	61,  // 57: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	57,  // 58: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	55,  // 59: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	52,  // 60: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	111, // 61: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	53,  // 62: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	54,  // 63: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 64: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	5,   // 65: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 66: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	56,  // 67: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 68: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 69: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	58,  // 70: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	59,  // 71: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 72: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	64,  // 73: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 74: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	297, // 75: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	73,  // 76: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 77: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	83,  // 78: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	74,  // 79: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	72,  // 80: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	69,  // 81: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	71,  // 82: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	68,  // 83: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	298, // 84: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 85: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	299, // 86: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	300, // 87: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	81,  // 88: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	79,  // 89: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	78,  // 90: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	77,  // 91: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	76,  // 92: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	75,  // 93: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	80,  // 94: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	301, // 95: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 96: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	82,  // 97: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 98: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 99: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	302, // 100: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	86,  // 101: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	303, // 102: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	89,  // 103: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	88,  // 104: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	92,  // 105: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	91,  // 106: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 107: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	125, // 108: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	127, // 109: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	123, // 110: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	124, // 111: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	104, // 112: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	117, // 113: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	102, // 114: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	101, // 115: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	97,  // 116: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	38,  // 117: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	95,  // 118: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	96,  // 119: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	126, // 120: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	118, // 121: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	277, // 122: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	105, // 123: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	109, // 124: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	17,  // 125: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 126: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 127: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 128: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 129: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 130: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	304, // 131: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	98,  // 132: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	99,  // 133: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 134: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 135: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	94,  // 136: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 137: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 138: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 139: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 140: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	109, // 141: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 142: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	305, // 143: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 144: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	122, // 145: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	119, // 146: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	120, // 147: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	121, // 148: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	117, // 149: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 150: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 151: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	124, // 152: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	100, // 153: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	126, // 154: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	126, // 155: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 156: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	124, // 157: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	64,  // 158: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	130, // 159: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 160: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	174, // 161: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	178, // 162: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	179, // 163: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	184, // 164: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	185, // 165: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	175, // 166: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	186, // 167: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	189, // 168: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	190, // 169: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	188, // 170: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	192, // 171: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	193, // 172: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	194, // 173: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	195, // 174: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	177, // 175: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	204, // 176: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	223, // 177: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	224, // 178: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	225, // 179: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	226, // 180: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	244, // 181: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	252, // 182: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	253, // 183: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	254, // 184: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	255, // 185: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	191, // 186: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	176, // 187: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	256, // 188: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	258, // 189: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	259, // 190: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	260, // 191: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	173, // 192: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	187, // 193: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	196, // 194: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	197, // 195: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	203, // 196: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	198, // 197: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	199, // 198: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	200, // 199: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	245, // 200: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	246, // 201: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	247, // 202: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	248, // 203: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	249, // 204: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	250, // 205: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	251, // 206: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	201, // 207: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	227, // 208: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	228, // 209: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	229, // 210: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	230, // 211: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	231, // 212: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	243, // 213: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	242, // 214: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	154, // 215: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	155, // 216: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	156, // 217: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	157, // 218: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	158, // 219: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	159, // 220: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	160, // 221: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	161, // 222: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	162, // 223: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	163, // 224: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	164, // 225: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	165, // 226: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	166, // 227: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	167, // 228: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	232, // 229: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	233, // 230: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	234, // 231: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	235, // 232: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	236, // 233: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	239, // 234: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	240, // 235: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	241, // 236: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	261, // 237: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	265, // 238: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	266, // 239: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	267, // 240: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	268, // 241: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	269, // 242: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	270, // 243: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	271, // 244: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	272, // 245: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	273, // 246: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	274, // 247: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	275, // 248: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	205, // 249: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	210, // 250: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	211, // 251: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	212, // 252: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	222, // 253: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	213, // 254: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	214, // 255: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	215, // 256: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	216, // 257: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	217, // 258: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	218, // 259: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	219, // 260: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	220, // 261: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	221, // 262: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	180, // 263: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	181, // 264: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	183, // 265: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	182, // 266: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	206, // 267: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	207, // 268: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	208, // 269: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	209, // 270: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	168, // 271: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	169, // 272: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	170, // 273: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	171, // 274: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	172, // 275: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	140, // 276: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	141, // 277: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	142, // 278: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	143, // 279: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	144, // 280: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	145, // 281: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	146, // 282: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	147, // 283: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	148, // 284: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	149, // 285: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	150, // 286: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	151, // 287: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	153, // 288: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	152, // 289: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	264, // 290: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	276, // 291: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	106, // 292: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	107, // 293: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	108, // 294: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	110, // 295: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	112, // 296: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	113, // 297: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	114, // 298: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	115, // 299: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	116, // 300: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	278, // 301: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	280, // 302: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	279, // 303: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	132, // 304: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	133, // 305: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	134, // 306: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	135, // 307: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	136, // 308: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	138, // 309: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	139, // 310: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	263, // 311: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	202, // 312: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 313: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	137, // 314: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 315: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 316: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 317: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 318: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	41,  // 319: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 320: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	43,  // 321: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	42,  // 322: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	46,  // 323: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	46,  // 324: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	41,  // 325: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	45,  // 326: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	54,  // 327: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	67,  // 328: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	82,  // 329: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	68,  // 330: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	74,  // 331: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	73,  // 332: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	85,  // 333: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	86,  // 334: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 335: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	90,  // 336: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	88,  // 337: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	93,  // 338: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	102, // 339: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	97,  // 340: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	95,  // 341: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 342: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	103, // 343: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	60,  // 344: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	57,  // 345: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	55,  // 346: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 347: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 348: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	61,  // 349: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 350: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	126, // 351: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	125, // 352: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	122, // 353: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	237, // 354: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	238, // 355: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	120, // 356: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	117, // 357: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	118, // 358: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	64,  // 359: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	63,  // 360: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 361: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	257, // 362: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	72,  // 363: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	306, // 364: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	262, // 365: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 366: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	277, // 367: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	67,  // 368: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	85,  // 369: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	87,  // 370: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	93,  // 371: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	65,  // 372: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	66,  // 373: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	103, // 374: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 375: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	42,  // 376: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	45,  // 377: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 378: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 379: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 380: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	41,  // 381: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	70,  // 382: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	70,  // 383: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	90,  // 384: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	307, // 385: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	307, // 386: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	307, // 387: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	308, // 388: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	308, // 389: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	309, // 390: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	391, // [391:391] is the sub-list for method output_type
+	391, // [391:391] is the sub-list for method input_type
+	391, // [391:391] is the sub-list for extension type_name
+	385, // [385:391] is the sub-list for extension extendee
+	0,   // [0:385] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -24572,7 +25702,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	}
 	file_cluster_clusterpb_cluster_proto_msgTypes[25].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[38].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[93].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[105].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
 		(*Command_NodeDown)(nil),
 		(*Command_FenceProof)(nil),
@@ -24704,6 +25834,15 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_BackupRead)(nil),
 		(*Command_NodeDisk)(nil),
 		(*Command_TrashSet)(nil),
+		(*Command_GroupControl)(nil),
+		(*Command_GroupControlEnd)(nil),
+		(*Command_GroupTags)(nil),
+		(*Command_GroupGuest)(nil),
+		(*Command_ShutdownBegin)(nil),
+		(*Command_ShutdownHold)(nil),
+		(*Command_ShutdownAdvance)(nil),
+		(*Command_ShutdownNodeBack)(nil),
+		(*Command_ShutdownCancel)(nil),
 		(*Command_GroupIdentify)(nil),
 		(*Command_GroupFiles)(nil),
 		(*Command_GroupVolumes)(nil),
@@ -24717,22 +25856,22 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_DirectorySeen)(nil),
 		(*Command_VolumeUnmap)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[118].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[157].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[198].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[130].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[169].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[210].OneofWrappers = []any{
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[221].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[223].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[233].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[235].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
-			NumEnums:      25,
-			NumMessages:   268,
+			NumEnums:      26,
+			NumMessages:   281,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -43,6 +43,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 		res.Networks = append(res.Networks, answer.Network(s, n))
 	}
 	res.VirtualNetworks, res.Disarmed = answer.VirtualNetworks(s), answer.Disarm(s)
+	res.Shutdown = answer.Shutdown(s)
 	if u := s.Cluster.GetUpdate(); u.GetState() == pb.UpdateState_UPDATE_STATE_STOPPED ||
 		u != nil && u.State == pb.UpdateState_UPDATE_STATE_GOES_ON {
 		res.Update = answer.Update(s)

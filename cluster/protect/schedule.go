@@ -85,10 +85,23 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 			return nil, rpcerr.NotFoundf("%q is not a highly available VM: see `clusterctl vm list`", machine)
 		}
 	}
+	var tags []string
+	for _, tag := range r.Tags {
+		tags = append(tags, strings.TrimSpace(tag))
+	}
 	switch {
 	case len(r.Machines) > 0 && (r.All || len(r.Except) > 0):
 		return nil, rpcerr.Invalidf("name the VMs to back up, or use --all and --except, but not both")
-	case len(r.Machines) > 0 || r.All || len(r.Except) > 0:
+	case len(r.Tags) > 0 && r.All:
+		return nil, rpcerr.Invalidf("use either --tag or --all")
+	case slices.Contains(tags, ""):
+		return nil, rpcerr.Invalidf("a tag is empty: name it, as in --tag shop")
+	case cluster.CheckTags(tags...) != nil:
+		return nil, connect.NewError(connect.CodeInvalidArgument, cluster.CheckTags(tags...))
+	case len(r.Except) > 0 && !r.All && len(tags) == 0 && len(b.Tags) > 0: // exceptions from the tags that the schedule has
+		b.Except = slices.Compact(slices.Sorted(slices.Values(r.Except)))
+	case len(r.Machines) > 0 || r.All || len(r.Except) > 0 || len(tags) > 0:
+		b.Tags = slices.Compact(slices.Sorted(slices.Values(tags)))
 		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(r.Machines))), slices.Compact(slices.Sorted(slices.Values(r.Except)))
 	}
 	if r.TimeZone != nil {

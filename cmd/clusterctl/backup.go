@@ -101,8 +101,9 @@ func backupStatusText(b *apipb.BackupStanding) string {
 const jobInterval = 300 * time.Millisecond
 
 type cmdBackupRun struct {
-	app    *app
-	req    apipb.BackupRunRequest
+	app *app
+	req apipb.BackupRunRequest
+	selection
 	noWait bool
 }
 
@@ -119,14 +120,22 @@ Schedules never remove these restore points: use ` + "`clusterctl backup remove`
 		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.req.All, "all", false, "back up all VMs")
+	c.addTagFlag(c.app, cmd)
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "return when the backups are queued")
 	c.app.targetFlag(cmd, &c.req.Target, "the only one")
 	return cmd
 }
 
 func (c *cmdBackupRun) run(ctx context.Context, cl *client.Client, args []string) error {
-	if c.req.Machines = args; c.req.All == (len(args) > 0) {
+	if c.req.Machines = args; c.req.All == (len(args)+len(c.tags) > 0) {
 		return usage("name the VMs to back up, or use --all")
+	}
+	if len(c.tags) > 0 {
+		chosen, err := c.choose(ctx, c.app, cl, args)
+		if err != nil {
+			return err
+		}
+		c.req.Machines = each(chosen, chosenVM.GetName)
 	}
 	res, err := cl.Cluster.BackupRun(ctx, connect.NewRequest(&c.req))
 	if err != nil {

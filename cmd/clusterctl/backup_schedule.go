@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -43,6 +44,7 @@ points. Restore points from `+"`clusterctl backup run`"+` are never removed.`,
 	f.String("window", "", "`times` of day between which backups begin, as in 22:00-05:00, or always")
 	f.String("time-zone", "", "`zone` of the window, as in Europe/Berlin (default: that of this computer)")
 	f.StringSliceVar(&c.req.Machines, "machines", nil, "back up only these `VMs`, separated by commas")
+	f.StringArrayVar(&c.req.Tags, "tag", nil, "back up the VMs that have this `tag` when a backup is due; can be repeated")
 	f.BoolVar(&c.req.All, "all", false, "back up all VMs, including those added later (the default)")
 	f.StringSliceVar(&c.req.Except, "except", nil, "back up all but these `VMs`")
 	c.app.targetFlag(cmd, &c.req.Target, "the only one")
@@ -51,6 +53,7 @@ points. Restore points from `+"`clusterctl backup run`"+` are never removed.`,
 	}
 	complete(cmd, "name", c.app.backupScheduleNames())
 	complete(cmd, "machines", c.app.names(machineNames))
+	complete(cmd, "tag", c.app.names(tagNames))
 	complete(cmd, "except", c.app.names(machineNames))
 	return cmd
 }
@@ -93,7 +96,7 @@ func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []stri
 func (a *app) backupSchedules(all ...*apipb.BackupScheduleInfo) {
 	g := grid{head: table.Row{"Name", "Machines", "Target", "Every", "Window", "Time zone", "Keep", "Next"}}
 	for _, b := range all {
-		machines := cmp.Or(list(b.Machines), "all")
+		machines := cmp.Or(list(slices.Concat(b.Machines, each(b.Tags, func(tag string) string { return "tag " + tag }))), "all")
 		if len(b.Except) > 0 {
 			machines += " but " + list(b.Except)
 		}

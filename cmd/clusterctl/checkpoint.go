@@ -8,6 +8,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -113,20 +114,22 @@ func mergeText(l *apipb.CheckpointListResponse) string {
 type cmdCheckpointCreate struct {
 	app *app
 	req apipb.CheckpointCreateRequest
+	selection
 }
 
 func (c *cmdCheckpointCreate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create MACHINE", Short: "Create a checkpoint of a VM", Args: cobra.ExactArgs(1),
+		Use: "create MACHINE...", Short: "Create a checkpoint of a VM", Args: c.args,
 		Long: `Preserves the state of all disks of a VM at one moment, with its UEFI variables and TPM. The VM
 may be running or off. After a revert, the VM boots from that state, as after a power failure.
 
 With --memory, the VM resumes from that exact moment instead. The volume needs as much free space
 as the VM has memory.`,
 		Example:           "  clusterctl checkpoint create vWS08-SQL01\n  clusterctl checkpoint create vWS08-SQL01 --name before-update --memory",
-		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
+		ValidArgsFunction: c.app.names(machineNames),
 		RunE:              c.app.long(c.run),
 	}
+	c.addTagFlag(c.app, cmd)
 	cmd.Flags().StringVar(&c.req.Checkpoint, "name", "", "`name` of the checkpoint (default checkpoint-1, and so on)")
 	cmd.Flags().BoolVar(&c.req.Memory, "memory", false, "also save the memory of the running VM")
 	complete(cmd, "name", cobra.NoFileCompletions)
@@ -134,16 +137,21 @@ as the VM has memory.`,
 }
 
 func (c *cmdCheckpointCreate) run(ctx context.Context, cl *client.Client, args []string) error {
-	c.req.Name = args[0]
-	res, err := cl.Cluster.CheckpointCreate(ctx, connect.NewRequest(&c.req))
+	return c.forEach(ctx, c.app, cl, args, batch{do: func(a *app, name string) error { return c.create(ctx, a, cl, name) }})
+}
+
+func (c *cmdCheckpointCreate) create(ctx context.Context, a *app, cl *client.Client, name string) error {
+	req := proto.CloneOf(&c.req)
+	req.Name = name
+	res, err := cl.Cluster.CheckpointCreate(ctx, connect.NewRequest(req))
 	if err != nil {
 		return err
 	}
-	if c.app.asJSON() {
-		return c.app.printJSON(message(res.Msg))
+	if a.asJSON() {
+		return a.printJSON(message(res.Msg))
 	}
-	c.app.printf("The checkpoint %s of %s was created; revert to it with `clusterctl checkpoint revert %s %s`.\n",
-		clean(res.Msg.Name), clean(args[0]), shell.Quote(clean(args[0])), shell.Quote(clean(res.Msg.Name)))
+	a.printf("The checkpoint %s of %s was created; revert to it with `clusterctl checkpoint revert %s %s`.\n",
+		clean(res.Msg.Name), clean(name), shell.Quote(clean(name)), shell.Quote(clean(res.Msg.Name)))
 	return nil
 }
 

@@ -28,6 +28,7 @@ VMs see, chosen so that they can migrate to every node.`,
 		"  clusterctl cluster show\n  clusterctl cluster set --ip 192.168.100.200\n  clusterctl cluster cpu set auto\n  clusterctl cluster "+
 			"backup /mnt/backup/ws08r2-cl01.json",
 		&cmdClusterShow{n.app}, &cmdClusterSet{app: n.app}, &cmdClusterUpgrade{n.app}, nounClusterCPU(n),
+		&cmdClusterShutdown{app: n.app},
 		&cmdClusterRename{n.app}, &cmdClusterBackup{app: n.app}, &cmdClusterRestore{app: n.app}, &cmdClusterDestroy{app: n.app})
 }
 

@@ -52,6 +52,8 @@ type fake struct {
 	resource *apipb.ResourceSetRequest
 	// bothUp makes both s1 and s2 up.
 	bothUp bool
+	// tagged adds taggedVMs to the status.
+	tagged bool
 }
 
 // newFake starts a fake clusterd on its own socket.

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -31,11 +33,12 @@ type cmdLiveMigrate struct {
 	check bool
 	watch bool
 	transferFlags
+	selection
 }
 
 func (c *cmdLiveMigrate) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "live-migrate {VM | --from NODE --all}", Short: "Live-migrate running VMs to another node", Args: cobra.MaximumNArgs(1),
+		Use: "live-migrate {VM... | --tag TAG | --from NODE --all}", Short: "Live-migrate running VMs to another node", Args: cobra.ArbitraryArgs,
 		Long: `Migrates a running VM to another node without interrupting its users, and shows the progress: the
 phase, the data sent and remaining, and how fast the VM changes its memory. If the migration
 fails, the VM keeps running on the source node. Interrupting this command does not stop the
@@ -49,7 +52,7 @@ With -o json each line is one object; the last line for each VM has the result.`
 		Example: `  clusterctl live-migrate vWS08-SQL01 --to s2
   clusterctl live-migrate vWS08-SQL01 --best --check
   clusterctl live-migrate --from s1 --all`,
-		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
+		ValidArgsFunction: c.app.names(machineNames),
 	}
 	f := cmd.Flags()
 	f.StringVar(&c.req.To, "to", "", "target `node` (default: the best one)")
@@ -60,6 +63,7 @@ With -o json each line is one object; the last line for each VM has the result.`
 	f.BoolVar(&c.watch, "watch", true, "show the progress until the migration has ended")
 	f.Uint32Var(&c.req.Priority, "priority", 0, "`number`: queued migrations with a higher priority start first")
 	c.add(cmd)
+	c.addTagFlag(c.app, cmd)
 	for _, name := range []string{"to", "from"} {
 		complete(cmd, name, c.app.names(nodeNames))
 	}
@@ -75,13 +79,18 @@ func (c *cmdLiveMigrate) run(ctx context.Context, cl *client.Client, args []stri
 	switch {
 	case c.all != (c.from != ""):
 		return usage("--from and --all belong together, as in --from NODE --all")
-	case c.all == (len(args) == 1):
-		return usage("name one VM, or a node with --from NODE --all")
+	case c.all == (len(args)+len(c.tags) > 0):
+		return usage("name one VM or several, a tag with --tag, or a node with --from NODE --all")
 	case c.best && c.req.To != "":
 		return usage("use either --best or --to")
 	}
 	names := args
-	if c.all {
+	if c.several(args) {
+		var err error
+		if names, err = c.movable(ctx, cl, args); err != nil {
+			return err
+		}
+	} else if c.all {
 		s, err := c.app.status(ctx, cl)
 		if err != nil {
 			return err
@@ -96,10 +105,30 @@ func (c *cmdLiveMigrate) run(ctx context.Context, cl *client.Client, args []stri
 	if c.check {
 		return c.checkAll(ctx, cl, names)
 	}
-	if len(names) == 1 {
+	if len(names) == 1 && !c.several(args) {
 		return c.follow(ctx, cl, names[0], c.app.live(c.app.out))
 	}
 	return c.followAll(ctx, cl, names)
+}
+
+// movable returns the chosen VMs, without those of a tag that are off or already on the target. It reports those as skipped.
+func (c *cmdLiveMigrate) movable(ctx context.Context, cl *client.Client, args []string) (names []string, err error) {
+	chosen, err := c.choose(ctx, c.app, cl, args)
+	for _, g := range chosen {
+		why := skipIfOff(g.GroupInfo)
+		if strings.EqualFold(g.Owner, c.req.To) {
+			why = cmp.Or(why, "it is already on "+g.Owner)
+		}
+		switch {
+		case g.named || why == "":
+			names = append(names, g.Name)
+		case c.app.asJSON():
+			err = errors.Join(err, c.app.lineJSON(movedJSON{VM: g.Name, From: g.Owner, Result: resultSkipped, Reason: why}))
+		default:
+			c.app.printSkipped(g.Name, why)
+		}
+	}
+	return names, err
 }
 
 // runningOn returns the VMs that are running on a node.
@@ -155,6 +184,10 @@ func (c *cmdLiveMigrate) followAll(ctx context.Context, cl *client.Client, names
 			errs[i] = (&cmdLiveMigrate{
 				app: &one, req: apipb.LiveMigrateRequest{To: c.req.To, Priority: c.req.Priority, Options: c.req.Options}, watch: c.watch,
 			}).follow(ctx, cl, name, nil)
+			if reported := (*statusError)(nil); errs[i] != nil && !errors.As(errs[i], &reported) && one.asJSON() {
+				_, reason := client.Explain(errs[i])
+				errs[i] = errors.Join(errs[i], one.lineJSON(movedJSON{VM: name, Result: resultFailed, Reason: reason}))
+			}
 		})
 	}
 	wg.Wait()
@@ -227,7 +260,7 @@ func (c *cmdLiveMigrate) result(u *apipb.MigrationUpdate) error {
 	}
 	if u.Result != resultCompleted {
 		text := fmt.Sprintf("%s was not migrated", u.Vm)
-		if u.Result != "failed" {
+		if u.Result != resultFailed {
 			text = fmt.Sprintf("migration of %s: %s", u.Vm, u.Result)
 		}
 		if u.Reason != "" {

@@ -16,29 +16,39 @@ import (
 func init() { commands = append(commands, func(a *app) maker { return &cmdPlan{app: a} }) }
 
 type cmdPlan struct {
-	app  *app
-	kill []string
+	app            *app
+	kill           []string
+	shutdown, stop bool
 }
 
 func (c *cmdPlan) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "plan --kill NODE", Short: "Show what would happen if nodes failed, without changing anything", Args: cobra.NoArgs,
+		Use: "plan {--kill NODE | --shutdown}", Short: "Show what would happen if nodes failed, without changing anything", Args: cobra.NoArgs,
 		Long: `Shows what would happen to everything on the named nodes if they failed now, in the order in which
 it would happen. The code that handles real failures runs on a copy of the cluster's database.
 Nothing is changed. If you name several nodes, they fail at the same time.
 
 The exit status is 4 if something that should run could not run anywhere, or if the cluster
-would lose quorum.`,
-		Example: "  clusterctl plan --kill s2\n  clusterctl plan --kill s2 --kill s3",
+would lose quorum.
+
+With --shutdown, shows the order of cluster shutdown, and estimates how long it takes.`,
+		Example: "  clusterctl plan --kill s2\n  clusterctl plan --kill s2 --kill s3\n  clusterctl plan --shutdown",
 		RunE:    c.app.once(c.run),
 	}
 	cmd.Flags().StringArrayVar(&c.kill, "kill", nil, "`node` that fails; can be repeated")
-	must(cmd.MarkFlagRequired("kill"))
+	cmd.Flags().BoolVar(&c.shutdown, "shutdown", false, "plan a shutdown of the whole cluster")
+	cmd.Flags().BoolVar(&c.stop, "stop", false, "with --shutdown: shut the guests down instead of saving them")
+	cmd.MarkFlagsOneRequired("kill", "shutdown")
+	cmd.MarkFlagsMutuallyExclusive("kill", "shutdown")
+	cmd.MarkFlagsMutuallyExclusive("kill", "stop")
 	complete(cmd, "kill", c.app.names(nodeNames))
 	return cmd
 }
 
 func (c *cmdPlan) run(ctx context.Context, cl *client.Client, _ []string) error {
+	if c.shutdown {
+		return c.app.planShutdown(ctx, cl, c.stop)
+	}
 	return c.app.plan(ctx, cl, c.kill)
 }
 

@@ -10,6 +10,7 @@ import (
 	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
+	"quorate/cluster"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 )
@@ -123,6 +124,9 @@ func (f *fake) Status(context.Context, *connect.Request[apipb.StatusRequest]) (*
 	})
 	if f.off != nil {
 		s.Groups = append(s.Groups, f.off)
+	}
+	if f.tagged {
+		s.Cluster.Format, s.Groups = cluster.TagFormat, append(s.Groups, taggedVMs...)
 	}
 	s.Problems = answer.Problems(s)
 	return connect.NewResponse(s), nil

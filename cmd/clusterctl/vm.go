@@ -32,40 +32,11 @@ fails, the cluster restarts it on another node.`,
 		&cmdVMCreate{app: n.app}, &cmdVMAdd{app: n.app}, &cmdVMRemove{app: n.app}, &cmdVMDelete{app: n.app}, &cmdVMClone{
 			app: n.app,
 		}, &cmdVMTemplate{app: n.app}, &cmdVMStart{app: n.app}, &cmdVMStop{app: n.app}, &cmdVMSave{app: n.app}, &cmdVMDiscardState{app: n.app},
+		restartCommand(n.app), resetCommand(n.app), pauseCommand(n.app), resumeCommand(n.app),
 		&cmdVMMove{app: n.app}, &cmdVMMoveStorage{app: n.app}, &cmdVMInsert{app: n.app}, &cmdVMEject{app: n.app},
 		&cmdVMSet{app: n.app}, nounVMDisk(n), nounVMNic(n),
-		&cmdVMShow{app: n.app}, &cmdVMList{n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app}, &cmdVMSendKeys{n.app},
+		&cmdVMShow{app: n.app}, &cmdVMList{app: n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app}, &cmdVMSendKeys{n.app},
 		&cmdVMImport{app: n.app})
-}
-
-type cmdVMList struct{ app *app }
-
-func (c *cmdVMList) command() *cobra.Command {
-	return &cobra.Command{
-		Use: "list", Short: "List the highly available VMs", Args: cobra.NoArgs,
-		Long: `Lists the highly available VMs with their state and owner. VMs that were created but not added are
-not listed.`,
-		Example: "  clusterctl vm list",
-		RunE:    c.app.once(c.run),
-	}
-}
-
-func (c *cmdVMList) run(ctx context.Context, cl *client.Client, _ []string) error {
-	s, err := c.app.status(ctx, cl)
-	if err != nil {
-		return err
-	}
-	var machines []*apipb.GroupInfo
-	for _, g := range s.Groups {
-		if g.Type == typeVM {
-			machines = append(machines, g)
-		}
-	}
-	if c.app.asJSON() {
-		return c.app.printJSON(each(machines, machine))
-	}
-	c.app.grid(groupTable(machines))
-	return nil
 }
 
 type cmdVMShow struct {
@@ -117,7 +88,7 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder),
 			row("CPU model", processorText(m.CpuModel, m.CpuNext)),
 		}
-		rows = append(rows, waitRows(m)...)
+		rows = append(append(rows, guestRows(g)...), waitRows(m)...)
 		printPairs(c.app.out, append(rows, watchRows(g.Watch)...)...)
 	} else {
 		state := "not highly available; use `clusterctl vm add`"

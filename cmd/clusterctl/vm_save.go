@@ -15,11 +15,12 @@ import (
 type cmdVMSave struct {
 	app    *app
 	noWait bool
+	selection
 }
 
 func (c *cmdVMSave) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "save NAME", Short: "Save a running VM's memory and power it off", Args: cobra.ExactArgs(1),
+		Use: "save NAME...", Short: "Save a running VM's memory and power it off", Args: c.args,
 		Long: `Pauses a VM, saves its memory and device state to a file in its directory, and stops it.
 ` + "`vm start`" + ` resumes it from there, on any node that is suitable for a live migration. A saved state
 is used only once.
@@ -27,26 +28,31 @@ is used only once.
 The volume needs as much free space as the VM has memory. If saving fails, the VM keeps running.
 ` + "`vm start`" + ` cancels a save that is in progress; interrupting this command does not.`,
 		Example:           "  clusterctl vm save vWS08-SQL01\n  clusterctl vm start vWS08-SQL01",
-		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
+		ValidArgsFunction: c.app.names(machineNames),
 		RunE:              c.app.long(c.run),
 	}
+	c.addTagFlag(c.app, cmd)
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it is saved")
 	return cmd
 }
 
 func (c *cmdVMSave) run(ctx context.Context, cl *client.Client, args []string) error {
-	res, err := cl.Cluster.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: args[0], Wait: !c.noWait}))
+	return c.forEach(ctx, c.app, cl, args, batch{skip: skipIfOff, do: func(a *app, name string) error { return c.save(ctx, a, cl, name) }})
+}
+
+func (c *cmdVMSave) save(ctx context.Context, a *app, cl *client.Client, name string) error {
+	res, err := cl.Cluster.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: name, Wait: !c.noWait}))
 	if err != nil {
 		return err
 	}
 	g := res.Msg.Group
 	switch {
 	case c.noWait:
-		return c.app.printVM(g, "%s is being saved; its owner is %s.")
-	case c.app.asJSON():
-		return c.app.printVM(g, "")
+		return a.printVM(g, "%s is being saved; its owner is %s.")
+	case a.asJSON():
+		return a.printVM(g, "")
 	}
-	c.app.printf("%s is saved (%s on %s); its owner is %s.\n", clean(g.GetName()), formatSize(g.GetSavedBytes()), clean(g.GetVolume()),
+	a.printf("%s is saved (%s on %s); its owner is %s.\n", clean(g.GetName()), formatSize(g.GetSavedBytes()), clean(g.GetVolume()),
 		clean(g.GetOwner()))
 	return nil
 }

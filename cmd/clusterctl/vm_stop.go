@@ -29,11 +29,12 @@ type cmdVMStop struct {
 	app          *app
 	hard, noWait bool
 	person       bool // the user can answer questions
+	selection
 }
 
 func (c *cmdVMStop) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "stop NAME", Short: "Shut down a VM", Args: cobra.ExactArgs(1),
+		Use: "stop NAME...", Short: "Shut down a VM", Args: c.args,
 		Long: `Asks the VM's operating system to shut down (ACPI power button), waits until the VM is off, and
 reports whether it shut down or its power was cut.
 
@@ -46,16 +47,23 @@ With --hard the power is cut immediately: data that the VM has not written is lo
 		Example: `  clusterctl vm stop vWS08-SQL01
   clusterctl vm stop vWS08-SQL01 --timeout 30m
   clusterctl vm stop vWS08-SQL01 --hard`,
-		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
+		ValidArgsFunction: c.app.names(machineNames),
 		RunE:              c.app.long(c.run),
 	}
+	c.addTagFlag(c.app, cmd)
 	cmd.Flags().BoolVar(&c.hard, "hard", false, "cut the power immediately")
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it is off")
 	return cmd
 }
 
 func (c *cmdVMStop) run(ctx context.Context, cl *client.Client, args []string) error {
-	q := &apipb.VmStopRequest{Name: args[0], Hard: c.hard, Wait: !c.noWait, TimeoutMs: max(c.app.timeout-cutTime, 0).Milliseconds()}
+	return c.forEach(ctx, c.app, cl, args, batch{do: func(a *app, name string) error {
+		return (&cmdVMStop{app: a, hard: c.hard, noWait: c.noWait, person: c.person}).stopOne(ctx, cl, name)
+	}})
+}
+
+func (c *cmdVMStop) stopOne(ctx context.Context, cl *client.Client, name string) error {
+	q := &apipb.VmStopRequest{Name: name, Hard: c.hard, Wait: !c.noWait, TimeoutMs: max(c.app.timeout-cutTime, 0).Milliseconds()}
 	if _, is := terminal(c.app.in); is && !c.app.asJSON() {
 		c.person = true
 	}

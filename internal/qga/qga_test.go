@@ -67,6 +67,10 @@ func TestWithRealAgent(t *testing.T) {
 			}
 		}
 	}
+	host, _ := os.Hostname() // the comparison fails without it
+	if d, answered := c.Describe(t.Context(), nil); !answered || d.HostName != host || d.System == "" {
+		t.Errorf("Describe = %+v, %v; want the host name %q and a system", d, answered, host)
+	}
 	var refused *Error
 	if _, err := c.Start(t.Context(), "/nowhere"); !errors.As(err, &refused) {
 		t.Errorf("Start of a missing program = %v, want an *Error", err)

@@ -3,6 +3,7 @@ package chaos
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -24,7 +25,7 @@ const (
 	cleanupLimit = 30 * time.Second
 )
 
-// awaitNodes returns drained and quarantined nodes to service, and waits until every node has every volume.
+// awaitNodes returns drained and quarantined nodes to service, calls a shutdown off, and waits until every node has every volume.
 func (r *run) awaitNodes(ctx context.Context) error {
 	var nodes []struct{ Name, State, Reason string }
 	errs := []error{r.restartDaemons(ctx), r.ask(ctx, &nodes, "node", "list")}
@@ -37,6 +38,11 @@ func (r *run) awaitNodes(ctx context.Context) error {
 		if n.State != "up" {
 			errs = append(errs, fmt.Errorf("%s is %s: %s", n.Name, n.State, n.Reason))
 		}
+	}
+	var status struct{ Shutdown *struct{ State string } }
+	if res := r.rig.Ctl(ctx, "s1", "status", "-o", "json"); json.Unmarshal([]byte(res.Stdout), &status) == nil && status.Shutdown != nil {
+		_ = r.tell(ctx, "cluster", "shutdown", "--cancel") // the next poll shows the result
+		errs = append(errs, fmt.Errorf("the cluster's shutdown is %s", status.Shutdown.State))
 	}
 	for _, name := range volumes {
 		var volume struct {
@@ -58,6 +64,9 @@ func (r *run) workInProgress(ctx context.Context) error {
 	errs := []error{err}
 	for _, vm := range vms {
 		atRest := slices.Contains([]string{"online", "offline", "saved"}, vm.State) && (vm.State == "online") == (vm.Desired == "started")
+		if vm.State == "paused" && vm.Detail == "on request" { // a fault has interrupted the resume
+			_ = r.tell(ctx, "vm", "resume", vm.Name) // the next poll shows the result
+		}
 		if !atRest || vm.MigratingTo != "" || vm.StorageTo != "" {
 			errs = append(errs, fmt.Errorf("%+v", vm))
 		}

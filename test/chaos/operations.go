@@ -29,6 +29,10 @@ var operations = []*operation{
 	{name: "start", weight: 5, states: "offline saved", do: (*admin).start},
 	{name: "stop", weight: 7, states: "online", do: (*admin).stop},
 	{name: "save", weight: 2, states: "online", slow: true, do: (*admin).save},
+	{name: "restart", weight: 2, states: "online", needs: "vm restart", slow: true, do: (*admin).restart},
+	{name: "reset", weight: 1, states: "online", needs: "vm reset", do: (*admin).reset},
+	{name: "pause", weight: 2, states: "online", needs: "vm pause", slow: true, do: (*admin).pauseAndResume},
+	{name: "shutdown", weight: 1, states: "online", needs: "cluster shutdown", do: (*admin).shutDownCluster},
 	{name: "discard-state", weight: 3, states: "saved", do: (*admin).discardState},
 	{name: "live-migrate", weight: 5, states: "online", slow: true, do: (*admin).liveMigrate},
 	{name: "quick-migrate", weight: 2, states: "online", slow: true, do: (*admin).quickMigrate},
@@ -79,6 +83,23 @@ func (a *admin) stop() {
 }
 
 func (a *admin) save() { a.change("desired", anyValue, "vm", "save", a.vm.Name) }
+
+func (a *admin) restart() { a.issue(&command{}, "vm", "restart", a.vm.Name) }
+
+func (a *admin) reset() { a.issue(&command{}, "vm", "reset", a.vm.Name) }
+
+func (a *admin) pauseAndResume() {
+	a.issue(&command{}, "vm", "pause", a.vm.Name)
+	a.issue(&command{}, "vm", "resume", a.vm.Name)
+}
+
+// shutDownCluster calls the shutdown off when it is complete, or at once.
+func (a *admin) shutDownCluster() {
+	for _, args := range [][]string{a.maybe(0.3, a.maybe(0.5, nil, "--no-wait"), "--stop"), {"--cancel"}} {
+		c := &command{vm: allVMs, effects: []effect{{"desired", anyValue}, {"owner", anyValue}}}
+		a.issue(c, append([]string{"cluster", "shutdown"}, args...)...)
+	}
+}
 
 func (a *admin) discardState() {
 	a.change("desired", anyValue, "vm", "discard-state", a.vm.Name, "--yes")

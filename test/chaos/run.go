@@ -115,7 +115,7 @@ func (r *run) chooseOperations(ctx context.Context) {
 	r.has = map[string]bool{"": true}
 	for _, op := range operations {
 		if _, asked := r.has[op.needs]; !asked {
-			r.has[op.needs] = strings.Contains(r.rig.Ctl(ctx, "s1", op.needs, "--help").Stdout, "clusterctl "+op.needs)
+			r.has[op.needs] = strings.Contains(r.rig.Ctl(ctx, "s1", append(strings.Fields(op.needs), "--help")...).Stdout, "clusterctl "+op.needs)
 		}
 		if r.has[op.needs] && !slices.Contains(r.without, op.name) {
 			r.operations = append(r.operations, op)

@@ -49,9 +49,13 @@ func hasClone(v *vm, tag string) bool { return v.shows(v.name+"x"+tag, "") }
 func isMade(v *vm, tag string) bool { return v.shows(v.name, "made-"+tag) }
 
 var operations = map[pb.Operation]operation{
-	pb.Operation_OPERATION_START: {off: true, args: "vm start VM"},
-	pb.Operation_OPERATION_STOP:  {running: true, args: "vm stop VM"},
-	pb.Operation_OPERATION_SAVE:  {running: true, args: "vm save VM"},
+	pb.Operation_OPERATION_START:   {off: true, args: "vm start VM"},
+	pb.Operation_OPERATION_STOP:    {running: true, args: "vm stop VM"},
+	pb.Operation_OPERATION_SAVE:    {running: true, args: "vm save VM"},
+	pb.Operation_OPERATION_RESTART: {running: true, hold: "stop", args: "vm restart VM"},
+	pb.Operation_OPERATION_RESET:   {running: true, args: "vm reset VM"},
+	pb.Operation_OPERATION_PAUSE:   {running: true, args: "vm pause VM"},
+	pb.Operation_OPERATION_RESUME:  {running: true, args: "vm resume VM"},
 	pb.Operation_OPERATION_MIGRATION: {
 		running: true, args: "live-migrate VM --to s1",
 		done: func(v *vm, _ string) bool { return v.info(v.now()).Owner == "s1" },

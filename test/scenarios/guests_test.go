@@ -152,6 +152,12 @@ func guestScenarios() []scenario {
 			s.Home("s1")
 			s.Must("s2", "group", "set", stage.Machine, "--watch", "agent,disk", "--watch-action", "reset", "--watch-after", after.String())
 			untilAgent(s, "s1", "well")
+			s.Eventually("vm list has what the guest agent reports", func() error {
+				if out := s.Must("s2", "vm", "list"); !strings.Contains(out, "192.0.2.7") || !strings.Contains(out, "counter [2J") {
+					return fmt.Errorf("it is %q", out)
+				}
+				return nil
+			})
 			before, boots := countResets(s), len(s.Console().Boots)
 			s.Home("s2")
 			untilAgent(s, "s1", "well")

@@ -186,6 +186,8 @@ func (a *admin) do(c *clusterd, client int) {
 		to := a.w.nodes[a.w.e.rand.IntN(len(a.w.nodes))]
 		a.proposeAndLog(c, fmt.Sprintf("gives %s to %s", g, to.name),
 			&pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
+	case "control":
+		a.control(c, g)
 	case "checkpoint":
 		a.checkpoint(c, g)
 	case "plug":
@@ -216,6 +218,8 @@ func (a *admin) doToCluster(c *clusterd, deed string) {
 		a.drain(c)
 	case "resume":
 		a.resume(c)
+	case "shutdown":
+		a.shutdown(c)
 	case "disarm":
 		a.disarm(c)
 	case "power":

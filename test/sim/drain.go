@@ -34,6 +34,7 @@ func (c *drainCheck) applied(incarnation uint64, s *pb.State, cmd *pb.Command) {
 		}
 	}
 	c.recordDesires(incarnation, s, cmd)
+	c.checkShutdown(s, cmd)
 	c.checkDisarmed(s, cmd)
 	if len(s.Groups) > fewGroups {
 		return
@@ -111,7 +112,9 @@ func (c *drainCheck) recordDesires(incarnation uint64, s *pb.State, cmd *pb.Comm
 	switch {
 	case cmd.GetDrainHold() != nil:
 		names = []string{cmd.GetDrainHold().Group}
-	case cmd.GetNodeResume() != nil, cmd.GetUpdateAdvance() != nil:
+	case cmd.GetShutdownHold() != nil:
+		names = []string{cmd.GetShutdownHold().Group}
+	case cmd.GetNodeResume() != nil, cmd.GetUpdateAdvance() != nil, cmd.GetShutdownCancel() != nil, cmd.GetShutdownAdvance() != nil:
 		names = sorted(s.Groups)
 	}
 	h := &c.w.checks.history
@@ -135,6 +138,9 @@ func (c *drainCheck) left(s *pb.State) string {
 			return fmt.Sprintf("the drain of %s is incomplete without a reported reason: %v", s.Nodes[id].Name, d)
 		}
 	}
+	if x := s.Cluster.Shutdown; x != nil && x.Phase != pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN {
+		return fmt.Sprintf("the shutdown has neither stopped nor started everything: %v", x)
+	}
 	if x := s.Cluster.Disarmed; x != nil {
 		return fmt.Sprintf("the cluster is disarmed: %v", x)
 	}
@@ -145,6 +151,9 @@ func (c *drainCheck) left(s *pb.State) string {
 // node accepts groups.
 func (c *drainCheck) excused(s *pb.State, g *pb.Group) bool {
 	owner := s.Nodes[g.Owner]
+	if s.Cluster.Shutdown != nil && g.Type != cluster.TypeCluster {
+		return !c.executes(g.Name)
+	}
 	if g.Migration.GetDrain() || owner.GetDrain() != nil && owner.Drain.DoneMs == 0 {
 		return true
 	}

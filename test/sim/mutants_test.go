@@ -89,6 +89,7 @@ var mutants = []struct {
 	{"policy ignored", "policies", 0, 1, "nothing runs on a node that its policy bars"},
 	{"LUN out of reach", "roles", 0, 1, "no group goes to a node that has said that it does not reach its LUN"},
 	{"acts while disarmed", "drains", 0, 1, "a disarmed cluster moves and starts nothing unasked"},
+	{"starts during a shutdown", "shutdowns", 0, 1, "nothing starts in a cluster that is shut down"},
 	{"drained before it is empty", "drains", 0, 1, "a node is stated to be drained when nothing is left there"},
 	{"balanced again at once", "balance", 0, 8, "no machine moves twice within an hour for the load of nodes"},
 	{"reserve given away", "reserve", 0, 1, "no start takes the room that is kept for the loss of nodes"},

@@ -60,7 +60,8 @@ func TestSeeds(t *testing.T) {
 		}, Options{Seed: 32, Theme: "policies"}, Options{Seed: 44, Theme: "policies"}, Options{Seed: 57, Theme: "balance"}, Options{
 			Seed: 60, Theme: "balance",
 		}, Options{Seed: 2, Theme: "roles"}, Options{Seed: 3, Theme: "roles"}, Options{Seed: 3, Theme: "reserve"},
-		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"})
+		Options{Seed: 10, Theme: "reserve"}, Options{Seed: 9, Theme: "switches"}, Options{Seed: 21, Theme: "switches"},
+		Options{Seed: 1, Theme: "shutdowns"}, Options{Seed: 2, Theme: "shutdowns"})
 	for _, opt := range runs {
 		r := check(t, opt)
 		t.Logf("seed %d: %d faults, %+v", r.Seed, r.Faults, r.Done)

@@ -226,6 +226,18 @@ var themes = []theme{
 	}, []chance{
 		{"read", 5, ""}, {"wish", 30, ""}, {"save", 30, ""}, {"quick move", 20, ""}, {"move", 5, ""}, {"discard", 2, ""}, {"move off", 5, ""},
 	}},
+	{"shutdowns", []chance{
+		{"power fails everywhere", 6, ""},
+		{"clusterd restarts", 8, ""},
+		{"clusterd restarts", 3, whenSaved},
+		{"clusterd hangs", 4, ""},
+		{"power fails", 3, ""},
+		{"node is cut off", 3, ""},
+		{"QEMU crashes", 2, ""},
+		{"QEMU hangs", 3, ""},
+	}, []chance{
+		{"read", 5, ""}, {"wish", 25, ""}, {"control", 35, ""}, {"shutdown", 10, ""}, {"move", 10, ""}, {"save", 5, ""}, {"upgrade", 10, ""},
+	}},
 	{"drains", []chance{
 		{"clusterd restarts", 8, ""},
 		{"clusterd hangs", 5, ""},

@@ -7670,6 +7670,7 @@ type BackupScheduleInfo struct {
 	TimeZone      string                 `protobuf:"bytes,7,opt,name=time_zone,json=timeZone,proto3" json:"time_zone,omitempty"`
 	Keep          string                 `protobuf:"bytes,8,opt,name=keep,proto3" json:"keep,omitempty"`
 	NextMs        int64                  `protobuf:"varint,9,opt,name=next_ms,json=nextMs,proto3" json:"next_ms,omitempty"` // the time of the schedule's next run
+	Tags          []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`                 // the VMs with one of these tags are backed up too
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7767,6 +7768,13 @@ func (x *BackupScheduleInfo) GetNextMs() int64 {
 	return 0
 }
 
+func (x *BackupScheduleInfo) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
 type BackupScheduleListRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -7859,6 +7867,7 @@ type BackupScheduleSetRequest struct {
 	Keep            *string                `protobuf:"bytes,8,opt,name=keep,proto3,oneof" json:"keep,omitempty"`                                           // as in 7d,4w,12m
 	TimeZone        *string                `protobuf:"bytes,9,opt,name=time_zone,json=timeZone,proto3,oneof" json:"time_zone,omitempty"`                   // as in Europe/Berlin
 	CallersTimeZone string                 `protobuf:"bytes,10,opt,name=callers_time_zone,json=callersTimeZone,proto3" json:"callers_time_zone,omitempty"` // for a new schedule without time_zone; empty or unknown: UTC
+	Tags            []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`                                              // back up the VMs that have one of these tags when a backup is due
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -7961,6 +7970,13 @@ func (x *BackupScheduleSetRequest) GetCallersTimeZone() string {
 		return x.CallersTimeZone
 	}
 	return ""
+}
+
+func (x *BackupScheduleSetRequest) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
 }
 
 type BackupScheduleRemoveRequest struct {
@@ -10241,6 +10257,471 @@ func (x *QuarantineClearResponse) GetNode() string {
 	return ""
 }
 
+type ShutdownRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stop          bool                   `protobuf:"varint,1,opt,name=stop,proto3" json:"stop,omitempty"` // shut the guests down instead of saving them
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	Wait          bool                   `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"` // return when nothing runs
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownRequest) Reset() {
+	*x = ShutdownRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownRequest) ProtoMessage() {}
+
+func (x *ShutdownRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownRequest.ProtoReflect.Descriptor instead.
+func (*ShutdownRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+}
+
+func (x *ShutdownRequest) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+func (x *ShutdownRequest) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *ShutdownRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+type ShutdownResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Shutdown      *ShutdownInfo          `protobuf:"bytes,1,opt,name=shutdown,proto3" json:"shutdown,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownResponse) Reset() {
+	*x = ShutdownResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownResponse) ProtoMessage() {}
+
+func (x *ShutdownResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownResponse.ProtoReflect.Descriptor instead.
+func (*ShutdownResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+}
+
+func (x *ShutdownResponse) GetShutdown() *ShutdownInfo {
+	if x != nil {
+		return x.Shutdown
+	}
+	return nil
+}
+
+type ShutdownCancelRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownCancelRequest) Reset() {
+	*x = ShutdownCancelRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownCancelRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownCancelRequest) ProtoMessage() {}
+
+func (x *ShutdownCancelRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownCancelRequest.ProtoReflect.Descriptor instead.
+func (*ShutdownCancelRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+}
+
+type ShutdownCancelResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownCancelResponse) Reset() {
+	*x = ShutdownCancelResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownCancelResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownCancelResponse) ProtoMessage() {}
+
+func (x *ShutdownCancelResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownCancelResponse.ProtoReflect.Descriptor instead.
+func (*ShutdownCancelResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+}
+
+type ShutdownInfo struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	State         string                 `protobuf:"bytes,1,opt,name=state,proto3" json:"state,omitempty"` // stopping, down or starting
+	Why           string                 `protobuf:"bytes,2,opt,name=why,proto3" json:"why,omitempty"`
+	SinceMs       int64                  `protobuf:"varint,3,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	TookMs        int64                  `protobuf:"varint,4,opt,name=took_ms,json=tookMs,proto3" json:"took_ms,omitempty"` // the time until nothing ran; 0: something still runs
+	Running       []string               `protobuf:"bytes,5,rep,name=running,proto3" json:"running,omitempty"`              // the VMs and groups that still run
+	Saved         []string               `protobuf:"bytes,6,rep,name=saved,proto3" json:"saved,omitempty"`                  // those that the shutdown has saved
+	Stopped       []string               `protobuf:"bytes,7,rep,name=stopped,proto3" json:"stopped,omitempty"`              // those that it has stopped
+	Awaited       []string               `protobuf:"bytes,8,rep,name=awaited,proto3" json:"awaited,omitempty"`              // the nodes that have not restarted yet
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownInfo) Reset() {
+	*x = ShutdownInfo{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownInfo) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownInfo) ProtoMessage() {}
+
+func (x *ShutdownInfo) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownInfo.ProtoReflect.Descriptor instead.
+func (*ShutdownInfo) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+}
+
+func (x *ShutdownInfo) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *ShutdownInfo) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *ShutdownInfo) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *ShutdownInfo) GetTookMs() int64 {
+	if x != nil {
+		return x.TookMs
+	}
+	return 0
+}
+
+func (x *ShutdownInfo) GetRunning() []string {
+	if x != nil {
+		return x.Running
+	}
+	return nil
+}
+
+func (x *ShutdownInfo) GetSaved() []string {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+func (x *ShutdownInfo) GetStopped() []string {
+	if x != nil {
+		return x.Stopped
+	}
+	return nil
+}
+
+func (x *ShutdownInfo) GetAwaited() []string {
+	if x != nil {
+		return x.Awaited
+	}
+	return nil
+}
+
+type ShutdownPlanRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Stop          bool                   `protobuf:"varint,1,opt,name=stop,proto3" json:"stop,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownPlanRequest) Reset() {
+	*x = ShutdownPlanRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownPlanRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownPlanRequest) ProtoMessage() {}
+
+func (x *ShutdownPlanRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownPlanRequest.ProtoReflect.Descriptor instead.
+func (*ShutdownPlanRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+}
+
+func (x *ShutdownPlanRequest) GetStop() bool {
+	if x != nil {
+		return x.Stop
+	}
+	return false
+}
+
+type ShutdownPlanResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Waves         []*ShutdownWave        `protobuf:"bytes,1,rep,name=waves,proto3" json:"waves,omitempty"`
+	EstimateMs    int64                  `protobuf:"varint,2,opt,name=estimate_ms,json=estimateMs,proto3" json:"estimate_ms,omitempty"`
+	LongestMs     int64                  `protobuf:"varint,3,opt,name=longest_ms,json=longestMs,proto3" json:"longest_ms,omitempty"` // if every save fails at its end, and every guest uses all of its shutdown timeout
+	SaveRate      uint64                 `protobuf:"varint,4,opt,name=save_rate,json=saveRate,proto3" json:"save_rate,omitempty"`    // MiB of memory per second
+	Measured      bool                   `protobuf:"varint,5,opt,name=measured,proto3" json:"measured,omitempty"`                    // save_rate is that of the last shutdown, not an assumption
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownPlanResponse) Reset() {
+	*x = ShutdownPlanResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownPlanResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownPlanResponse) ProtoMessage() {}
+
+func (x *ShutdownPlanResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownPlanResponse.ProtoReflect.Descriptor instead.
+func (*ShutdownPlanResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+}
+
+func (x *ShutdownPlanResponse) GetWaves() []*ShutdownWave {
+	if x != nil {
+		return x.Waves
+	}
+	return nil
+}
+
+func (x *ShutdownPlanResponse) GetEstimateMs() int64 {
+	if x != nil {
+		return x.EstimateMs
+	}
+	return 0
+}
+
+func (x *ShutdownPlanResponse) GetLongestMs() int64 {
+	if x != nil {
+		return x.LongestMs
+	}
+	return 0
+}
+
+func (x *ShutdownPlanResponse) GetSaveRate() uint64 {
+	if x != nil {
+		return x.SaveRate
+	}
+	return 0
+}
+
+func (x *ShutdownPlanResponse) GetMeasured() bool {
+	if x != nil {
+		return x.Measured
+	}
+	return false
+}
+
+// ShutdownWave lists the VMs and groups that go down at the same time.
+type ShutdownWave struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Saved         []string               `protobuf:"bytes,1,rep,name=saved,proto3" json:"saved,omitempty"`
+	Stopped       []string               `protobuf:"bytes,2,rep,name=stopped,proto3" json:"stopped,omitempty"`
+	MemoryMib     uint64                 `protobuf:"varint,3,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"` // of the saved VMs
+	EstimateMs    int64                  `protobuf:"varint,4,opt,name=estimate_ms,json=estimateMs,proto3" json:"estimate_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShutdownWave) Reset() {
+	*x = ShutdownWave{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShutdownWave) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShutdownWave) ProtoMessage() {}
+
+func (x *ShutdownWave) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShutdownWave.ProtoReflect.Descriptor instead.
+func (*ShutdownWave) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+}
+
+func (x *ShutdownWave) GetSaved() []string {
+	if x != nil {
+		return x.Saved
+	}
+	return nil
+}
+
+func (x *ShutdownWave) GetStopped() []string {
+	if x != nil {
+		return x.Stopped
+	}
+	return nil
+}
+
+func (x *ShutdownWave) GetMemoryMib() uint64 {
+	if x != nil {
+		return x.MemoryMib
+	}
+	return 0
+}
+
+func (x *ShutdownWave) GetEstimateMs() int64 {
+	if x != nil {
+		return x.EstimateMs
+	}
+	return 0
+}
+
 type DisarmRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ForMs         int64                  `protobuf:"varint,1,opt,name=for_ms,json=forMs,proto3" json:"for_ms,omitempty"`
@@ -10251,7 +10732,7 @@ type DisarmRequest struct {
 
 func (x *DisarmRequest) Reset() {
 	*x = DisarmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10263,7 +10744,7 @@ func (x *DisarmRequest) String() string {
 func (*DisarmRequest) ProtoMessage() {}
 
 func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[159]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10276,7 +10757,7 @@ func (x *DisarmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmRequest.ProtoReflect.Descriptor instead.
 func (*DisarmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{159}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *DisarmRequest) GetForMs() int64 {
@@ -10302,7 +10783,7 @@ type DisarmResponse struct {
 
 func (x *DisarmResponse) Reset() {
 	*x = DisarmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10314,7 +10795,7 @@ func (x *DisarmResponse) String() string {
 func (*DisarmResponse) ProtoMessage() {}
 
 func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[160]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10327,7 +10808,7 @@ func (x *DisarmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmResponse.ProtoReflect.Descriptor instead.
 func (*DisarmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{160}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *DisarmResponse) GetDisarmed() *DisarmInfo {
@@ -10348,7 +10829,7 @@ type DisarmInfo struct {
 
 func (x *DisarmInfo) Reset() {
 	*x = DisarmInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10360,7 +10841,7 @@ func (x *DisarmInfo) String() string {
 func (*DisarmInfo) ProtoMessage() {}
 
 func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[161]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10373,7 +10854,7 @@ func (x *DisarmInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmInfo.ProtoReflect.Descriptor instead.
 func (*DisarmInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{161}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *DisarmInfo) GetLeftMs() int64 {
@@ -10405,7 +10886,7 @@ type ArmRequest struct {
 
 func (x *ArmRequest) Reset() {
 	*x = ArmRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10417,7 +10898,7 @@ func (x *ArmRequest) String() string {
 func (*ArmRequest) ProtoMessage() {}
 
 func (x *ArmRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[162]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10430,7 +10911,7 @@ func (x *ArmRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmRequest.ProtoReflect.Descriptor instead.
 func (*ArmRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{162}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
 }
 
 type ArmResponse struct {
@@ -10441,7 +10922,7 @@ type ArmResponse struct {
 
 func (x *ArmResponse) Reset() {
 	*x = ArmResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10453,7 +10934,7 @@ func (x *ArmResponse) String() string {
 func (*ArmResponse) ProtoMessage() {}
 
 func (x *ArmResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[163]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10466,7 +10947,7 @@ func (x *ArmResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArmResponse.ProtoReflect.Descriptor instead.
 func (*ArmResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{163}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
 }
 
 type StatusRequest struct {
@@ -10477,7 +10958,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10489,7 +10970,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[164]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10502,7 +10983,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{164}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
 }
 
 type StatusResponse struct {
@@ -10528,13 +11009,14 @@ type StatusResponse struct {
 	Peers           []*PeerInfo            `protobuf:"bytes,1081,rep,name=peers,proto3" json:"peers,omitempty"`
 	Problems        []*ProblemInfo         `protobuf:"bytes,800,rep,name=problems,proto3" json:"problems,omitempty"`                  // most severe first
 	SanPaths        []*SanPathInfo         `protobuf:"bytes,1260,rep,name=san_paths,json=sanPaths,proto3" json:"san_paths,omitempty"` // the paths to disks that have several portals
+	Shutdown        *ShutdownInfo          `protobuf:"bytes,1700,opt,name=shutdown,proto3" json:"shutdown,omitempty"`                 // unset: the cluster is not shut down
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10546,7 +11028,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[165]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10559,7 +11041,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{165}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *StatusResponse) GetCluster() *ClusterInfo {
@@ -10709,6 +11191,13 @@ func (x *StatusResponse) GetSanPaths() []*SanPathInfo {
 	return nil
 }
 
+func (x *StatusResponse) GetShutdown() *ShutdownInfo {
+	if x != nil {
+		return x.Shutdown
+	}
+	return nil
+}
+
 // SanPathInfo is one node's path to a disk over one iSCSI portal.
 type SanPathInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -10725,7 +11214,7 @@ type SanPathInfo struct {
 
 func (x *SanPathInfo) Reset() {
 	*x = SanPathInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10737,7 +11226,7 @@ func (x *SanPathInfo) String() string {
 func (*SanPathInfo) ProtoMessage() {}
 
 func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[166]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10750,7 +11239,7 @@ func (x *SanPathInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPathInfo.ProtoReflect.Descriptor instead.
 func (*SanPathInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{166}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *SanPathInfo) GetNode() string {
@@ -10817,7 +11306,7 @@ type ProblemInfo struct {
 
 func (x *ProblemInfo) Reset() {
 	*x = ProblemInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10829,7 +11318,7 @@ func (x *ProblemInfo) String() string {
 func (*ProblemInfo) ProtoMessage() {}
 
 func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[167]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10842,7 +11331,7 @@ func (x *ProblemInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProblemInfo.ProtoReflect.Descriptor instead.
 func (*ProblemInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{167}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *ProblemInfo) GetSeverity() string {
@@ -10912,7 +11401,7 @@ type GroupSetRequest struct {
 
 func (x *GroupSetRequest) Reset() {
 	*x = GroupSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11413,7 @@ func (x *GroupSetRequest) String() string {
 func (*GroupSetRequest) ProtoMessage() {}
 
 func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[168]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11426,7 @@ func (x *GroupSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetRequest.ProtoReflect.Descriptor instead.
 func (*GroupSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{168}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *GroupSetRequest) GetName() string {
@@ -11061,7 +11550,7 @@ type GroupNames struct {
 
 func (x *GroupNames) Reset() {
 	*x = GroupNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11073,7 +11562,7 @@ func (x *GroupNames) String() string {
 func (*GroupNames) ProtoMessage() {}
 
 func (x *GroupNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[169]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11086,7 +11575,7 @@ func (x *GroupNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupNames.ProtoReflect.Descriptor instead.
 func (*GroupNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{169}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *GroupNames) GetNames() []string {
@@ -11105,7 +11594,7 @@ type NodeNames struct {
 
 func (x *NodeNames) Reset() {
 	*x = NodeNames{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11117,7 +11606,7 @@ func (x *NodeNames) String() string {
 func (*NodeNames) ProtoMessage() {}
 
 func (x *NodeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[170]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11130,7 +11619,7 @@ func (x *NodeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeNames.ProtoReflect.Descriptor instead.
 func (*NodeNames) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{170}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeNames) GetNames() []string {
@@ -11149,7 +11638,7 @@ type GroupSetResponse struct {
 
 func (x *GroupSetResponse) Reset() {
 	*x = GroupSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11161,7 +11650,7 @@ func (x *GroupSetResponse) String() string {
 func (*GroupSetResponse) ProtoMessage() {}
 
 func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[171]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11174,7 +11663,7 @@ func (x *GroupSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSetResponse.ProtoReflect.Descriptor instead.
 func (*GroupSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{171}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *GroupSetResponse) GetGroup() *GroupInfo {
@@ -11193,7 +11682,7 @@ type RuleSetRequest struct {
 
 func (x *RuleSetRequest) Reset() {
 	*x = RuleSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11205,7 +11694,7 @@ func (x *RuleSetRequest) String() string {
 func (*RuleSetRequest) ProtoMessage() {}
 
 func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[172]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11218,7 +11707,7 @@ func (x *RuleSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetRequest.ProtoReflect.Descriptor instead.
 func (*RuleSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{172}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *RuleSetRequest) GetRule() *RuleInfo {
@@ -11237,7 +11726,7 @@ type RuleSetResponse struct {
 
 func (x *RuleSetResponse) Reset() {
 	*x = RuleSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11249,7 +11738,7 @@ func (x *RuleSetResponse) String() string {
 func (*RuleSetResponse) ProtoMessage() {}
 
 func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[173]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11262,7 +11751,7 @@ func (x *RuleSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleSetResponse.ProtoReflect.Descriptor instead.
 func (*RuleSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{173}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RuleSetResponse) GetRule() *RuleInfo {
@@ -11281,7 +11770,7 @@ type RuleRemoveRequest struct {
 
 func (x *RuleRemoveRequest) Reset() {
 	*x = RuleRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11293,7 +11782,7 @@ func (x *RuleRemoveRequest) String() string {
 func (*RuleRemoveRequest) ProtoMessage() {}
 
 func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[174]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11306,7 +11795,7 @@ func (x *RuleRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveRequest.ProtoReflect.Descriptor instead.
 func (*RuleRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{174}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RuleRemoveRequest) GetName() string {
@@ -11324,7 +11813,7 @@ type RuleRemoveResponse struct {
 
 func (x *RuleRemoveResponse) Reset() {
 	*x = RuleRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11336,7 +11825,7 @@ func (x *RuleRemoveResponse) String() string {
 func (*RuleRemoveResponse) ProtoMessage() {}
 
 func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[175]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11349,7 +11838,7 @@ func (x *RuleRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleRemoveResponse.ProtoReflect.Descriptor instead.
 func (*RuleRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{175}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
 }
 
 type ExplainRequest struct {
@@ -11361,7 +11850,7 @@ type ExplainRequest struct {
 
 func (x *ExplainRequest) Reset() {
 	*x = ExplainRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11373,7 +11862,7 @@ func (x *ExplainRequest) String() string {
 func (*ExplainRequest) ProtoMessage() {}
 
 func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[176]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11386,7 +11875,7 @@ func (x *ExplainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainRequest.ProtoReflect.Descriptor instead.
 func (*ExplainRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{176}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *ExplainRequest) GetGroup() string {
@@ -11409,7 +11898,7 @@ type ExplainResponse struct {
 
 func (x *ExplainResponse) Reset() {
 	*x = ExplainResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11421,7 +11910,7 @@ func (x *ExplainResponse) String() string {
 func (*ExplainResponse) ProtoMessage() {}
 
 func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[177]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11434,7 +11923,7 @@ func (x *ExplainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExplainResponse.ProtoReflect.Descriptor instead.
 func (*ExplainResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{177}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *ExplainResponse) GetGroup() *GroupInfo {
@@ -11482,7 +11971,7 @@ type NodeVerdict struct {
 
 func (x *NodeVerdict) Reset() {
 	*x = NodeVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11494,7 +11983,7 @@ func (x *NodeVerdict) String() string {
 func (*NodeVerdict) ProtoMessage() {}
 
 func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[178]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11507,7 +11996,7 @@ func (x *NodeVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeVerdict.ProtoReflect.Descriptor instead.
 func (*NodeVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{178}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *NodeVerdict) GetNode() string {
@@ -11533,7 +12022,7 @@ type PlanRequest struct {
 
 func (x *PlanRequest) Reset() {
 	*x = PlanRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11545,7 +12034,7 @@ func (x *PlanRequest) String() string {
 func (*PlanRequest) ProtoMessage() {}
 
 func (x *PlanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[179]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11558,7 +12047,7 @@ func (x *PlanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanRequest.ProtoReflect.Descriptor instead.
 func (*PlanRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{179}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *PlanRequest) GetLost() []string {
@@ -11578,7 +12067,7 @@ type PlanResponse struct {
 
 func (x *PlanResponse) Reset() {
 	*x = PlanResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11590,7 +12079,7 @@ func (x *PlanResponse) String() string {
 func (*PlanResponse) ProtoMessage() {}
 
 func (x *PlanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[180]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11603,7 +12092,7 @@ func (x *PlanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanResponse.ProtoReflect.Descriptor instead.
 func (*PlanResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{180}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *PlanResponse) GetItems() []*PlanItem {
@@ -11634,7 +12123,7 @@ type PlanItem struct {
 
 func (x *PlanItem) Reset() {
 	*x = PlanItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11646,7 +12135,7 @@ func (x *PlanItem) String() string {
 func (*PlanItem) ProtoMessage() {}
 
 func (x *PlanItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[181]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11659,7 +12148,7 @@ func (x *PlanItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanItem.ProtoReflect.Descriptor instead.
 func (*PlanItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{181}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *PlanItem) GetName() string {
@@ -11719,7 +12208,7 @@ type VirtualNetworkInfo struct {
 
 func (x *VirtualNetworkInfo) Reset() {
 	*x = VirtualNetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11731,7 +12220,7 @@ func (x *VirtualNetworkInfo) String() string {
 func (*VirtualNetworkInfo) ProtoMessage() {}
 
 func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[182]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11744,7 +12233,7 @@ func (x *VirtualNetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkInfo.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{182}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *VirtualNetworkInfo) GetName() string {
@@ -11801,7 +12290,7 @@ type VirtualNetworkNode struct {
 
 func (x *VirtualNetworkNode) Reset() {
 	*x = VirtualNetworkNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11813,7 +12302,7 @@ func (x *VirtualNetworkNode) String() string {
 func (*VirtualNetworkNode) ProtoMessage() {}
 
 func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[183]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11826,7 +12315,7 @@ func (x *VirtualNetworkNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkNode.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{183}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *VirtualNetworkNode) GetNode() string {
@@ -11871,7 +12360,7 @@ type VirtualNetworkSetRequest struct {
 
 func (x *VirtualNetworkSetRequest) Reset() {
 	*x = VirtualNetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11883,7 +12372,7 @@ func (x *VirtualNetworkSetRequest) String() string {
 func (*VirtualNetworkSetRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[184]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11896,7 +12385,7 @@ func (x *VirtualNetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{184}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *VirtualNetworkSetRequest) GetName() string {
@@ -11950,7 +12439,7 @@ type VirtualNetworkSetResponse struct {
 
 func (x *VirtualNetworkSetResponse) Reset() {
 	*x = VirtualNetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11962,7 +12451,7 @@ func (x *VirtualNetworkSetResponse) String() string {
 func (*VirtualNetworkSetResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[185]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11975,7 +12464,7 @@ func (x *VirtualNetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{185}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *VirtualNetworkSetResponse) GetNetwork() *VirtualNetworkInfo {
@@ -11994,7 +12483,7 @@ type VirtualNetworkRemoveRequest struct {
 
 func (x *VirtualNetworkRemoveRequest) Reset() {
 	*x = VirtualNetworkRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12006,7 +12495,7 @@ func (x *VirtualNetworkRemoveRequest) String() string {
 func (*VirtualNetworkRemoveRequest) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[186]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12019,7 +12508,7 @@ func (x *VirtualNetworkRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{186}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *VirtualNetworkRemoveRequest) GetName() string {
@@ -12037,7 +12526,7 @@ type VirtualNetworkRemoveResponse struct {
 
 func (x *VirtualNetworkRemoveResponse) Reset() {
 	*x = VirtualNetworkRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12049,7 +12538,7 @@ func (x *VirtualNetworkRemoveResponse) String() string {
 func (*VirtualNetworkRemoveResponse) ProtoMessage() {}
 
 func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[187]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12062,7 +12551,7 @@ func (x *VirtualNetworkRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{187}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
 }
 
 type NetworkInfo struct {
@@ -12081,7 +12570,7 @@ type NetworkInfo struct {
 
 func (x *NetworkInfo) Reset() {
 	*x = NetworkInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12093,7 +12582,7 @@ func (x *NetworkInfo) String() string {
 func (*NetworkInfo) ProtoMessage() {}
 
 func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[188]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12106,7 +12595,7 @@ func (x *NetworkInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkInfo.ProtoReflect.Descriptor instead.
 func (*NetworkInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{188}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *NetworkInfo) GetName() string {
@@ -12175,7 +12664,7 @@ type NetworkAddress struct {
 
 func (x *NetworkAddress) Reset() {
 	*x = NetworkAddress{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12187,7 +12676,7 @@ func (x *NetworkAddress) String() string {
 func (*NetworkAddress) ProtoMessage() {}
 
 func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[189]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12200,7 +12689,7 @@ func (x *NetworkAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkAddress.ProtoReflect.Descriptor instead.
 func (*NetworkAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{189}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *NetworkAddress) GetNode() string {
@@ -12228,7 +12717,7 @@ type ClusterSetRequest struct {
 
 func (x *ClusterSetRequest) Reset() {
 	*x = ClusterSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12240,7 +12729,7 @@ func (x *ClusterSetRequest) String() string {
 func (*ClusterSetRequest) ProtoMessage() {}
 
 func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[190]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12253,7 +12742,7 @@ func (x *ClusterSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{190}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *ClusterSetRequest) GetIp() string {
@@ -12286,7 +12775,7 @@ type ClusterSetResponse struct {
 
 func (x *ClusterSetResponse) Reset() {
 	*x = ClusterSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12298,7 +12787,7 @@ func (x *ClusterSetResponse) String() string {
 func (*ClusterSetResponse) ProtoMessage() {}
 
 func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[191]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12311,7 +12800,7 @@ func (x *ClusterSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSetResponse.ProtoReflect.Descriptor instead.
 func (*ClusterSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{191}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *ClusterSetResponse) GetCluster() *ClusterInfo {
@@ -12329,7 +12818,7 @@ type ClusterCpuRequest struct {
 
 func (x *ClusterCpuRequest) Reset() {
 	*x = ClusterCpuRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12341,7 +12830,7 @@ func (x *ClusterCpuRequest) String() string {
 func (*ClusterCpuRequest) ProtoMessage() {}
 
 func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[192]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12354,7 +12843,7 @@ func (x *ClusterCpuRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{192}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
 }
 
 type ClusterCpuSetRequest struct {
@@ -12367,7 +12856,7 @@ type ClusterCpuSetRequest struct {
 
 func (x *ClusterCpuSetRequest) Reset() {
 	*x = ClusterCpuSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12379,7 +12868,7 @@ func (x *ClusterCpuSetRequest) String() string {
 func (*ClusterCpuSetRequest) ProtoMessage() {}
 
 func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[193]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12392,7 +12881,7 @@ func (x *ClusterCpuSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuSetRequest.ProtoReflect.Descriptor instead.
 func (*ClusterCpuSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{193}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *ClusterCpuSetRequest) GetModel() string {
@@ -12425,7 +12914,7 @@ type ClusterCpuResponse struct {
 
 func (x *ClusterCpuResponse) Reset() {
 	*x = ClusterCpuResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12437,7 +12926,7 @@ func (x *ClusterCpuResponse) String() string {
 func (*ClusterCpuResponse) ProtoMessage() {}
 
 func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[194]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12450,7 +12939,7 @@ func (x *ClusterCpuResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterCpuResponse.ProtoReflect.Descriptor instead.
 func (*ClusterCpuResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{194}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *ClusterCpuResponse) GetModel() string {
@@ -12526,7 +13015,7 @@ type CpuNode struct {
 
 func (x *CpuNode) Reset() {
 	*x = CpuNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12538,7 +13027,7 @@ func (x *CpuNode) String() string {
 func (*CpuNode) ProtoMessage() {}
 
 func (x *CpuNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[195]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12551,7 +13040,7 @@ func (x *CpuNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuNode.ProtoReflect.Descriptor instead.
 func (*CpuNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{195}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *CpuNode) GetName() string {
@@ -12631,7 +13120,7 @@ type CpuMachine struct {
 
 func (x *CpuMachine) Reset() {
 	*x = CpuMachine{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12643,7 +13132,7 @@ func (x *CpuMachine) String() string {
 func (*CpuMachine) ProtoMessage() {}
 
 func (x *CpuMachine) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[196]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12656,7 +13145,7 @@ func (x *CpuMachine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuMachine.ProtoReflect.Descriptor instead.
 func (*CpuMachine) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{196}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *CpuMachine) GetName() string {
@@ -12709,7 +13198,7 @@ type ClusterUpgradeRequest struct {
 
 func (x *ClusterUpgradeRequest) Reset() {
 	*x = ClusterUpgradeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12721,7 +13210,7 @@ func (x *ClusterUpgradeRequest) String() string {
 func (*ClusterUpgradeRequest) ProtoMessage() {}
 
 func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[197]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12734,7 +13223,7 @@ func (x *ClusterUpgradeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeRequest.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{197}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
 }
 
 type ClusterUpgradeResponse struct {
@@ -12747,7 +13236,7 @@ type ClusterUpgradeResponse struct {
 
 func (x *ClusterUpgradeResponse) Reset() {
 	*x = ClusterUpgradeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12759,7 +13248,7 @@ func (x *ClusterUpgradeResponse) String() string {
 func (*ClusterUpgradeResponse) ProtoMessage() {}
 
 func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[198]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12772,7 +13261,7 @@ func (x *ClusterUpgradeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgradeResponse.ProtoReflect.Descriptor instead.
 func (*ClusterUpgradeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{198}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ClusterUpgradeResponse) GetFrom() uint32 {
@@ -12798,7 +13287,7 @@ type ClusterBackupRequest struct {
 
 func (x *ClusterBackupRequest) Reset() {
 	*x = ClusterBackupRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12810,7 +13299,7 @@ func (x *ClusterBackupRequest) String() string {
 func (*ClusterBackupRequest) ProtoMessage() {}
 
 func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[199]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12823,7 +13312,7 @@ func (x *ClusterBackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupRequest.ProtoReflect.Descriptor instead.
 func (*ClusterBackupRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{199}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *ClusterBackupRequest) GetPassphrase() string {
@@ -12842,7 +13331,7 @@ type ClusterBackupResponse struct {
 
 func (x *ClusterBackupResponse) Reset() {
 	*x = ClusterBackupResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12854,7 +13343,7 @@ func (x *ClusterBackupResponse) String() string {
 func (*ClusterBackupResponse) ProtoMessage() {}
 
 func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[200]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12867,7 +13356,7 @@ func (x *ClusterBackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterBackupResponse.ProtoReflect.Descriptor instead.
 func (*ClusterBackupResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{200}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *ClusterBackupResponse) GetFile() []byte {
@@ -12890,7 +13379,7 @@ type ClusterRestoreRequest struct {
 
 func (x *ClusterRestoreRequest) Reset() {
 	*x = ClusterRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12902,7 +13391,7 @@ func (x *ClusterRestoreRequest) String() string {
 func (*ClusterRestoreRequest) ProtoMessage() {}
 
 func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[201]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12915,7 +13404,7 @@ func (x *ClusterRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterRestoreRequest.ProtoReflect.Descriptor instead.
 func (*ClusterRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{201}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *ClusterRestoreRequest) GetFile() []byte {
@@ -12962,7 +13451,7 @@ type ClusterDestroyRequest struct {
 
 func (x *ClusterDestroyRequest) Reset() {
 	*x = ClusterDestroyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12974,7 +13463,7 @@ func (x *ClusterDestroyRequest) String() string {
 func (*ClusterDestroyRequest) ProtoMessage() {}
 
 func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[202]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12987,7 +13476,7 @@ func (x *ClusterDestroyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterDestroyRequest.ProtoReflect.Descriptor instead.
 func (*ClusterDestroyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{202}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ClusterDestroyRequest) GetName() string {
@@ -13006,7 +13495,7 @@ type ConfigExportRequest struct {
 
 func (x *ConfigExportRequest) Reset() {
 	*x = ConfigExportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13018,7 +13507,7 @@ func (x *ConfigExportRequest) String() string {
 func (*ConfigExportRequest) ProtoMessage() {}
 
 func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[203]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13031,7 +13520,7 @@ func (x *ConfigExportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportRequest.ProtoReflect.Descriptor instead.
 func (*ConfigExportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{203}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ConfigExportRequest) GetUser() string {
@@ -13055,7 +13544,7 @@ type ConfigExportResponse struct {
 
 func (x *ConfigExportResponse) Reset() {
 	*x = ConfigExportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13067,7 +13556,7 @@ func (x *ConfigExportResponse) String() string {
 func (*ConfigExportResponse) ProtoMessage() {}
 
 func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[204]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13080,7 +13569,7 @@ func (x *ConfigExportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigExportResponse.ProtoReflect.Descriptor instead.
 func (*ConfigExportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{204}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *ConfigExportResponse) GetCluster() string {
@@ -13135,7 +13624,7 @@ type UserAddRequest struct {
 
 func (x *UserAddRequest) Reset() {
 	*x = UserAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13147,7 +13636,7 @@ func (x *UserAddRequest) String() string {
 func (*UserAddRequest) ProtoMessage() {}
 
 func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[205]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13160,7 +13649,7 @@ func (x *UserAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserAddRequest.ProtoReflect.Descriptor instead.
 func (*UserAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{205}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *UserAddRequest) GetUser() string {
@@ -13186,7 +13675,7 @@ type UserRenewRequest struct {
 
 func (x *UserRenewRequest) Reset() {
 	*x = UserRenewRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13198,7 +13687,7 @@ func (x *UserRenewRequest) String() string {
 func (*UserRenewRequest) ProtoMessage() {}
 
 func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[206]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13211,7 +13700,7 @@ func (x *UserRenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewRequest.ProtoReflect.Descriptor instead.
 func (*UserRenewRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{206}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *UserRenewRequest) GetSigningRequest() []byte {
@@ -13231,7 +13720,7 @@ type UserRenewResponse struct {
 
 func (x *UserRenewResponse) Reset() {
 	*x = UserRenewResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13243,7 +13732,7 @@ func (x *UserRenewResponse) String() string {
 func (*UserRenewResponse) ProtoMessage() {}
 
 func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[207]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13256,7 +13745,7 @@ func (x *UserRenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserRenewResponse.ProtoReflect.Descriptor instead.
 func (*UserRenewResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{207}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *UserRenewResponse) GetCertificate() []byte {
@@ -13281,7 +13770,7 @@ type ConsoleLoginRequest struct {
 
 func (x *ConsoleLoginRequest) Reset() {
 	*x = ConsoleLoginRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13293,7 +13782,7 @@ func (x *ConsoleLoginRequest) String() string {
 func (*ConsoleLoginRequest) ProtoMessage() {}
 
 func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[208]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13306,7 +13795,7 @@ func (x *ConsoleLoginRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{208}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
 }
 
 type ConsoleLoginResponse struct {
@@ -13322,7 +13811,7 @@ type ConsoleLoginResponse struct {
 
 func (x *ConsoleLoginResponse) Reset() {
 	*x = ConsoleLoginResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13334,7 +13823,7 @@ func (x *ConsoleLoginResponse) String() string {
 func (*ConsoleLoginResponse) ProtoMessage() {}
 
 func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[209]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13347,7 +13836,7 @@ func (x *ConsoleLoginResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleLoginResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleLoginResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{209}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ConsoleLoginResponse) GetUrl() string {
@@ -13394,7 +13883,7 @@ type ConsoleRedeemRequest struct {
 
 func (x *ConsoleRedeemRequest) Reset() {
 	*x = ConsoleRedeemRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13406,7 +13895,7 @@ func (x *ConsoleRedeemRequest) String() string {
 func (*ConsoleRedeemRequest) ProtoMessage() {}
 
 func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[210]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13419,7 +13908,7 @@ func (x *ConsoleRedeemRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{210}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *ConsoleRedeemRequest) GetCode() string {
@@ -13439,7 +13928,7 @@ type ConsoleRedeemResponse struct {
 
 func (x *ConsoleRedeemResponse) Reset() {
 	*x = ConsoleRedeemResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13451,7 +13940,7 @@ func (x *ConsoleRedeemResponse) String() string {
 func (*ConsoleRedeemResponse) ProtoMessage() {}
 
 func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[211]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13464,7 +13953,7 @@ func (x *ConsoleRedeemResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleRedeemResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleRedeemResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{211}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *ConsoleRedeemResponse) GetUser() string {
@@ -13491,7 +13980,7 @@ type ConsoleSignOutRequest struct {
 
 func (x *ConsoleSignOutRequest) Reset() {
 	*x = ConsoleSignOutRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13503,7 +13992,7 @@ func (x *ConsoleSignOutRequest) String() string {
 func (*ConsoleSignOutRequest) ProtoMessage() {}
 
 func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[212]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13516,7 +14005,7 @@ func (x *ConsoleSignOutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutRequest.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{212}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *ConsoleSignOutRequest) GetSession() string {
@@ -13541,7 +14030,7 @@ type ConsoleSignOutResponse struct {
 
 func (x *ConsoleSignOutResponse) Reset() {
 	*x = ConsoleSignOutResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13553,7 +14042,7 @@ func (x *ConsoleSignOutResponse) String() string {
 func (*ConsoleSignOutResponse) ProtoMessage() {}
 
 func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[213]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13566,7 +14055,7 @@ func (x *ConsoleSignOutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsoleSignOutResponse.ProtoReflect.Descriptor instead.
 func (*ConsoleSignOutResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{213}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
 }
 
 type ConfigListRequest struct {
@@ -13578,7 +14067,7 @@ type ConfigListRequest struct {
 
 func (x *ConfigListRequest) Reset() {
 	*x = ConfigListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13590,7 +14079,7 @@ func (x *ConfigListRequest) String() string {
 func (*ConfigListRequest) ProtoMessage() {}
 
 func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[214]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13603,7 +14092,7 @@ func (x *ConfigListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListRequest.ProtoReflect.Descriptor instead.
 func (*ConfigListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{214}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *ConfigListRequest) GetRevoked() bool {
@@ -13623,7 +14112,7 @@ type ConfigListResponse struct {
 
 func (x *ConfigListResponse) Reset() {
 	*x = ConfigListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13635,7 +14124,7 @@ func (x *ConfigListResponse) String() string {
 func (*ConfigListResponse) ProtoMessage() {}
 
 func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[215]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13648,7 +14137,7 @@ func (x *ConfigListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigListResponse.ProtoReflect.Descriptor instead.
 func (*ConfigListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{215}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *ConfigListResponse) GetAdministrators() []*AdministratorInfo {
@@ -13679,7 +14168,7 @@ type AdministratorInfo struct {
 
 func (x *AdministratorInfo) Reset() {
 	*x = AdministratorInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13691,7 +14180,7 @@ func (x *AdministratorInfo) String() string {
 func (*AdministratorInfo) ProtoMessage() {}
 
 func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[216]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13704,7 +14193,7 @@ func (x *AdministratorInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorInfo.ProtoReflect.Descriptor instead.
 func (*AdministratorInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{216}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *AdministratorInfo) GetUser() string {
@@ -13758,7 +14247,7 @@ type ConfigRevokeRequest struct {
 
 func (x *ConfigRevokeRequest) Reset() {
 	*x = ConfigRevokeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13770,7 +14259,7 @@ func (x *ConfigRevokeRequest) String() string {
 func (*ConfigRevokeRequest) ProtoMessage() {}
 
 func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[217]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13783,7 +14272,7 @@ func (x *ConfigRevokeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeRequest.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{217}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *ConfigRevokeRequest) GetUser() string {
@@ -13802,7 +14291,7 @@ type ConfigRevokeResponse struct {
 
 func (x *ConfigRevokeResponse) Reset() {
 	*x = ConfigRevokeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13814,7 +14303,7 @@ func (x *ConfigRevokeResponse) String() string {
 func (*ConfigRevokeResponse) ProtoMessage() {}
 
 func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[218]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13827,7 +14316,7 @@ func (x *ConfigRevokeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRevokeResponse.ProtoReflect.Descriptor instead.
 func (*ConfigRevokeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{218}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ConfigRevokeResponse) GetCertificates() uint32 {
@@ -13848,7 +14337,7 @@ type CertifyRequest struct {
 
 func (x *CertifyRequest) Reset() {
 	*x = CertifyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13860,7 +14349,7 @@ func (x *CertifyRequest) String() string {
 func (*CertifyRequest) ProtoMessage() {}
 
 func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[219]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13873,7 +14362,7 @@ func (x *CertifyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyRequest.ProtoReflect.Descriptor instead.
 func (*CertifyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{219}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *CertifyRequest) GetSigningRequest() []byte {
@@ -13907,7 +14396,7 @@ type CertifyResponse struct {
 
 func (x *CertifyResponse) Reset() {
 	*x = CertifyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13919,7 +14408,7 @@ func (x *CertifyResponse) String() string {
 func (*CertifyResponse) ProtoMessage() {}
 
 func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[220]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13932,7 +14421,7 @@ func (x *CertifyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertifyResponse.ProtoReflect.Descriptor instead.
 func (*CertifyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{220}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *CertifyResponse) GetCertificate() []byte {
@@ -13959,7 +14448,7 @@ type SecretRequest struct {
 
 func (x *SecretRequest) Reset() {
 	*x = SecretRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13971,7 +14460,7 @@ func (x *SecretRequest) String() string {
 func (*SecretRequest) ProtoMessage() {}
 
 func (x *SecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[221]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13984,7 +14473,7 @@ func (x *SecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRequest.ProtoReflect.Descriptor instead.
 func (*SecretRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{221}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *SecretRequest) GetAuthority() uint64 {
@@ -14010,7 +14499,7 @@ type SecretResponse struct {
 
 func (x *SecretResponse) Reset() {
 	*x = SecretResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14022,7 +14511,7 @@ func (x *SecretResponse) String() string {
 func (*SecretResponse) ProtoMessage() {}
 
 func (x *SecretResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[222]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14035,7 +14524,7 @@ func (x *SecretResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretResponse.ProtoReflect.Descriptor instead.
 func (*SecretResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{222}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *SecretResponse) GetKey() []byte {
@@ -14053,7 +14542,7 @@ type TrustShowRequest struct {
 
 func (x *TrustShowRequest) Reset() {
 	*x = TrustShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14065,7 +14554,7 @@ func (x *TrustShowRequest) String() string {
 func (*TrustShowRequest) ProtoMessage() {}
 
 func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[223]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14078,7 +14567,7 @@ func (x *TrustShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustShowRequest.ProtoReflect.Descriptor instead.
 func (*TrustShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{223}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
 }
 
 type TrustInfo struct {
@@ -14093,7 +14582,7 @@ type TrustInfo struct {
 
 func (x *TrustInfo) Reset() {
 	*x = TrustInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14105,7 +14594,7 @@ func (x *TrustInfo) String() string {
 func (*TrustInfo) ProtoMessage() {}
 
 func (x *TrustInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[224]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14118,7 +14607,7 @@ func (x *TrustInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustInfo.ProtoReflect.Descriptor instead.
 func (*TrustInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{224}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *TrustInfo) GetAuthorities() []*AuthorityInfo {
@@ -14161,7 +14650,7 @@ type AuthorityInfo struct {
 
 func (x *AuthorityInfo) Reset() {
 	*x = AuthorityInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14173,7 +14662,7 @@ func (x *AuthorityInfo) String() string {
 func (*AuthorityInfo) ProtoMessage() {}
 
 func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[225]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14186,7 +14675,7 @@ func (x *AuthorityInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityInfo.ProtoReflect.Descriptor instead.
 func (*AuthorityInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{225}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *AuthorityInfo) GetId() uint64 {
@@ -14229,7 +14718,7 @@ type TrustNode struct {
 
 func (x *TrustNode) Reset() {
 	*x = TrustNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14241,7 +14730,7 @@ func (x *TrustNode) String() string {
 func (*TrustNode) ProtoMessage() {}
 
 func (x *TrustNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[226]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14254,7 +14743,7 @@ func (x *TrustNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustNode.ProtoReflect.Descriptor instead.
 func (*TrustNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{226}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *TrustNode) GetName() string {
@@ -14294,7 +14783,7 @@ type TrustRotateRequest struct {
 
 func (x *TrustRotateRequest) Reset() {
 	*x = TrustRotateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14306,7 +14795,7 @@ func (x *TrustRotateRequest) String() string {
 func (*TrustRotateRequest) ProtoMessage() {}
 
 func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[227]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14319,7 +14808,7 @@ func (x *TrustRotateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrustRotateRequest.ProtoReflect.Descriptor instead.
 func (*TrustRotateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{227}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *TrustRotateRequest) GetPrepare() bool {
@@ -14342,7 +14831,7 @@ type NetworkSetRequest struct {
 
 func (x *NetworkSetRequest) Reset() {
 	*x = NetworkSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14354,7 +14843,7 @@ func (x *NetworkSetRequest) String() string {
 func (*NetworkSetRequest) ProtoMessage() {}
 
 func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[228]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14367,7 +14856,7 @@ func (x *NetworkSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetRequest.ProtoReflect.Descriptor instead.
 func (*NetworkSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{228}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *NetworkSetRequest) GetNetwork() string {
@@ -14414,7 +14903,7 @@ type NetworkSetResponse struct {
 
 func (x *NetworkSetResponse) Reset() {
 	*x = NetworkSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14426,7 +14915,7 @@ func (x *NetworkSetResponse) String() string {
 func (*NetworkSetResponse) ProtoMessage() {}
 
 func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[229]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14439,7 +14928,7 @@ func (x *NetworkSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSetResponse.ProtoReflect.Descriptor instead.
 func (*NetworkSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{229}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *NetworkSetResponse) GetNetwork() *NetworkInfo {
@@ -14464,7 +14953,7 @@ type ClusterInfo struct {
 
 func (x *ClusterInfo) Reset() {
 	*x = ClusterInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14476,7 +14965,7 @@ func (x *ClusterInfo) String() string {
 func (*ClusterInfo) ProtoMessage() {}
 
 func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[230]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14489,7 +14978,7 @@ func (x *ClusterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterInfo.ProtoReflect.Descriptor instead.
 func (*ClusterInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{230}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ClusterInfo) GetName() string {
@@ -14560,7 +15049,7 @@ type QuorumInfo struct {
 
 func (x *QuorumInfo) Reset() {
 	*x = QuorumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14572,7 +15061,7 @@ func (x *QuorumInfo) String() string {
 func (*QuorumInfo) ProtoMessage() {}
 
 func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[231]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14585,7 +15074,7 @@ func (x *QuorumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumInfo.ProtoReflect.Descriptor instead.
 func (*QuorumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{231}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *QuorumInfo) GetMode() string {
@@ -14679,7 +15168,7 @@ type Vote struct {
 
 func (x *Vote) Reset() {
 	*x = Vote{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14691,7 +15180,7 @@ func (x *Vote) String() string {
 func (*Vote) ProtoMessage() {}
 
 func (x *Vote) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[232]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14704,7 +15193,7 @@ func (x *Vote) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vote.ProtoReflect.Descriptor instead.
 func (*Vote) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{232}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *Vote) GetName() string {
@@ -14761,7 +15250,7 @@ type Witness struct {
 
 func (x *Witness) Reset() {
 	*x = Witness{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14773,7 +15262,7 @@ func (x *Witness) String() string {
 func (*Witness) ProtoMessage() {}
 
 func (x *Witness) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[233]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14786,7 +15275,7 @@ func (x *Witness) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Witness.ProtoReflect.Descriptor instead.
 func (*Witness) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{233}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *Witness) GetDisk() string {
@@ -14852,7 +15341,7 @@ type NodeInfo struct {
 
 func (x *NodeInfo) Reset() {
 	*x = NodeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14864,7 +15353,7 @@ func (x *NodeInfo) String() string {
 func (*NodeInfo) ProtoMessage() {}
 
 func (x *NodeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[234]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14877,7 +15366,7 @@ func (x *NodeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeInfo.ProtoReflect.Descriptor instead.
 func (*NodeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{234}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *NodeInfo) GetName() string {
@@ -15082,7 +15571,7 @@ type WatchdogInfo struct {
 
 func (x *WatchdogInfo) Reset() {
 	*x = WatchdogInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15094,7 +15583,7 @@ func (x *WatchdogInfo) String() string {
 func (*WatchdogInfo) ProtoMessage() {}
 
 func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[235]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15107,7 +15596,7 @@ func (x *WatchdogInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchdogInfo.ProtoReflect.Descriptor instead.
 func (*WatchdogInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{235}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *WatchdogInfo) GetDevice() string {
@@ -15154,7 +15643,7 @@ type DiskInfo struct {
 
 func (x *DiskInfo) Reset() {
 	*x = DiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15166,7 +15655,7 @@ func (x *DiskInfo) String() string {
 func (*DiskInfo) ProtoMessage() {}
 
 func (x *DiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[236]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15179,7 +15668,7 @@ func (x *DiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskInfo.ProtoReflect.Descriptor instead.
 func (*DiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{236}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *DiskInfo) GetName() string {
@@ -15262,7 +15751,7 @@ type VolumeInfo struct {
 
 func (x *VolumeInfo) Reset() {
 	*x = VolumeInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15274,7 +15763,7 @@ func (x *VolumeInfo) String() string {
 func (*VolumeInfo) ProtoMessage() {}
 
 func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[237]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15287,7 +15776,7 @@ func (x *VolumeInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeInfo.ProtoReflect.Descriptor instead.
 func (*VolumeInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{237}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *VolumeInfo) GetName() string {
@@ -15416,7 +15905,7 @@ type VolumeUnmapInfo struct {
 
 func (x *VolumeUnmapInfo) Reset() {
 	*x = VolumeUnmapInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15428,7 +15917,7 @@ func (x *VolumeUnmapInfo) String() string {
 func (*VolumeUnmapInfo) ProtoMessage() {}
 
 func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[238]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15441,7 +15930,7 @@ func (x *VolumeUnmapInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmapInfo.ProtoReflect.Descriptor instead.
 func (*VolumeUnmapInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{238}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *VolumeUnmapInfo) GetRate() int64 {
@@ -15495,7 +15984,7 @@ type VolumeOnNode struct {
 
 func (x *VolumeOnNode) Reset() {
 	*x = VolumeOnNode{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15507,7 +15996,7 @@ func (x *VolumeOnNode) String() string {
 func (*VolumeOnNode) ProtoMessage() {}
 
 func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[239]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15520,7 +16009,7 @@ func (x *VolumeOnNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeOnNode.ProtoReflect.Descriptor instead.
 func (*VolumeOnNode) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{239}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *VolumeOnNode) GetNode() string {
@@ -15584,7 +16073,7 @@ type PauseCount struct {
 
 func (x *PauseCount) Reset() {
 	*x = PauseCount{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15596,7 +16085,7 @@ func (x *PauseCount) String() string {
 func (*PauseCount) ProtoMessage() {}
 
 func (x *PauseCount) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[240]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15609,7 +16098,7 @@ func (x *PauseCount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseCount.ProtoReflect.Descriptor instead.
 func (*PauseCount) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{240}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *PauseCount) GetUpToMs() int64 {
@@ -15654,13 +16143,15 @@ type GroupInfo struct {
 	CheckpointBytes int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
 	MergeFault      string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
 	LostFiles       []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
+	Tags            []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
+	Guest           *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"` // unset: the VM is off, or its guest agent has not responded
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *GroupInfo) Reset() {
 	*x = GroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15672,7 +16163,7 @@ func (x *GroupInfo) String() string {
 func (*GroupInfo) ProtoMessage() {}
 
 func (x *GroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[241]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15685,7 +16176,7 @@ func (x *GroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupInfo.ProtoReflect.Descriptor instead.
 func (*GroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{241}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *GroupInfo) GetName() string {
@@ -15870,6 +16361,20 @@ func (x *GroupInfo) GetLostFiles() []string {
 	return nil
 }
 
+func (x *GroupInfo) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *GroupInfo) GetGuest() *GuestDetails {
+	if x != nil {
+		return x.Guest
+	}
+	return nil
+}
+
 // WatchInfo describes a VM's health checks, their status, and the action on failure.
 type WatchInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -15886,7 +16391,7 @@ type WatchInfo struct {
 
 func (x *WatchInfo) Reset() {
 	*x = WatchInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15898,7 +16403,7 @@ func (x *WatchInfo) String() string {
 func (*WatchInfo) ProtoMessage() {}
 
 func (x *WatchInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[242]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15911,7 +16416,7 @@ func (x *WatchInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchInfo.ProtoReflect.Descriptor instead.
 func (*WatchInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{242}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *WatchInfo) GetItems() []*WatchItem {
@@ -15973,7 +16478,7 @@ type WatchItem struct {
 
 func (x *WatchItem) Reset() {
 	*x = WatchItem{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15985,7 +16490,7 @@ func (x *WatchItem) String() string {
 func (*WatchItem) ProtoMessage() {}
 
 func (x *WatchItem) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[243]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15998,7 +16503,7 @@ func (x *WatchItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchItem.ProtoReflect.Descriptor instead.
 func (*WatchItem) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{243}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *WatchItem) GetWhat() string {
@@ -16040,7 +16545,7 @@ type ResourceInfo struct {
 
 func (x *ResourceInfo) Reset() {
 	*x = ResourceInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16052,7 +16557,7 @@ func (x *ResourceInfo) String() string {
 func (*ResourceInfo) ProtoMessage() {}
 
 func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[244]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16065,7 +16570,7 @@ func (x *ResourceInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceInfo.ProtoReflect.Descriptor instead.
 func (*ResourceInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{244}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *ResourceInfo) GetName() string {
@@ -16183,7 +16688,7 @@ type GroupCreateRequest struct {
 
 func (x *GroupCreateRequest) Reset() {
 	*x = GroupCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16195,7 +16700,7 @@ func (x *GroupCreateRequest) String() string {
 func (*GroupCreateRequest) ProtoMessage() {}
 
 func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[245]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16208,7 +16713,7 @@ func (x *GroupCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateRequest.ProtoReflect.Descriptor instead.
 func (*GroupCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{245}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *GroupCreateRequest) GetName() string {
@@ -16234,7 +16739,7 @@ type GroupCreateResponse struct {
 
 func (x *GroupCreateResponse) Reset() {
 	*x = GroupCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16246,7 +16751,7 @@ func (x *GroupCreateResponse) String() string {
 func (*GroupCreateResponse) ProtoMessage() {}
 
 func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[246]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16259,7 +16764,7 @@ func (x *GroupCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupCreateResponse.ProtoReflect.Descriptor instead.
 func (*GroupCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{246}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *GroupCreateResponse) GetGroup() *GroupInfo {
@@ -16279,7 +16784,7 @@ type GroupMoveRequest struct {
 
 func (x *GroupMoveRequest) Reset() {
 	*x = GroupMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16291,7 +16796,7 @@ func (x *GroupMoveRequest) String() string {
 func (*GroupMoveRequest) ProtoMessage() {}
 
 func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[247]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16304,7 +16809,7 @@ func (x *GroupMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveRequest.ProtoReflect.Descriptor instead.
 func (*GroupMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{247}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *GroupMoveRequest) GetName() string {
@@ -16330,7 +16835,7 @@ type GroupMoveResponse struct {
 
 func (x *GroupMoveResponse) Reset() {
 	*x = GroupMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16342,7 +16847,7 @@ func (x *GroupMoveResponse) String() string {
 func (*GroupMoveResponse) ProtoMessage() {}
 
 func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[248]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16355,7 +16860,7 @@ func (x *GroupMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMoveResponse.ProtoReflect.Descriptor instead.
 func (*GroupMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{248}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *GroupMoveResponse) GetGroup() *GroupInfo {
@@ -16390,7 +16895,7 @@ type ResourceSetRequest struct {
 
 func (x *ResourceSetRequest) Reset() {
 	*x = ResourceSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16402,7 +16907,7 @@ func (x *ResourceSetRequest) String() string {
 func (*ResourceSetRequest) ProtoMessage() {}
 
 func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[249]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16415,7 +16920,7 @@ func (x *ResourceSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetRequest.ProtoReflect.Descriptor instead.
 func (*ResourceSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{249}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *ResourceSetRequest) GetGroup() string {
@@ -16533,7 +17038,7 @@ type Needs struct {
 
 func (x *Needs) Reset() {
 	*x = Needs{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16545,7 +17050,7 @@ func (x *Needs) String() string {
 func (*Needs) ProtoMessage() {}
 
 func (x *Needs) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[250]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16558,7 +17063,7 @@ func (x *Needs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Needs.ProtoReflect.Descriptor instead.
 func (*Needs) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{250}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *Needs) GetAll() []string {
@@ -16578,7 +17083,7 @@ type ResourceSetResponse struct {
 
 func (x *ResourceSetResponse) Reset() {
 	*x = ResourceSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16590,7 +17095,7 @@ func (x *ResourceSetResponse) String() string {
 func (*ResourceSetResponse) ProtoMessage() {}
 
 func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[251]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16603,7 +17108,7 @@ func (x *ResourceSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSetResponse.ProtoReflect.Descriptor instead.
 func (*ResourceSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{251}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *ResourceSetResponse) GetGroup() *GroupInfo {
@@ -16630,7 +17135,7 @@ type ResourceRemoveRequest struct {
 
 func (x *ResourceRemoveRequest) Reset() {
 	*x = ResourceRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16642,7 +17147,7 @@ func (x *ResourceRemoveRequest) String() string {
 func (*ResourceRemoveRequest) ProtoMessage() {}
 
 func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[252]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16655,7 +17160,7 @@ func (x *ResourceRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveRequest.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{252}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *ResourceRemoveRequest) GetGroup() string {
@@ -16680,7 +17185,7 @@ type ResourceRemoveResponse struct {
 
 func (x *ResourceRemoveResponse) Reset() {
 	*x = ResourceRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16692,7 +17197,7 @@ func (x *ResourceRemoveResponse) String() string {
 func (*ResourceRemoveResponse) ProtoMessage() {}
 
 func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[253]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16705,7 +17210,7 @@ func (x *ResourceRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemoveResponse.ProtoReflect.Descriptor instead.
 func (*ResourceRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{253}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
 }
 
 // PolicyInfo is a group's placement policy, and how much of its failover limit is used.
@@ -16728,7 +17233,7 @@ type PolicyInfo struct {
 
 func (x *PolicyInfo) Reset() {
 	*x = PolicyInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16740,7 +17245,7 @@ func (x *PolicyInfo) String() string {
 func (*PolicyInfo) ProtoMessage() {}
 
 func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[254]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16753,7 +17258,7 @@ func (x *PolicyInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyInfo.ProtoReflect.Descriptor instead.
 func (*PolicyInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{254}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *PolicyInfo) GetPriority() string {
@@ -16846,7 +17351,7 @@ type PlacementSetRequest struct {
 
 func (x *PlacementSetRequest) Reset() {
 	*x = PlacementSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16858,7 +17363,7 @@ func (x *PlacementSetRequest) String() string {
 func (*PlacementSetRequest) ProtoMessage() {}
 
 func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[255]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16871,7 +17376,7 @@ func (x *PlacementSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSetRequest.ProtoReflect.Descriptor instead.
 func (*PlacementSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{255}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *PlacementSetRequest) GetMemoryPercent() uint32 {
@@ -16910,7 +17415,7 @@ type PlacementShowRequest struct {
 
 func (x *PlacementShowRequest) Reset() {
 	*x = PlacementShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16922,7 +17427,7 @@ func (x *PlacementShowRequest) String() string {
 func (*PlacementShowRequest) ProtoMessage() {}
 
 func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[256]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16935,7 +17440,7 @@ func (x *PlacementShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementShowRequest.ProtoReflect.Descriptor instead.
 func (*PlacementShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{256}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
 }
 
 type PlacementInfo struct {
@@ -16952,7 +17457,7 @@ type PlacementInfo struct {
 
 func (x *PlacementInfo) Reset() {
 	*x = PlacementInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16964,7 +17469,7 @@ func (x *PlacementInfo) String() string {
 func (*PlacementInfo) ProtoMessage() {}
 
 func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[257]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16977,7 +17482,7 @@ func (x *PlacementInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementInfo.ProtoReflect.Descriptor instead.
 func (*PlacementInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{257}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *PlacementInfo) GetMemoryPercent() uint32 {
@@ -17037,7 +17542,7 @@ type RoomInfo struct {
 
 func (x *RoomInfo) Reset() {
 	*x = RoomInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17049,7 +17554,7 @@ func (x *RoomInfo) String() string {
 func (*RoomInfo) ProtoMessage() {}
 
 func (x *RoomInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[258]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17062,7 +17567,7 @@ func (x *RoomInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomInfo.ProtoReflect.Descriptor instead.
 func (*RoomInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{258}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *RoomInfo) GetNode() string {
@@ -17127,7 +17632,7 @@ type ShortageInfo struct {
 
 func (x *ShortageInfo) Reset() {
 	*x = ShortageInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17139,7 +17644,7 @@ func (x *ShortageInfo) String() string {
 func (*ShortageInfo) ProtoMessage() {}
 
 func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[259]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17152,7 +17657,7 @@ func (x *ShortageInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShortageInfo.ProtoReflect.Descriptor instead.
 func (*ShortageInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{259}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *ShortageInfo) GetLost() []string {
@@ -17199,7 +17704,7 @@ type FailoverListRequest struct {
 
 func (x *FailoverListRequest) Reset() {
 	*x = FailoverListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17211,7 +17716,7 @@ func (x *FailoverListRequest) String() string {
 func (*FailoverListRequest) ProtoMessage() {}
 
 func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[260]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17224,7 +17729,7 @@ func (x *FailoverListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListRequest.ProtoReflect.Descriptor instead.
 func (*FailoverListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{260}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *FailoverListRequest) GetId() uint64 {
@@ -17243,7 +17748,7 @@ type FailoverListResponse struct {
 
 func (x *FailoverListResponse) Reset() {
 	*x = FailoverListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17255,7 +17760,7 @@ func (x *FailoverListResponse) String() string {
 func (*FailoverListResponse) ProtoMessage() {}
 
 func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[261]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17268,7 +17773,7 @@ func (x *FailoverListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverListResponse.ProtoReflect.Descriptor instead.
 func (*FailoverListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{261}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *FailoverListResponse) GetFailovers() []*FailoverInfo {
@@ -17299,7 +17804,7 @@ type FailoverInfo struct {
 
 func (x *FailoverInfo) Reset() {
 	*x = FailoverInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17311,7 +17816,7 @@ func (x *FailoverInfo) String() string {
 func (*FailoverInfo) ProtoMessage() {}
 
 func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[262]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17324,7 +17829,7 @@ func (x *FailoverInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverInfo.ProtoReflect.Descriptor instead.
 func (*FailoverInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{262}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *FailoverInfo) GetId() uint64 {
@@ -17414,7 +17919,7 @@ type FailoverProofInfo struct {
 
 func (x *FailoverProofInfo) Reset() {
 	*x = FailoverProofInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17426,7 +17931,7 @@ func (x *FailoverProofInfo) String() string {
 func (*FailoverProofInfo) ProtoMessage() {}
 
 func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[263]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17439,7 +17944,7 @@ func (x *FailoverProofInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverProofInfo.ProtoReflect.Descriptor instead.
 func (*FailoverProofInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{263}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *FailoverProofInfo) GetAtMs() int64 {
@@ -17470,7 +17975,7 @@ type FailoverGroupInfo struct {
 
 func (x *FailoverGroupInfo) Reset() {
 	*x = FailoverGroupInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17482,7 +17987,7 @@ func (x *FailoverGroupInfo) String() string {
 func (*FailoverGroupInfo) ProtoMessage() {}
 
 func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[264]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17495,7 +18000,7 @@ func (x *FailoverGroupInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverGroupInfo.ProtoReflect.Descriptor instead.
 func (*FailoverGroupInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{264}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *FailoverGroupInfo) GetName() string {
@@ -17553,7 +18058,7 @@ type FailoverPartInfo struct {
 
 func (x *FailoverPartInfo) Reset() {
 	*x = FailoverPartInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17565,7 +18070,7 @@ func (x *FailoverPartInfo) String() string {
 func (*FailoverPartInfo) ProtoMessage() {}
 
 func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[265]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17578,7 +18083,7 @@ func (x *FailoverPartInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverPartInfo.ProtoReflect.Descriptor instead.
 func (*FailoverPartInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{265}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *FailoverPartInfo) GetPart() string {
@@ -17629,7 +18134,7 @@ type RuleInfo struct {
 
 func (x *RuleInfo) Reset() {
 	*x = RuleInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17641,7 +18146,7 @@ func (x *RuleInfo) String() string {
 func (*RuleInfo) ProtoMessage() {}
 
 func (x *RuleInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[266]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17654,7 +18159,7 @@ func (x *RuleInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RuleInfo.ProtoReflect.Descriptor instead.
 func (*RuleInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{266}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *RuleInfo) GetName() string {
@@ -17708,7 +18213,7 @@ type Profile struct {
 
 func (x *Profile) Reset() {
 	*x = Profile{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17720,7 +18225,7 @@ func (x *Profile) String() string {
 func (*Profile) ProtoMessage() {}
 
 func (x *Profile) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[267]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17733,7 +18238,7 @@ func (x *Profile) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Profile.ProtoReflect.Descriptor instead.
 func (*Profile) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{267}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *Profile) GetName() string {
@@ -17804,7 +18309,7 @@ type QuorumSetRequest struct {
 
 func (x *QuorumSetRequest) Reset() {
 	*x = QuorumSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17816,7 +18321,7 @@ func (x *QuorumSetRequest) String() string {
 func (*QuorumSetRequest) ProtoMessage() {}
 
 func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[268]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17829,7 +18334,7 @@ func (x *QuorumSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetRequest.ProtoReflect.Descriptor instead.
 func (*QuorumSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{268}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *QuorumSetRequest) GetMode() string {
@@ -17869,7 +18374,7 @@ type QuorumForceRequest struct {
 
 func (x *QuorumForceRequest) Reset() {
 	*x = QuorumForceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17881,7 +18386,7 @@ func (x *QuorumForceRequest) String() string {
 func (*QuorumForceRequest) ProtoMessage() {}
 
 func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[269]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17894,7 +18399,7 @@ func (x *QuorumForceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceRequest.ProtoReflect.Descriptor instead.
 func (*QuorumForceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{269}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *QuorumForceRequest) GetClusterName() string {
@@ -17915,7 +18420,7 @@ type QuorumForceResponse struct {
 
 func (x *QuorumForceResponse) Reset() {
 	*x = QuorumForceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17927,7 +18432,7 @@ func (x *QuorumForceResponse) String() string {
 func (*QuorumForceResponse) ProtoMessage() {}
 
 func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[270]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17940,7 +18445,7 @@ func (x *QuorumForceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumForceResponse.ProtoReflect.Descriptor instead.
 func (*QuorumForceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{270}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *QuorumForceResponse) GetClusterName() string {
@@ -17974,7 +18479,7 @@ type QuorumSetResponse struct {
 
 func (x *QuorumSetResponse) Reset() {
 	*x = QuorumSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17986,7 +18491,7 @@ func (x *QuorumSetResponse) String() string {
 func (*QuorumSetResponse) ProtoMessage() {}
 
 func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[271]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17999,7 +18504,7 @@ func (x *QuorumSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSetResponse.ProtoReflect.Descriptor instead.
 func (*QuorumSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{271}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *QuorumSetResponse) GetQuorum() *QuorumInfo {
@@ -18025,7 +18530,7 @@ type DiskAddRequest struct {
 
 func (x *DiskAddRequest) Reset() {
 	*x = DiskAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18037,7 +18542,7 @@ func (x *DiskAddRequest) String() string {
 func (*DiskAddRequest) ProtoMessage() {}
 
 func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[272]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18050,7 +18555,7 @@ func (x *DiskAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddRequest.ProtoReflect.Descriptor instead.
 func (*DiskAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{272}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *DiskAddRequest) GetDisk() string {
@@ -18070,7 +18575,7 @@ type DiskAddResponse struct {
 
 func (x *DiskAddResponse) Reset() {
 	*x = DiskAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18082,7 +18587,7 @@ func (x *DiskAddResponse) String() string {
 func (*DiskAddResponse) ProtoMessage() {}
 
 func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[273]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18095,7 +18600,7 @@ func (x *DiskAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAddResponse.ProtoReflect.Descriptor instead.
 func (*DiskAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{273}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *DiskAddResponse) GetAdded() []*DiskInfo {
@@ -18121,7 +18626,7 @@ type CsvEnableRequest struct {
 
 func (x *CsvEnableRequest) Reset() {
 	*x = CsvEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18133,7 +18638,7 @@ func (x *CsvEnableRequest) String() string {
 func (*CsvEnableRequest) ProtoMessage() {}
 
 func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[274]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18146,7 +18651,7 @@ func (x *CsvEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableRequest.ProtoReflect.Descriptor instead.
 func (*CsvEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{274}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *CsvEnableRequest) GetEnabled() bool {
@@ -18164,7 +18669,7 @@ type CsvEnableResponse struct {
 
 func (x *CsvEnableResponse) Reset() {
 	*x = CsvEnableResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18176,7 +18681,7 @@ func (x *CsvEnableResponse) String() string {
 func (*CsvEnableResponse) ProtoMessage() {}
 
 func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[275]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18189,7 +18694,7 @@ func (x *CsvEnableResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnableResponse.ProtoReflect.Descriptor instead.
 func (*CsvEnableResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{275}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
 }
 
 type CsvAddRequest struct {
@@ -18205,7 +18710,7 @@ type CsvAddRequest struct {
 
 func (x *CsvAddRequest) Reset() {
 	*x = CsvAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18217,7 +18722,7 @@ func (x *CsvAddRequest) String() string {
 func (*CsvAddRequest) ProtoMessage() {}
 
 func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[276]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18230,7 +18735,7 @@ func (x *CsvAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddRequest.ProtoReflect.Descriptor instead.
 func (*CsvAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{276}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *CsvAddRequest) GetDisk() string {
@@ -18277,7 +18782,7 @@ type CsvAddResponse struct {
 
 func (x *CsvAddResponse) Reset() {
 	*x = CsvAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18289,7 +18794,7 @@ func (x *CsvAddResponse) String() string {
 func (*CsvAddResponse) ProtoMessage() {}
 
 func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[277]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18302,7 +18807,7 @@ func (x *CsvAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvAddResponse.ProtoReflect.Descriptor instead.
 func (*CsvAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{277}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *CsvAddResponse) GetVolume() *VolumeInfo {
@@ -18322,7 +18827,7 @@ type CsvCheckRequest struct {
 
 func (x *CsvCheckRequest) Reset() {
 	*x = CsvCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18334,7 +18839,7 @@ func (x *CsvCheckRequest) String() string {
 func (*CsvCheckRequest) ProtoMessage() {}
 
 func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[278]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18347,7 +18852,7 @@ func (x *CsvCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckRequest.ProtoReflect.Descriptor instead.
 func (*CsvCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{278}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *CsvCheckRequest) GetVolume() string {
@@ -18377,7 +18882,7 @@ type CsvCheckResponse struct {
 
 func (x *CsvCheckResponse) Reset() {
 	*x = CsvCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18389,7 +18894,7 @@ func (x *CsvCheckResponse) String() string {
 func (*CsvCheckResponse) ProtoMessage() {}
 
 func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[279]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18402,7 +18907,7 @@ func (x *CsvCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvCheckResponse.ProtoReflect.Descriptor instead.
 func (*CsvCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{279}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *CsvCheckResponse) GetNode() string {
@@ -18450,7 +18955,7 @@ type VolumeFinding struct {
 
 func (x *VolumeFinding) Reset() {
 	*x = VolumeFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18462,7 +18967,7 @@ func (x *VolumeFinding) String() string {
 func (*VolumeFinding) ProtoMessage() {}
 
 func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[280]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18475,7 +18980,7 @@ func (x *VolumeFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeFinding.ProtoReflect.Descriptor instead.
 func (*VolumeFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{280}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *VolumeFinding) GetWhat() string {
@@ -18504,7 +19009,7 @@ type CsvMaintenanceRequest struct {
 
 func (x *CsvMaintenanceRequest) Reset() {
 	*x = CsvMaintenanceRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18516,7 +19021,7 @@ func (x *CsvMaintenanceRequest) String() string {
 func (*CsvMaintenanceRequest) ProtoMessage() {}
 
 func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[281]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18529,7 +19034,7 @@ func (x *CsvMaintenanceRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceRequest.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{281}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *CsvMaintenanceRequest) GetVolume() string {
@@ -18569,7 +19074,7 @@ type CsvMaintenanceResponse struct {
 
 func (x *CsvMaintenanceResponse) Reset() {
 	*x = CsvMaintenanceResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18581,7 +19086,7 @@ func (x *CsvMaintenanceResponse) String() string {
 func (*CsvMaintenanceResponse) ProtoMessage() {}
 
 func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[282]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18594,7 +19099,7 @@ func (x *CsvMaintenanceResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMaintenanceResponse.ProtoReflect.Descriptor instead.
 func (*CsvMaintenanceResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{282}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *CsvMaintenanceResponse) GetVolume() *VolumeInfo {
@@ -18614,7 +19119,7 @@ type CsvSetRequest struct {
 
 func (x *CsvSetRequest) Reset() {
 	*x = CsvSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18626,7 +19131,7 @@ func (x *CsvSetRequest) String() string {
 func (*CsvSetRequest) ProtoMessage() {}
 
 func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[283]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18639,7 +19144,7 @@ func (x *CsvSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetRequest.ProtoReflect.Descriptor instead.
 func (*CsvSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{283}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
 }
 
 func (x *CsvSetRequest) GetVolume() string {
@@ -18665,7 +19170,7 @@ type CsvSetResponse struct {
 
 func (x *CsvSetResponse) Reset() {
 	*x = CsvSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18677,7 +19182,7 @@ func (x *CsvSetResponse) String() string {
 func (*CsvSetResponse) ProtoMessage() {}
 
 func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[284]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18690,7 +19195,7 @@ func (x *CsvSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvSetResponse.ProtoReflect.Descriptor instead.
 func (*CsvSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{284}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
 }
 
 func (x *CsvSetResponse) GetVolume() *VolumeInfo {
@@ -18711,7 +19216,7 @@ type CsvUnmapRequest struct {
 
 func (x *CsvUnmapRequest) Reset() {
 	*x = CsvUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18723,7 +19228,7 @@ func (x *CsvUnmapRequest) String() string {
 func (*CsvUnmapRequest) ProtoMessage() {}
 
 func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[285]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18736,7 +19241,7 @@ func (x *CsvUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapRequest.ProtoReflect.Descriptor instead.
 func (*CsvUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{285}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
 }
 
 func (x *CsvUnmapRequest) GetVolume() string {
@@ -18769,7 +19274,7 @@ type CsvUnmapResponse struct {
 
 func (x *CsvUnmapResponse) Reset() {
 	*x = CsvUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18781,7 +19286,7 @@ func (x *CsvUnmapResponse) String() string {
 func (*CsvUnmapResponse) ProtoMessage() {}
 
 func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[286]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18794,7 +19299,7 @@ func (x *CsvUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvUnmapResponse.ProtoReflect.Descriptor instead.
 func (*CsvUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{286}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
 }
 
 func (x *CsvUnmapResponse) GetVolume() *VolumeInfo {
@@ -18814,7 +19319,7 @@ type TestUnmapRequest struct {
 
 func (x *TestUnmapRequest) Reset() {
 	*x = TestUnmapRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18826,7 +19331,7 @@ func (x *TestUnmapRequest) String() string {
 func (*TestUnmapRequest) ProtoMessage() {}
 
 func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[287]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18839,7 +19344,7 @@ func (x *TestUnmapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapRequest.ProtoReflect.Descriptor instead.
 func (*TestUnmapRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{287}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
 }
 
 func (x *TestUnmapRequest) GetVolume() string {
@@ -18868,7 +19373,7 @@ type TestUnmapResponse struct {
 
 func (x *TestUnmapResponse) Reset() {
 	*x = TestUnmapResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18880,7 +19385,7 @@ func (x *TestUnmapResponse) String() string {
 func (*TestUnmapResponse) ProtoMessage() {}
 
 func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[288]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18893,7 +19398,7 @@ func (x *TestUnmapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestUnmapResponse.ProtoReflect.Descriptor instead.
 func (*TestUnmapResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{288}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
 }
 
 func (x *TestUnmapResponse) GetUnsupported() string {
@@ -18933,7 +19438,7 @@ type CsvRemoveRequest struct {
 
 func (x *CsvRemoveRequest) Reset() {
 	*x = CsvRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18945,7 +19450,7 @@ func (x *CsvRemoveRequest) String() string {
 func (*CsvRemoveRequest) ProtoMessage() {}
 
 func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[289]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18958,7 +19463,7 @@ func (x *CsvRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{289}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
 }
 
 func (x *CsvRemoveRequest) GetVolume() string {
@@ -18977,7 +19482,7 @@ type CsvRemoveResponse struct {
 
 func (x *CsvRemoveResponse) Reset() {
 	*x = CsvRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18989,7 +19494,7 @@ func (x *CsvRemoveResponse) String() string {
 func (*CsvRemoveResponse) ProtoMessage() {}
 
 func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[290]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19002,7 +19507,7 @@ func (x *CsvRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvRemoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{290}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
 }
 
 func (x *CsvRemoveResponse) GetDisk() string {
@@ -19024,7 +19529,7 @@ type AnswerDirectoryRequest struct {
 
 func (x *AnswerDirectoryRequest) Reset() {
 	*x = AnswerDirectoryRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19036,7 +19541,7 @@ func (x *AnswerDirectoryRequest) String() string {
 func (*AnswerDirectoryRequest) ProtoMessage() {}
 
 func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[291]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19049,7 +19554,7 @@ func (x *AnswerDirectoryRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryRequest.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{291}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
 }
 
 func (x *AnswerDirectoryRequest) GetPath() string {
@@ -19090,7 +19595,7 @@ type AnswerDirectoryResponse struct {
 
 func (x *AnswerDirectoryResponse) Reset() {
 	*x = AnswerDirectoryResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19102,7 +19607,7 @@ func (x *AnswerDirectoryResponse) String() string {
 func (*AnswerDirectoryResponse) ProtoMessage() {}
 
 func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[292]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19115,7 +19620,7 @@ func (x *AnswerDirectoryResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnswerDirectoryResponse.ProtoReflect.Descriptor instead.
 func (*AnswerDirectoryResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{292}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
 }
 
 func (x *AnswerDirectoryResponse) GetKind() string {
@@ -19142,7 +19647,7 @@ type GrowVolumeRequest struct {
 
 func (x *GrowVolumeRequest) Reset() {
 	*x = GrowVolumeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19154,7 +19659,7 @@ func (x *GrowVolumeRequest) String() string {
 func (*GrowVolumeRequest) ProtoMessage() {}
 
 func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[293]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19167,7 +19672,7 @@ func (x *GrowVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeRequest.ProtoReflect.Descriptor instead.
 func (*GrowVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{293}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
 }
 
 func (x *GrowVolumeRequest) GetVolume() string {
@@ -19195,7 +19700,7 @@ type GrowVolumeResponse struct {
 
 func (x *GrowVolumeResponse) Reset() {
 	*x = GrowVolumeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19207,7 +19712,7 @@ func (x *GrowVolumeResponse) String() string {
 func (*GrowVolumeResponse) ProtoMessage() {}
 
 func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[294]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19220,7 +19725,7 @@ func (x *GrowVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GrowVolumeResponse.ProtoReflect.Descriptor instead.
 func (*GrowVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{294}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
 }
 
 func (x *GrowVolumeResponse) GetLunSize() int64 {
@@ -19253,7 +19758,7 @@ type CsvTrafficRequest struct {
 
 func (x *CsvTrafficRequest) Reset() {
 	*x = CsvTrafficRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19265,7 +19770,7 @@ func (x *CsvTrafficRequest) String() string {
 func (*CsvTrafficRequest) ProtoMessage() {}
 
 func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[295]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19278,7 +19783,7 @@ func (x *CsvTrafficRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficRequest.ProtoReflect.Descriptor instead.
 func (*CsvTrafficRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{295}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
 }
 
 func (x *CsvTrafficRequest) GetLocal() bool {
@@ -19297,7 +19802,7 @@ type CsvTrafficResponse struct {
 
 func (x *CsvTrafficResponse) Reset() {
 	*x = CsvTrafficResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19309,7 +19814,7 @@ func (x *CsvTrafficResponse) String() string {
 func (*CsvTrafficResponse) ProtoMessage() {}
 
 func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[296]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19322,7 +19827,7 @@ func (x *CsvTrafficResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvTrafficResponse.ProtoReflect.Descriptor instead.
 func (*CsvTrafficResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{296}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
 }
 
 func (x *CsvTrafficResponse) GetTraffic() []*VolumeTraffic {
@@ -19344,7 +19849,7 @@ type VolumeTraffic struct {
 
 func (x *VolumeTraffic) Reset() {
 	*x = VolumeTraffic{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19356,7 +19861,7 @@ func (x *VolumeTraffic) String() string {
 func (*VolumeTraffic) ProtoMessage() {}
 
 func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[297]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19369,7 +19874,7 @@ func (x *VolumeTraffic) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeTraffic.ProtoReflect.Descriptor instead.
 func (*VolumeTraffic) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{297}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
 }
 
 func (x *VolumeTraffic) GetVolume() string {
@@ -19409,7 +19914,7 @@ type CsvGrowRequest struct {
 
 func (x *CsvGrowRequest) Reset() {
 	*x = CsvGrowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19421,7 +19926,7 @@ func (x *CsvGrowRequest) String() string {
 func (*CsvGrowRequest) ProtoMessage() {}
 
 func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[298]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19434,7 +19939,7 @@ func (x *CsvGrowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowRequest.ProtoReflect.Descriptor instead.
 func (*CsvGrowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{298}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
 }
 
 func (x *CsvGrowRequest) GetVolume() string {
@@ -19456,7 +19961,7 @@ type CsvGrowResponse struct {
 
 func (x *CsvGrowResponse) Reset() {
 	*x = CsvGrowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19468,7 +19973,7 @@ func (x *CsvGrowResponse) String() string {
 func (*CsvGrowResponse) ProtoMessage() {}
 
 func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[299]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19481,7 +19986,7 @@ func (x *CsvGrowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvGrowResponse.ProtoReflect.Descriptor instead.
 func (*CsvGrowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{299}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
 }
 
 func (x *CsvGrowResponse) GetVolume() *VolumeInfo {
@@ -19522,7 +20027,7 @@ type CsvMoveRequest struct {
 
 func (x *CsvMoveRequest) Reset() {
 	*x = CsvMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19534,7 +20039,7 @@ func (x *CsvMoveRequest) String() string {
 func (*CsvMoveRequest) ProtoMessage() {}
 
 func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[300]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19547,7 +20052,7 @@ func (x *CsvMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveRequest.ProtoReflect.Descriptor instead.
 func (*CsvMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{300}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
 }
 
 func (x *CsvMoveRequest) GetVolume() string {
@@ -19573,7 +20078,7 @@ type CsvMoveResponse struct {
 
 func (x *CsvMoveResponse) Reset() {
 	*x = CsvMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19585,7 +20090,7 @@ func (x *CsvMoveResponse) String() string {
 func (*CsvMoveResponse) ProtoMessage() {}
 
 func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[301]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19598,7 +20103,7 @@ func (x *CsvMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvMoveResponse.ProtoReflect.Descriptor instead.
 func (*CsvMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{301}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
 }
 
 func (x *CsvMoveResponse) GetVolume() *VolumeInfo {
@@ -19627,7 +20132,7 @@ type VmCreateRequest struct {
 
 func (x *VmCreateRequest) Reset() {
 	*x = VmCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19639,7 +20144,7 @@ func (x *VmCreateRequest) String() string {
 func (*VmCreateRequest) ProtoMessage() {}
 
 func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[302]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19652,7 +20157,7 @@ func (x *VmCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{302}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
 }
 
 func (x *VmCreateRequest) GetName() string {
@@ -19747,7 +20252,7 @@ type CloudInit struct {
 
 func (x *CloudInit) Reset() {
 	*x = CloudInit{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19759,7 +20264,7 @@ func (x *CloudInit) String() string {
 func (*CloudInit) ProtoMessage() {}
 
 func (x *CloudInit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[303]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19772,7 +20277,7 @@ func (x *CloudInit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloudInit.ProtoReflect.Descriptor instead.
 func (*CloudInit) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{303}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
 }
 
 func (x *CloudInit) GetUserData() []byte {
@@ -19842,7 +20347,7 @@ type VmHardware struct {
 
 func (x *VmHardware) Reset() {
 	*x = VmHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19854,7 +20359,7 @@ func (x *VmHardware) String() string {
 func (*VmHardware) ProtoMessage() {}
 
 func (x *VmHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[304]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19867,7 +20372,7 @@ func (x *VmHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmHardware.ProtoReflect.Descriptor instead.
 func (*VmHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{304}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
 }
 
 func (x *VmHardware) GetOs() string {
@@ -19986,7 +20491,7 @@ type VmCreateResponse struct {
 
 func (x *VmCreateResponse) Reset() {
 	*x = VmCreateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19998,7 +20503,7 @@ func (x *VmCreateResponse) String() string {
 func (*VmCreateResponse) ProtoMessage() {}
 
 func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[305]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20011,7 +20516,7 @@ func (x *VmCreateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{305}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
 }
 
 func (x *VmCreateResponse) GetFolder() string {
@@ -20053,7 +20558,7 @@ type VmImportRequest struct {
 
 func (x *VmImportRequest) Reset() {
 	*x = VmImportRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20065,7 +20570,7 @@ func (x *VmImportRequest) String() string {
 func (*VmImportRequest) ProtoMessage() {}
 
 func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[306]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20078,7 +20583,7 @@ func (x *VmImportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportRequest.ProtoReflect.Descriptor instead.
 func (*VmImportRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{306}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
 }
 
 func (x *VmImportRequest) GetName() string {
@@ -20155,7 +20660,7 @@ type ImportNetwork struct {
 
 func (x *ImportNetwork) Reset() {
 	*x = ImportNetwork{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20167,7 +20672,7 @@ func (x *ImportNetwork) String() string {
 func (*ImportNetwork) ProtoMessage() {}
 
 func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[307]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20180,7 +20685,7 @@ func (x *ImportNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportNetwork.ProtoReflect.Descriptor instead.
 func (*ImportNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{307}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
 }
 
 func (x *ImportNetwork) GetFrom() string {
@@ -20219,7 +20724,7 @@ type VmImportResponse struct {
 
 func (x *VmImportResponse) Reset() {
 	*x = VmImportResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20231,7 +20736,7 @@ func (x *VmImportResponse) String() string {
 func (*VmImportResponse) ProtoMessage() {}
 
 func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[308]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20244,7 +20749,7 @@ func (x *VmImportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmImportResponse.ProtoReflect.Descriptor instead.
 func (*VmImportResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{308}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
 }
 
 func (x *VmImportResponse) GetName() string {
@@ -20356,7 +20861,7 @@ type ImportedDisk struct {
 
 func (x *ImportedDisk) Reset() {
 	*x = ImportedDisk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20368,7 +20873,7 @@ func (x *ImportedDisk) String() string {
 func (*ImportedDisk) ProtoMessage() {}
 
 func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[309]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20381,7 +20886,7 @@ func (x *ImportedDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedDisk.ProtoReflect.Descriptor instead.
 func (*ImportedDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{309}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
 }
 
 func (x *ImportedDisk) GetFile() string {
@@ -20417,7 +20922,7 @@ type ImportedCard struct {
 
 func (x *ImportedCard) Reset() {
 	*x = ImportedCard{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20429,7 +20934,7 @@ func (x *ImportedCard) String() string {
 func (*ImportedCard) ProtoMessage() {}
 
 func (x *ImportedCard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[310]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20442,7 +20947,7 @@ func (x *ImportedCard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportedCard.ProtoReflect.Descriptor instead.
 func (*ImportedCard) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{310}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
 }
 
 func (x *ImportedCard) GetFrom() string {
@@ -20482,7 +20987,7 @@ type VmCreateProgressRequest struct {
 
 func (x *VmCreateProgressRequest) Reset() {
 	*x = VmCreateProgressRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20494,7 +20999,7 @@ func (x *VmCreateProgressRequest) String() string {
 func (*VmCreateProgressRequest) ProtoMessage() {}
 
 func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[311]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20507,7 +21012,7 @@ func (x *VmCreateProgressRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressRequest.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{311}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
 }
 
 func (x *VmCreateProgressRequest) GetName() string {
@@ -20527,7 +21032,7 @@ type VmCreateProgressResponse struct {
 
 func (x *VmCreateProgressResponse) Reset() {
 	*x = VmCreateProgressResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20539,7 +21044,7 @@ func (x *VmCreateProgressResponse) String() string {
 func (*VmCreateProgressResponse) ProtoMessage() {}
 
 func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[312]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20552,7 +21057,7 @@ func (x *VmCreateProgressResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCreateProgressResponse.ProtoReflect.Descriptor instead.
 func (*VmCreateProgressResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{312}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
 }
 
 func (x *VmCreateProgressResponse) GetCopied() int64 {
@@ -20580,7 +21085,7 @@ type VmAddRequest struct {
 
 func (x *VmAddRequest) Reset() {
 	*x = VmAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20592,7 +21097,7 @@ func (x *VmAddRequest) String() string {
 func (*VmAddRequest) ProtoMessage() {}
 
 func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[313]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20605,7 +21110,7 @@ func (x *VmAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddRequest.ProtoReflect.Descriptor instead.
 func (*VmAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{313}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
 }
 
 func (x *VmAddRequest) GetName() string {
@@ -20638,7 +21143,7 @@ type VmAddResponse struct {
 
 func (x *VmAddResponse) Reset() {
 	*x = VmAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20650,7 +21155,7 @@ func (x *VmAddResponse) String() string {
 func (*VmAddResponse) ProtoMessage() {}
 
 func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[314]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20663,7 +21168,7 @@ func (x *VmAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmAddResponse.ProtoReflect.Descriptor instead.
 func (*VmAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{314}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
 }
 
 func (x *VmAddResponse) GetGroup() *GroupInfo {
@@ -20683,7 +21188,7 @@ type VmRemoveRequest struct {
 
 func (x *VmRemoveRequest) Reset() {
 	*x = VmRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20695,7 +21200,7 @@ func (x *VmRemoveRequest) String() string {
 func (*VmRemoveRequest) ProtoMessage() {}
 
 func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[315]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20708,7 +21213,7 @@ func (x *VmRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveRequest.ProtoReflect.Descriptor instead.
 func (*VmRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{315}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
 }
 
 func (x *VmRemoveRequest) GetName() string {
@@ -20733,7 +21238,7 @@ type VmRemoveResponse struct {
 
 func (x *VmRemoveResponse) Reset() {
 	*x = VmRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20745,7 +21250,7 @@ func (x *VmRemoveResponse) String() string {
 func (*VmRemoveResponse) ProtoMessage() {}
 
 func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[316]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20758,7 +21263,7 @@ func (x *VmRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRemoveResponse.ProtoReflect.Descriptor instead.
 func (*VmRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{316}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
 }
 
 type VmDeleteRequest struct {
@@ -20772,7 +21277,7 @@ type VmDeleteRequest struct {
 
 func (x *VmDeleteRequest) Reset() {
 	*x = VmDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20784,7 +21289,7 @@ func (x *VmDeleteRequest) String() string {
 func (*VmDeleteRequest) ProtoMessage() {}
 
 func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[317]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20797,7 +21302,7 @@ func (x *VmDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteRequest.ProtoReflect.Descriptor instead.
 func (*VmDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{317}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
 }
 
 func (x *VmDeleteRequest) GetName() string {
@@ -20837,7 +21342,7 @@ type VmDeleteResponse struct {
 
 func (x *VmDeleteResponse) Reset() {
 	*x = VmDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20849,7 +21354,7 @@ func (x *VmDeleteResponse) String() string {
 func (*VmDeleteResponse) ProtoMessage() {}
 
 func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[318]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20862,7 +21367,7 @@ func (x *VmDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDeleteResponse.ProtoReflect.Descriptor instead.
 func (*VmDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{318}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
 }
 
 func (x *VmDeleteResponse) GetFolder() string {
@@ -20934,7 +21439,7 @@ type VmCloneRequest struct {
 
 func (x *VmCloneRequest) Reset() {
 	*x = VmCloneRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20946,7 +21451,7 @@ func (x *VmCloneRequest) String() string {
 func (*VmCloneRequest) ProtoMessage() {}
 
 func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[319]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20959,7 +21464,7 @@ func (x *VmCloneRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneRequest.ProtoReflect.Descriptor instead.
 func (*VmCloneRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{319}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
 }
 
 func (x *VmCloneRequest) GetName() string {
@@ -21007,7 +21512,7 @@ type VmCloneResponse struct {
 
 func (x *VmCloneResponse) Reset() {
 	*x = VmCloneResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21019,7 +21524,7 @@ func (x *VmCloneResponse) String() string {
 func (*VmCloneResponse) ProtoMessage() {}
 
 func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[320]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21032,7 +21537,7 @@ func (x *VmCloneResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCloneResponse.ProtoReflect.Descriptor instead.
 func (*VmCloneResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{320}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
 }
 
 func (x *VmCloneResponse) GetFolder() string {
@@ -21059,7 +21564,7 @@ type VmTemplateRequest struct {
 
 func (x *VmTemplateRequest) Reset() {
 	*x = VmTemplateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21071,7 +21576,7 @@ func (x *VmTemplateRequest) String() string {
 func (*VmTemplateRequest) ProtoMessage() {}
 
 func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[321]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21084,7 +21589,7 @@ func (x *VmTemplateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateRequest.ProtoReflect.Descriptor instead.
 func (*VmTemplateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{321}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
 }
 
 func (x *VmTemplateRequest) GetName() string {
@@ -21110,7 +21615,7 @@ type VmTemplateResponse struct {
 
 func (x *VmTemplateResponse) Reset() {
 	*x = VmTemplateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21122,7 +21627,7 @@ func (x *VmTemplateResponse) String() string {
 func (*VmTemplateResponse) ProtoMessage() {}
 
 func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[322]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21135,7 +21640,7 @@ func (x *VmTemplateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTemplateResponse.ProtoReflect.Descriptor instead.
 func (*VmTemplateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{322}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
 }
 
 func (x *VmTemplateResponse) GetFolder() string {
@@ -21155,7 +21660,7 @@ type VmRenameRequest struct {
 
 func (x *VmRenameRequest) Reset() {
 	*x = VmRenameRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21167,7 +21672,7 @@ func (x *VmRenameRequest) String() string {
 func (*VmRenameRequest) ProtoMessage() {}
 
 func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[323]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21180,7 +21685,7 @@ func (x *VmRenameRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameRequest.ProtoReflect.Descriptor instead.
 func (*VmRenameRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{323}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
 }
 
 func (x *VmRenameRequest) GetName() string {
@@ -21206,7 +21711,7 @@ type VmRenameResponse struct {
 
 func (x *VmRenameResponse) Reset() {
 	*x = VmRenameResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21218,7 +21723,7 @@ func (x *VmRenameResponse) String() string {
 func (*VmRenameResponse) ProtoMessage() {}
 
 func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[324]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21231,7 +21736,7 @@ func (x *VmRenameResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmRenameResponse.ProtoReflect.Descriptor instead.
 func (*VmRenameResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{324}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
 }
 
 func (x *VmRenameResponse) GetFolder() string {
@@ -21251,7 +21756,7 @@ type VmStartRequest struct {
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21263,7 +21768,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[325]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21276,7 +21781,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{325}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -21302,7 +21807,7 @@ type VmStartResponse struct {
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21314,7 +21819,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[326]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21327,12 +21832,185 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{326}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
 	if x != nil {
 		return x.Group
+	}
+	return nil
+}
+
+type VmControlRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Operation     string                 `protobuf:"bytes,2,opt,name=operation,proto3" json:"operation,omitempty"` // restart, reset, pause or resume
+	Wait          bool                   `protobuf:"varint,3,opt,name=wait,proto3" json:"wait,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VmControlRequest) Reset() {
+	*x = VmControlRequest{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmControlRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmControlRequest) ProtoMessage() {}
+
+func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmControlRequest.ProtoReflect.Descriptor instead.
+func (*VmControlRequest) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+}
+
+func (x *VmControlRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *VmControlRequest) GetOperation() string {
+	if x != nil {
+		return x.Operation
+	}
+	return ""
+}
+
+func (x *VmControlRequest) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+type VmControlResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	PowerWasCut   bool                   `protobuf:"varint,2,opt,name=power_was_cut,json=powerWasCut,proto3" json:"power_was_cut,omitempty"` // the guest did not shut down in time for its restart
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VmControlResponse) Reset() {
+	*x = VmControlResponse{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmControlResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmControlResponse) ProtoMessage() {}
+
+func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmControlResponse.ProtoReflect.Descriptor instead.
+func (*VmControlResponse) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+}
+
+func (x *VmControlResponse) GetGroup() *GroupInfo {
+	if x != nil {
+		return x.Group
+	}
+	return nil
+}
+
+func (x *VmControlResponse) GetPowerWasCut() bool {
+	if x != nil {
+		return x.PowerWasCut
+	}
+	return false
+}
+
+// GuestDetails is what a guest agent reports. The guest can report anything.
+type GuestDetails struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	HostName      string                 `protobuf:"bytes,1,opt,name=host_name,json=hostName,proto3" json:"host_name,omitempty"`
+	System        string                 `protobuf:"bytes,2,opt,name=system,proto3" json:"system,omitempty"`
+	Addresses     []string               `protobuf:"bytes,3,rep,name=addresses,proto3" json:"addresses,omitempty"` // at most 8; those of the VM's own NICs first, and IPv4 before IPv6
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GuestDetails) Reset() {
+	*x = GuestDetails{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GuestDetails) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GuestDetails) ProtoMessage() {}
+
+func (x *GuestDetails) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GuestDetails.ProtoReflect.Descriptor instead.
+func (*GuestDetails) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+}
+
+func (x *GuestDetails) GetHostName() string {
+	if x != nil {
+		return x.HostName
+	}
+	return ""
+}
+
+func (x *GuestDetails) GetSystem() string {
+	if x != nil {
+		return x.System
+	}
+	return ""
+}
+
+func (x *GuestDetails) GetAddresses() []string {
+	if x != nil {
+		return x.Addresses
 	}
 	return nil
 }
@@ -21351,7 +22029,7 @@ type VmStopRequest struct {
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21363,7 +22041,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[327]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21376,7 +22054,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{327}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -21431,7 +22109,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21443,7 +22121,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[328]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21456,7 +22134,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{328}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -21483,7 +22161,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21495,7 +22173,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[329]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21508,7 +22186,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{329}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -21534,7 +22212,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21546,7 +22224,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[330]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21559,7 +22237,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{330}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -21587,7 +22265,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21599,7 +22277,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[331]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21612,7 +22290,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{331}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -21688,7 +22366,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21700,7 +22378,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[332]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21713,7 +22391,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{332}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -21740,7 +22418,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21752,7 +22430,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[333]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21765,7 +22443,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{333}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -21793,7 +22471,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21805,7 +22483,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[334]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21818,7 +22496,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{334}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -21853,7 +22531,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21865,7 +22543,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[335]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21878,7 +22556,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{335}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -21911,7 +22589,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21923,7 +22601,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[336]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21936,7 +22614,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{336}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -21966,7 +22644,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21978,7 +22656,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[337]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21991,7 +22669,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{337}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -22079,7 +22757,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22091,7 +22769,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[338]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22104,7 +22782,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{338}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
 }
 
 type ReplicaListResponse struct {
@@ -22117,7 +22795,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22129,7 +22807,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[339]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22142,7 +22820,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{339}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -22169,7 +22847,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22181,7 +22859,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[340]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22194,7 +22872,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{340}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -22223,7 +22901,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22235,7 +22913,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[341]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22248,7 +22926,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{341}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -22288,7 +22966,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22300,7 +22978,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[342]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22313,7 +22991,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{342}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -22335,7 +23013,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22347,7 +23025,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[343]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22360,7 +23038,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{343}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -22403,7 +23081,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22415,7 +23093,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[344]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22428,7 +23106,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{344}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -22471,7 +23149,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22483,7 +23161,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[345]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22496,7 +23174,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{345}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -22543,7 +23221,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22555,7 +23233,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[346]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22568,7 +23246,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{346}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -22638,7 +23316,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22650,7 +23328,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[347]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22663,7 +23341,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{347}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -22738,7 +23416,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22750,7 +23428,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[348]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22763,7 +23441,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{348}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -22788,7 +23466,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22800,7 +23478,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[349]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22813,7 +23491,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{349}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -22876,7 +23554,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22888,7 +23566,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[350]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22901,7 +23579,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{350}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -22937,7 +23615,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22949,7 +23627,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[351]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22962,7 +23640,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{351}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -23004,7 +23682,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23016,7 +23694,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[352]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23029,7 +23707,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{352}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -23064,7 +23742,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23076,7 +23754,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[353]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23089,7 +23767,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{353}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -23123,7 +23801,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23135,7 +23813,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[354]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23148,7 +23826,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{354}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -23174,7 +23852,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23186,7 +23864,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[355]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23199,7 +23877,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{355}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -23218,7 +23896,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23230,7 +23908,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[356]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23243,7 +23921,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{356}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -23263,7 +23941,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23275,7 +23953,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[357]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23288,7 +23966,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{357}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -23314,7 +23992,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23326,7 +24004,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[358]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23339,7 +24017,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{358}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -23361,7 +24039,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23373,7 +24051,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[359]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23386,7 +24064,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{359}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -23427,7 +24105,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23439,7 +24117,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[360]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23452,7 +24130,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{360}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -23489,7 +24167,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23501,7 +24179,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[361]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23514,7 +24192,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{361}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -23675,7 +24353,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23687,7 +24365,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[362]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23700,7 +24378,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{362}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -23789,7 +24467,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23801,7 +24479,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[363]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23814,7 +24492,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{363}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -23839,7 +24517,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23851,7 +24529,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[364]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23864,7 +24542,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{364}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -23928,7 +24606,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23940,7 +24618,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[365]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23953,7 +24631,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{365}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -23994,7 +24672,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24006,7 +24684,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[366]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24019,7 +24697,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{366}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -24046,7 +24724,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24058,7 +24736,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[367]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24071,7 +24749,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{367}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -24100,7 +24778,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24112,7 +24790,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[368]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24125,7 +24803,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{368}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -24168,7 +24846,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24180,7 +24858,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[369]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24193,7 +24871,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{369}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -24233,7 +24911,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24245,7 +24923,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[370]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24258,7 +24936,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{370}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -24282,7 +24960,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24294,7 +24972,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[371]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24307,7 +24985,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{371}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -24364,7 +25042,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24376,7 +25054,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[372]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24389,7 +25067,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{372}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -24428,7 +25106,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24440,7 +25118,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[373]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24453,7 +25131,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{373}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -24517,7 +25195,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24529,7 +25207,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24542,7 +25220,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -24589,7 +25267,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24601,7 +25279,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24614,7 +25292,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -24677,7 +25355,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24689,7 +25367,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24702,7 +25380,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -24738,7 +25416,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24750,7 +25428,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24763,7 +25441,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *MediumStart) GetName() string {
@@ -24804,7 +25482,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24816,7 +25494,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24829,7 +25507,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -24855,7 +25533,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24867,7 +25545,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24880,7 +25558,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -24898,7 +25576,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24910,7 +25588,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24923,7 +25601,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 type MediaListResponse struct {
@@ -24936,7 +25614,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24948,7 +25626,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24961,7 +25639,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -24988,7 +25666,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25000,7 +25678,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25013,7 +25691,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -25039,7 +25717,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25051,7 +25729,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25064,7 +25742,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -25083,7 +25761,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25095,7 +25773,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25108,7 +25786,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -25127,7 +25805,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25139,7 +25817,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25152,7 +25830,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -25172,7 +25850,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25184,7 +25862,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25197,7 +25875,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -25222,7 +25900,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25234,7 +25912,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25247,7 +25925,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 type VmShowRequest struct {
@@ -25261,7 +25939,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25273,7 +25951,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25286,7 +25964,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -25329,7 +26007,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25341,7 +26019,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25354,7 +26032,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -25445,7 +26123,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25457,7 +26135,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25470,7 +26148,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *Chunk) GetName() string {
@@ -25504,7 +26182,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25516,7 +26194,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25529,7 +26207,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -25558,7 +26236,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25570,7 +26248,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25583,7 +26261,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -25629,7 +26307,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25641,7 +26319,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25654,7 +26332,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -25710,7 +26388,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25722,7 +26400,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25735,7 +26413,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -25781,7 +26459,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25793,7 +26471,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25806,7 +26484,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -25919,7 +26597,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25931,7 +26609,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25944,7 +26622,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -25979,7 +26657,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25991,7 +26669,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26004,7 +26682,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -26047,7 +26725,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26059,7 +26737,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26072,7 +26750,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -26163,7 +26841,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26175,7 +26853,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26188,7 +26866,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -26220,7 +26898,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26232,7 +26910,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26245,7 +26923,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 type MigrationListResponse struct {
@@ -26257,7 +26935,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26269,7 +26947,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26282,7 +26960,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -26301,7 +26979,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26313,7 +26991,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26326,7 +27004,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -26344,7 +27022,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26356,7 +27034,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26369,7 +27047,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 type MigrationSettings struct {
@@ -26384,7 +27062,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26396,7 +27074,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26409,7 +27087,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -26452,7 +27130,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26464,7 +27142,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26477,7 +27155,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -26517,7 +27195,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26529,7 +27207,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26542,7 +27220,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -26584,7 +27262,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26596,7 +27274,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26609,7 +27287,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -26790,7 +27468,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26802,7 +27480,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26815,7 +27493,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -26840,7 +27518,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26852,7 +27530,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26865,7 +27543,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 type LogCollectRequest struct {
@@ -26879,7 +27557,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26891,7 +27569,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26904,7 +27582,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -26939,7 +27617,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26951,7 +27629,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26964,7 +27642,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -27004,7 +27682,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27016,7 +27694,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27029,7 +27707,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -27096,7 +27774,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27108,7 +27786,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27121,7 +27799,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *Event) GetId() uint64 {
@@ -27185,7 +27863,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27197,7 +27875,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27210,7 +27888,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -27260,7 +27938,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27272,7 +27950,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27285,7 +27963,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -27367,7 +28045,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27379,7 +28057,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27392,7 +28070,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -27413,7 +28091,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27425,7 +28103,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27438,7 +28116,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -27475,7 +28153,7 @@ type TrashRestoreRequest struct {
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27487,7 +28165,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27500,7 +28178,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -27553,7 +28231,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27565,7 +28243,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27578,7 +28256,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -27640,7 +28318,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27652,7 +28330,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27665,7 +28343,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -27691,7 +28369,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27703,7 +28381,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27716,7 +28394,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -27735,7 +28413,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27747,7 +28425,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27760,7 +28438,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -27779,7 +28457,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27791,7 +28469,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27804,7 +28482,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -28478,7 +29156,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x18\n" +
 	"\arelease\x18\x02 \x01(\bR\arelease\x12\x0f\n" +
 	"\x02id\x18\x8c\v \x01(\tR\x02id\"\x15\n" +
-	"\x13BackupReachResponse\"\xec\x01\n" +
+	"\x13BackupReachResponse\"\x81\x02\n" +
 	"\x12BackupScheduleInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -28488,10 +29166,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06window\x18\x06 \x01(\tR\x06window\x12\x1b\n" +
 	"\ttime_zone\x18\a \x01(\tR\btimeZone\x12\x12\n" +
 	"\x04keep\x18\b \x01(\tR\x04keep\x12\x17\n" +
-	"\anext_ms\x18\t \x01(\x03R\x06nextMs\"\x1b\n" +
+	"\anext_ms\x18\t \x01(\x03R\x06nextMs\x12\x13\n" +
+	"\x04tags\x18\xa4\r \x03(\tR\x04tags\"\x1b\n" +
 	"\x19BackupScheduleListRequest\"^\n" +
 	"\x1aBackupScheduleListResponse\x12@\n" +
-	"\tschedules\x18\x01 \x03(\v2\".quorate.api.v1.BackupScheduleInfoR\tschedules\"\xf1\x02\n" +
+	"\tschedules\x18\x01 \x03(\v2\".quorate.api.v1.BackupScheduleInfoR\tschedules\"\x86\x03\n" +
 	"\x18BackupScheduleSetRequest\x12\x19\n" +
 	"\x04name\x18\x01 \x01(\tB\x05\x80\xb5\x18\xfd\aR\x04name\x12\x1d\n" +
 	"\x06target\x18\x02 \x01(\tB\x05\x80\xb5\x18\xfc\aR\x06target\x12 \n" +
@@ -28503,7 +29182,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04keep\x18\b \x01(\tH\x02R\x04keep\x88\x01\x01\x12 \n" +
 	"\ttime_zone\x18\t \x01(\tH\x03R\btimeZone\x88\x01\x01\x12*\n" +
 	"\x11callers_time_zone\x18\n" +
-	" \x01(\tR\x0fcallersTimeZoneB\b\n" +
+	" \x01(\tR\x0fcallersTimeZone\x12\x13\n" +
+	"\x04tags\x18\xa4\r \x03(\tR\x04tagsB\b\n" +
 	"\x06_everyB\t\n" +
 	"\a_windowB\a\n" +
 	"\x05_keepB\f\n" +
@@ -28674,7 +29354,41 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x16QuarantineClearRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\"-\n" +
 	"\x17QuarantineClearResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"8\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"K\n" +
+	"\x0fShutdownRequest\x12\x12\n" +
+	"\x04stop\x18\x01 \x01(\bR\x04stop\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x12\n" +
+	"\x04wait\x18\x03 \x01(\bR\x04wait\"L\n" +
+	"\x10ShutdownResponse\x128\n" +
+	"\bshutdown\x18\x01 \x01(\v2\x1c.quorate.api.v1.ShutdownInfoR\bshutdown\"\x17\n" +
+	"\x15ShutdownCancelRequest\"\x18\n" +
+	"\x16ShutdownCancelResponse\"\xce\x01\n" +
+	"\fShutdownInfo\x12\x14\n" +
+	"\x05state\x18\x01 \x01(\tR\x05state\x12\x10\n" +
+	"\x03why\x18\x02 \x01(\tR\x03why\x12\x19\n" +
+	"\bsince_ms\x18\x03 \x01(\x03R\asinceMs\x12\x17\n" +
+	"\atook_ms\x18\x04 \x01(\x03R\x06tookMs\x12\x18\n" +
+	"\arunning\x18\x05 \x03(\tR\arunning\x12\x14\n" +
+	"\x05saved\x18\x06 \x03(\tR\x05saved\x12\x18\n" +
+	"\astopped\x18\a \x03(\tR\astopped\x12\x18\n" +
+	"\aawaited\x18\b \x03(\tR\aawaited\")\n" +
+	"\x13ShutdownPlanRequest\x12\x12\n" +
+	"\x04stop\x18\x01 \x01(\bR\x04stop\"\xc3\x01\n" +
+	"\x14ShutdownPlanResponse\x122\n" +
+	"\x05waves\x18\x01 \x03(\v2\x1c.quorate.api.v1.ShutdownWaveR\x05waves\x12\x1f\n" +
+	"\vestimate_ms\x18\x02 \x01(\x03R\n" +
+	"estimateMs\x12\x1d\n" +
+	"\n" +
+	"longest_ms\x18\x03 \x01(\x03R\tlongestMs\x12\x1b\n" +
+	"\tsave_rate\x18\x04 \x01(\x04R\bsaveRate\x12\x1a\n" +
+	"\bmeasured\x18\x05 \x01(\bR\bmeasured\"~\n" +
+	"\fShutdownWave\x12\x14\n" +
+	"\x05saved\x18\x01 \x03(\tR\x05saved\x12\x18\n" +
+	"\astopped\x18\x02 \x03(\tR\astopped\x12\x1d\n" +
+	"\n" +
+	"memory_mib\x18\x03 \x01(\x04R\tmemoryMib\x12\x1f\n" +
+	"\vestimate_ms\x18\x04 \x01(\x03R\n" +
+	"estimateMs\"8\n" +
 	"\rDisarmRequest\x12\x15\n" +
 	"\x06for_ms\x18\x01 \x01(\x03R\x05forMs\x12\x10\n" +
 	"\x03why\x18\x02 \x01(\tR\x03why\"H\n" +
@@ -28688,7 +29402,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"ArmRequest\"\r\n" +
 	"\vArmResponse\"\x0f\n" +
-	"\rStatusRequest\"\xd3\t\n" +
+	"\rStatusRequest\"\x98\n" +
+	"\n" +
 	"\x0eStatusResponse\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.api.v1.ClusterInfoR\acluster\x122\n" +
 	"\x06quorum\x18\x02 \x01(\v2\x1a.quorate.api.v1.QuorumInfoR\x06quorum\x12.\n" +
@@ -28712,7 +29427,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\breplicas\x18\xb8\b \x03(\v2\x1b.quorate.api.v1.ReplicaInfoR\breplicas\x12/\n" +
 	"\x05peers\x18\xb9\b \x03(\v2\x18.quorate.api.v1.PeerInfoR\x05peers\x128\n" +
 	"\bproblems\x18\xa0\x06 \x03(\v2\x1b.quorate.api.v1.ProblemInfoR\bproblems\x129\n" +
-	"\tsan_paths\x18\xec\t \x03(\v2\x1b.quorate.api.v1.SanPathInfoR\bsanPaths:\x88\x01ҵ\x18\x83\x01cluster quorum nodes disks volumes groups stale networks disarmed? update? shortages? problems backups? replicas? peers? san_paths?\"\xe7\x01\n" +
+	"\tsan_paths\x18\xec\t \x03(\v2\x1b.quorate.api.v1.SanPathInfoR\bsanPaths\x129\n" +
+	"\bshutdown\x18\xa4\r \x01(\v2\x1c.quorate.api.v1.ShutdownInfoR\bshutdown:\x92\x01ҵ\x18\x8d\x01cluster quorum nodes disks volumes groups stale networks disarmed? shutdown? update? shortages? problems backups? replicas? peers? san_paths?\"\xe7\x01\n" +
 	"\vSanPathInfo\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x16\n" +
@@ -29105,7 +29821,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"PauseCount\x12\x18\n" +
 	"\bup_to_ms\x18\x01 \x01(\x03R\x06upToMs\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\x82\b\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\xd9\b\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -29139,7 +29855,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\vmerge_fault\x18\xeb\a \x01(\tR\n" +
 	"mergeFault\x12\x1e\n" +
 	"\n" +
-	"lost_files\x18\xa0\v \x03(\tR\tlostFiles:\xae\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18f* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to watch?\"\xce\x01\n" +
+	"lost_files\x18\xa0\v \x03(\tR\tlostFiles\x12\x13\n" +
+	"\x04tags\x18\xa4\r \x03(\tR\x04tags\x123\n" +
+	"\x05guest\x18\xa5\r \x01(\v2\x1c.quorate.api.v1.GuestDetailsR\x05guest:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
 	"\tWatchInfo\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.quorate.api.v1.WatchItemR\x05items\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x16\n" +
@@ -29575,7 +30293,18 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x12\n" +
 	"\x04wait\x18\x02 \x01(\bR\x04wait\"B\n" +
 	"\x0fVmStartResponse\x12/\n" +
-	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"\xa3\x01\n" +
+	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"^\n" +
+	"\x10VmControlRequest\x12\x18\n" +
+	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
+	"\toperation\x18\x02 \x01(\tR\toperation\x12\x12\n" +
+	"\x04wait\x18\x03 \x01(\bR\x04wait\"h\n" +
+	"\x11VmControlResponse\x12/\n" +
+	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\"\n" +
+	"\rpower_was_cut\x18\x02 \x01(\bR\vpowerWasCut\"a\n" +
+	"\fGuestDetails\x12\x1b\n" +
+	"\thost_name\x18\x01 \x01(\tR\bhostName\x12\x16\n" +
+	"\x06system\x18\x02 \x01(\tR\x06system\x12\x1c\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"\xa3\x01\n" +
 	"\rVmStopRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x12\n" +
 	"\x04hard\x18\x02 \x01(\bR\x04hard\x12\x12\n" +
@@ -30160,7 +30889,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xd0y\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xd5|\n" +
 	"\x0eClusterService\x12T\n" +
 	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\x9e\x01\n" +
@@ -30176,7 +30905,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tFenceList\x12 .quorate.api.v1.FenceListRequest\x1a!.quorate.api.v1.FenceListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12P\n" +
 	"\bFenceSet\x12\x1f.quorate.api.v1.FenceSetRequest\x1a\x19.quorate.api.v1.FenceInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
 	"\tFenceTest\x12 .quorate.api.v1.FenceTestRequest\x1a!.quorate.api.v1.FenceTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12W\n" +
-	"\bFenceNow\x12\x1f.quorate.api.v1.FenceNowRequest\x1a .quorate.api.v1.FenceNowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Q\n" +
+	"\bFenceNow\x12\x1f.quorate.api.v1.FenceNowRequest\x1a .quorate.api.v1.FenceNowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
+	"\bShutdown\x12\x1f.quorate.api.v1.ShutdownRequest\x1a .quorate.api.v1.ShutdownResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
+	"\x0eShutdownCancel\x12%.quorate.api.v1.ShutdownCancelRequest\x1a&.quorate.api.v1.ShutdownCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
+	"\fShutdownPlan\x12#.quorate.api.v1.ShutdownPlanRequest\x1a$.quorate.api.v1.ShutdownPlanResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Q\n" +
 	"\x06Disarm\x12\x1d.quorate.api.v1.DisarmRequest\x1a\x1e.quorate.api.v1.DisarmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12H\n" +
 	"\x03Arm\x12\x1a.quorate.api.v1.ArmRequest\x1a\x1b.quorate.api.v1.ArmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12W\n" +
 	"\bGroupSet\x12\x1f.quorate.api.v1.GroupSetRequest\x1a .quorate.api.v1.GroupSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
@@ -30229,7 +30961,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"VmTemplate\x12!.quorate.api.v1.VmTemplateRequest\x1a\".quorate.api.v1.VmTemplateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
 	"\bVmRename\x12\x1f.quorate.api.v1.VmRenameRequest\x1a .quorate.api.v1.VmRenameResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
 	"\aVmStart\x12\x1e.quorate.api.v1.VmStartRequest\x1a\x1f.quorate.api.v1.VmStartResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
-	"\x06VmStop\x12\x1d.quorate.api.v1.VmStopRequest\x1a\x1e.quorate.api.v1.VmStopResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
+	"\x06VmStop\x12\x1d.quorate.api.v1.VmStopRequest\x1a\x1e.quorate.api.v1.VmStopResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
+	"\tVmControl\x12 .quorate.api.v1.VmControlRequest\x1a!.quorate.api.v1.VmControlResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
 	"\x06VmSave\x12\x1d.quorate.api.v1.VmSaveRequest\x1a\x1e.quorate.api.v1.VmSaveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
 	"\x0eVmDiscardState\x12%.quorate.api.v1.VmDiscardStateRequest\x1a&.quorate.api.v1.VmDiscardStateResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xc4\x01\n" +
 	"\n" +
@@ -30359,7 +31092,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 434)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 445)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                    // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),              // 1: quorate.api.v1.ChallengeRequest
@@ -30520,290 +31253,301 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*TestPowerResponse)(nil),             // 156: quorate.api.v1.TestPowerResponse
 	(*QuarantineClearRequest)(nil),        // 157: quorate.api.v1.QuarantineClearRequest
 	(*QuarantineClearResponse)(nil),       // 158: quorate.api.v1.QuarantineClearResponse
-	(*DisarmRequest)(nil),                 // 159: quorate.api.v1.DisarmRequest
-	(*DisarmResponse)(nil),                // 160: quorate.api.v1.DisarmResponse
-	(*DisarmInfo)(nil),                    // 161: quorate.api.v1.DisarmInfo
-	(*ArmRequest)(nil),                    // 162: quorate.api.v1.ArmRequest
-	(*ArmResponse)(nil),                   // 163: quorate.api.v1.ArmResponse
-	(*StatusRequest)(nil),                 // 164: quorate.api.v1.StatusRequest
-	(*StatusResponse)(nil),                // 165: quorate.api.v1.StatusResponse
-	(*SanPathInfo)(nil),                   // 166: quorate.api.v1.SanPathInfo
-	(*ProblemInfo)(nil),                   // 167: quorate.api.v1.ProblemInfo
-	(*GroupSetRequest)(nil),               // 168: quorate.api.v1.GroupSetRequest
-	(*GroupNames)(nil),                    // 169: quorate.api.v1.GroupNames
-	(*NodeNames)(nil),                     // 170: quorate.api.v1.NodeNames
-	(*GroupSetResponse)(nil),              // 171: quorate.api.v1.GroupSetResponse
-	(*RuleSetRequest)(nil),                // 172: quorate.api.v1.RuleSetRequest
-	(*RuleSetResponse)(nil),               // 173: quorate.api.v1.RuleSetResponse
-	(*RuleRemoveRequest)(nil),             // 174: quorate.api.v1.RuleRemoveRequest
-	(*RuleRemoveResponse)(nil),            // 175: quorate.api.v1.RuleRemoveResponse
-	(*ExplainRequest)(nil),                // 176: quorate.api.v1.ExplainRequest
-	(*ExplainResponse)(nil),               // 177: quorate.api.v1.ExplainResponse
-	(*NodeVerdict)(nil),                   // 178: quorate.api.v1.NodeVerdict
-	(*PlanRequest)(nil),                   // 179: quorate.api.v1.PlanRequest
-	(*PlanResponse)(nil),                  // 180: quorate.api.v1.PlanResponse
-	(*PlanItem)(nil),                      // 181: quorate.api.v1.PlanItem
-	(*VirtualNetworkInfo)(nil),            // 182: quorate.api.v1.VirtualNetworkInfo
-	(*VirtualNetworkNode)(nil),            // 183: quorate.api.v1.VirtualNetworkNode
-	(*VirtualNetworkSetRequest)(nil),      // 184: quorate.api.v1.VirtualNetworkSetRequest
-	(*VirtualNetworkSetResponse)(nil),     // 185: quorate.api.v1.VirtualNetworkSetResponse
-	(*VirtualNetworkRemoveRequest)(nil),   // 186: quorate.api.v1.VirtualNetworkRemoveRequest
-	(*VirtualNetworkRemoveResponse)(nil),  // 187: quorate.api.v1.VirtualNetworkRemoveResponse
-	(*NetworkInfo)(nil),                   // 188: quorate.api.v1.NetworkInfo
-	(*NetworkAddress)(nil),                // 189: quorate.api.v1.NetworkAddress
-	(*ClusterSetRequest)(nil),             // 190: quorate.api.v1.ClusterSetRequest
-	(*ClusterSetResponse)(nil),            // 191: quorate.api.v1.ClusterSetResponse
-	(*ClusterCpuRequest)(nil),             // 192: quorate.api.v1.ClusterCpuRequest
-	(*ClusterCpuSetRequest)(nil),          // 193: quorate.api.v1.ClusterCpuSetRequest
-	(*ClusterCpuResponse)(nil),            // 194: quorate.api.v1.ClusterCpuResponse
-	(*CpuNode)(nil),                       // 195: quorate.api.v1.CpuNode
-	(*CpuMachine)(nil),                    // 196: quorate.api.v1.CpuMachine
-	(*ClusterUpgradeRequest)(nil),         // 197: quorate.api.v1.ClusterUpgradeRequest
-	(*ClusterUpgradeResponse)(nil),        // 198: quorate.api.v1.ClusterUpgradeResponse
-	(*ClusterBackupRequest)(nil),          // 199: quorate.api.v1.ClusterBackupRequest
-	(*ClusterBackupResponse)(nil),         // 200: quorate.api.v1.ClusterBackupResponse
-	(*ClusterRestoreRequest)(nil),         // 201: quorate.api.v1.ClusterRestoreRequest
-	(*ClusterDestroyRequest)(nil),         // 202: quorate.api.v1.ClusterDestroyRequest
-	(*ConfigExportRequest)(nil),           // 203: quorate.api.v1.ConfigExportRequest
-	(*ConfigExportResponse)(nil),          // 204: quorate.api.v1.ConfigExportResponse
-	(*UserAddRequest)(nil),                // 205: quorate.api.v1.UserAddRequest
-	(*UserRenewRequest)(nil),              // 206: quorate.api.v1.UserRenewRequest
-	(*UserRenewResponse)(nil),             // 207: quorate.api.v1.UserRenewResponse
-	(*ConsoleLoginRequest)(nil),           // 208: quorate.api.v1.ConsoleLoginRequest
-	(*ConsoleLoginResponse)(nil),          // 209: quorate.api.v1.ConsoleLoginResponse
-	(*ConsoleRedeemRequest)(nil),          // 210: quorate.api.v1.ConsoleRedeemRequest
-	(*ConsoleRedeemResponse)(nil),         // 211: quorate.api.v1.ConsoleRedeemResponse
-	(*ConsoleSignOutRequest)(nil),         // 212: quorate.api.v1.ConsoleSignOutRequest
-	(*ConsoleSignOutResponse)(nil),        // 213: quorate.api.v1.ConsoleSignOutResponse
-	(*ConfigListRequest)(nil),             // 214: quorate.api.v1.ConfigListRequest
-	(*ConfigListResponse)(nil),            // 215: quorate.api.v1.ConfigListResponse
-	(*AdministratorInfo)(nil),             // 216: quorate.api.v1.AdministratorInfo
-	(*ConfigRevokeRequest)(nil),           // 217: quorate.api.v1.ConfigRevokeRequest
-	(*ConfigRevokeResponse)(nil),          // 218: quorate.api.v1.ConfigRevokeResponse
-	(*CertifyRequest)(nil),                // 219: quorate.api.v1.CertifyRequest
-	(*CertifyResponse)(nil),               // 220: quorate.api.v1.CertifyResponse
-	(*SecretRequest)(nil),                 // 221: quorate.api.v1.SecretRequest
-	(*SecretResponse)(nil),                // 222: quorate.api.v1.SecretResponse
-	(*TrustShowRequest)(nil),              // 223: quorate.api.v1.TrustShowRequest
-	(*TrustInfo)(nil),                     // 224: quorate.api.v1.TrustInfo
-	(*AuthorityInfo)(nil),                 // 225: quorate.api.v1.AuthorityInfo
-	(*TrustNode)(nil),                     // 226: quorate.api.v1.TrustNode
-	(*TrustRotateRequest)(nil),            // 227: quorate.api.v1.TrustRotateRequest
-	(*NetworkSetRequest)(nil),             // 228: quorate.api.v1.NetworkSetRequest
-	(*NetworkSetResponse)(nil),            // 229: quorate.api.v1.NetworkSetResponse
-	(*ClusterInfo)(nil),                   // 230: quorate.api.v1.ClusterInfo
-	(*QuorumInfo)(nil),                    // 231: quorate.api.v1.QuorumInfo
-	(*Vote)(nil),                          // 232: quorate.api.v1.Vote
-	(*Witness)(nil),                       // 233: quorate.api.v1.Witness
-	(*NodeInfo)(nil),                      // 234: quorate.api.v1.NodeInfo
-	(*WatchdogInfo)(nil),                  // 235: quorate.api.v1.WatchdogInfo
-	(*DiskInfo)(nil),                      // 236: quorate.api.v1.DiskInfo
-	(*VolumeInfo)(nil),                    // 237: quorate.api.v1.VolumeInfo
-	(*VolumeUnmapInfo)(nil),               // 238: quorate.api.v1.VolumeUnmapInfo
-	(*VolumeOnNode)(nil),                  // 239: quorate.api.v1.VolumeOnNode
-	(*PauseCount)(nil),                    // 240: quorate.api.v1.PauseCount
-	(*GroupInfo)(nil),                     // 241: quorate.api.v1.GroupInfo
-	(*WatchInfo)(nil),                     // 242: quorate.api.v1.WatchInfo
-	(*WatchItem)(nil),                     // 243: quorate.api.v1.WatchItem
-	(*ResourceInfo)(nil),                  // 244: quorate.api.v1.ResourceInfo
-	(*GroupCreateRequest)(nil),            // 245: quorate.api.v1.GroupCreateRequest
-	(*GroupCreateResponse)(nil),           // 246: quorate.api.v1.GroupCreateResponse
-	(*GroupMoveRequest)(nil),              // 247: quorate.api.v1.GroupMoveRequest
-	(*GroupMoveResponse)(nil),             // 248: quorate.api.v1.GroupMoveResponse
-	(*ResourceSetRequest)(nil),            // 249: quorate.api.v1.ResourceSetRequest
-	(*Needs)(nil),                         // 250: quorate.api.v1.Needs
-	(*ResourceSetResponse)(nil),           // 251: quorate.api.v1.ResourceSetResponse
-	(*ResourceRemoveRequest)(nil),         // 252: quorate.api.v1.ResourceRemoveRequest
-	(*ResourceRemoveResponse)(nil),        // 253: quorate.api.v1.ResourceRemoveResponse
-	(*PolicyInfo)(nil),                    // 254: quorate.api.v1.PolicyInfo
-	(*PlacementSetRequest)(nil),           // 255: quorate.api.v1.PlacementSetRequest
-	(*PlacementShowRequest)(nil),          // 256: quorate.api.v1.PlacementShowRequest
-	(*PlacementInfo)(nil),                 // 257: quorate.api.v1.PlacementInfo
-	(*RoomInfo)(nil),                      // 258: quorate.api.v1.RoomInfo
-	(*ShortageInfo)(nil),                  // 259: quorate.api.v1.ShortageInfo
-	(*FailoverListRequest)(nil),           // 260: quorate.api.v1.FailoverListRequest
-	(*FailoverListResponse)(nil),          // 261: quorate.api.v1.FailoverListResponse
-	(*FailoverInfo)(nil),                  // 262: quorate.api.v1.FailoverInfo
-	(*FailoverProofInfo)(nil),             // 263: quorate.api.v1.FailoverProofInfo
-	(*FailoverGroupInfo)(nil),             // 264: quorate.api.v1.FailoverGroupInfo
-	(*FailoverPartInfo)(nil),              // 265: quorate.api.v1.FailoverPartInfo
-	(*RuleInfo)(nil),                      // 266: quorate.api.v1.RuleInfo
-	(*Profile)(nil),                       // 267: quorate.api.v1.Profile
-	(*QuorumSetRequest)(nil),              // 268: quorate.api.v1.QuorumSetRequest
-	(*QuorumForceRequest)(nil),            // 269: quorate.api.v1.QuorumForceRequest
-	(*QuorumForceResponse)(nil),           // 270: quorate.api.v1.QuorumForceResponse
-	(*QuorumSetResponse)(nil),             // 271: quorate.api.v1.QuorumSetResponse
-	(*DiskAddRequest)(nil),                // 272: quorate.api.v1.DiskAddRequest
-	(*DiskAddResponse)(nil),               // 273: quorate.api.v1.DiskAddResponse
-	(*CsvEnableRequest)(nil),              // 274: quorate.api.v1.CsvEnableRequest
-	(*CsvEnableResponse)(nil),             // 275: quorate.api.v1.CsvEnableResponse
-	(*CsvAddRequest)(nil),                 // 276: quorate.api.v1.CsvAddRequest
-	(*CsvAddResponse)(nil),                // 277: quorate.api.v1.CsvAddResponse
-	(*CsvCheckRequest)(nil),               // 278: quorate.api.v1.CsvCheckRequest
-	(*CsvCheckResponse)(nil),              // 279: quorate.api.v1.CsvCheckResponse
-	(*VolumeFinding)(nil),                 // 280: quorate.api.v1.VolumeFinding
-	(*CsvMaintenanceRequest)(nil),         // 281: quorate.api.v1.CsvMaintenanceRequest
-	(*CsvMaintenanceResponse)(nil),        // 282: quorate.api.v1.CsvMaintenanceResponse
-	(*CsvSetRequest)(nil),                 // 283: quorate.api.v1.CsvSetRequest
-	(*CsvSetResponse)(nil),                // 284: quorate.api.v1.CsvSetResponse
-	(*CsvUnmapRequest)(nil),               // 285: quorate.api.v1.CsvUnmapRequest
-	(*CsvUnmapResponse)(nil),              // 286: quorate.api.v1.CsvUnmapResponse
-	(*TestUnmapRequest)(nil),              // 287: quorate.api.v1.TestUnmapRequest
-	(*TestUnmapResponse)(nil),             // 288: quorate.api.v1.TestUnmapResponse
-	(*CsvRemoveRequest)(nil),              // 289: quorate.api.v1.CsvRemoveRequest
-	(*CsvRemoveResponse)(nil),             // 290: quorate.api.v1.CsvRemoveResponse
-	(*AnswerDirectoryRequest)(nil),        // 291: quorate.api.v1.AnswerDirectoryRequest
-	(*AnswerDirectoryResponse)(nil),       // 292: quorate.api.v1.AnswerDirectoryResponse
-	(*GrowVolumeRequest)(nil),             // 293: quorate.api.v1.GrowVolumeRequest
-	(*GrowVolumeResponse)(nil),            // 294: quorate.api.v1.GrowVolumeResponse
-	(*CsvTrafficRequest)(nil),             // 295: quorate.api.v1.CsvTrafficRequest
-	(*CsvTrafficResponse)(nil),            // 296: quorate.api.v1.CsvTrafficResponse
-	(*VolumeTraffic)(nil),                 // 297: quorate.api.v1.VolumeTraffic
-	(*CsvGrowRequest)(nil),                // 298: quorate.api.v1.CsvGrowRequest
-	(*CsvGrowResponse)(nil),               // 299: quorate.api.v1.CsvGrowResponse
-	(*CsvMoveRequest)(nil),                // 300: quorate.api.v1.CsvMoveRequest
-	(*CsvMoveResponse)(nil),               // 301: quorate.api.v1.CsvMoveResponse
-	(*VmCreateRequest)(nil),               // 302: quorate.api.v1.VmCreateRequest
-	(*CloudInit)(nil),                     // 303: quorate.api.v1.CloudInit
-	(*VmHardware)(nil),                    // 304: quorate.api.v1.VmHardware
-	(*VmCreateResponse)(nil),              // 305: quorate.api.v1.VmCreateResponse
-	(*VmImportRequest)(nil),               // 306: quorate.api.v1.VmImportRequest
-	(*ImportNetwork)(nil),                 // 307: quorate.api.v1.ImportNetwork
-	(*VmImportResponse)(nil),              // 308: quorate.api.v1.VmImportResponse
-	(*ImportedDisk)(nil),                  // 309: quorate.api.v1.ImportedDisk
-	(*ImportedCard)(nil),                  // 310: quorate.api.v1.ImportedCard
-	(*VmCreateProgressRequest)(nil),       // 311: quorate.api.v1.VmCreateProgressRequest
-	(*VmCreateProgressResponse)(nil),      // 312: quorate.api.v1.VmCreateProgressResponse
-	(*VmAddRequest)(nil),                  // 313: quorate.api.v1.VmAddRequest
-	(*VmAddResponse)(nil),                 // 314: quorate.api.v1.VmAddResponse
-	(*VmRemoveRequest)(nil),               // 315: quorate.api.v1.VmRemoveRequest
-	(*VmRemoveResponse)(nil),              // 316: quorate.api.v1.VmRemoveResponse
-	(*VmDeleteRequest)(nil),               // 317: quorate.api.v1.VmDeleteRequest
-	(*VmDeleteResponse)(nil),              // 318: quorate.api.v1.VmDeleteResponse
-	(*VmCloneRequest)(nil),                // 319: quorate.api.v1.VmCloneRequest
-	(*VmCloneResponse)(nil),               // 320: quorate.api.v1.VmCloneResponse
-	(*VmTemplateRequest)(nil),             // 321: quorate.api.v1.VmTemplateRequest
-	(*VmTemplateResponse)(nil),            // 322: quorate.api.v1.VmTemplateResponse
-	(*VmRenameRequest)(nil),               // 323: quorate.api.v1.VmRenameRequest
-	(*VmRenameResponse)(nil),              // 324: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),                // 325: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),               // 326: quorate.api.v1.VmStartResponse
-	(*VmStopRequest)(nil),                 // 327: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),                // 328: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                 // 329: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),                // 330: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                      // 331: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),             // 332: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),            // 333: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),                // 334: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),                // 335: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                   // 336: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                   // 337: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),            // 338: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),           // 339: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),                // 340: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),              // 341: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),         // 342: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),          // 343: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),        // 344: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),            // 345: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                 // 346: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),                // 347: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),         // 348: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),        // 349: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),       // 350: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),       // 351: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),      // 352: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),       // 353: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),      // 354: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),         // 355: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),        // 356: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                 // 357: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),                // 358: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),               // 359: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),              // 360: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),               // 361: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                         // 362: quorate.api.v1.VmSet
-	(*VmTags)(nil),                        // 363: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                     // 364: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                     // 365: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                    // 366: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                  // 367: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                     // 368: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                     // 369: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                  // 370: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),              // 371: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                  // 372: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                    // 373: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                    // 374: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                    // 375: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),               // 376: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                   // 377: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                     // 378: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),              // 379: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),              // 380: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),             // 381: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),            // 382: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),           // 383: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),           // 384: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),          // 385: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),             // 386: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),            // 387: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                 // 388: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                // 389: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                         // 390: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),           // 391: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),            // 392: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),              // 393: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),         // 394: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),        // 395: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                    // 396: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),         // 397: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),        // 398: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),              // 399: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),          // 400: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),         // 401: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),        // 402: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),       // 403: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),             // 404: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),           // 405: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),          // 406: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),               // 407: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),               // 408: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),              // 409: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),             // 410: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                      // 411: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                 // 412: quorate.api.v1.EventsRequest
-	(*Event)(nil),                         // 413: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil), // 414: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                    // 415: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),              // 416: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),             // 417: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),           // 418: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),          // 419: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),             // 420: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),            // 421: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),               // 422: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),              // 423: quorate.api.v1.TrashSetResponse
-	nil,                                   // 424: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                   // 425: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                   // 426: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                   // 427: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                   // 428: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                   // 429: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                   // 430: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                   // 431: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                   // 432: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                   // 433: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),   // 434: google.protobuf.MessageOptions
+	(*ShutdownRequest)(nil),               // 159: quorate.api.v1.ShutdownRequest
+	(*ShutdownResponse)(nil),              // 160: quorate.api.v1.ShutdownResponse
+	(*ShutdownCancelRequest)(nil),         // 161: quorate.api.v1.ShutdownCancelRequest
+	(*ShutdownCancelResponse)(nil),        // 162: quorate.api.v1.ShutdownCancelResponse
+	(*ShutdownInfo)(nil),                  // 163: quorate.api.v1.ShutdownInfo
+	(*ShutdownPlanRequest)(nil),           // 164: quorate.api.v1.ShutdownPlanRequest
+	(*ShutdownPlanResponse)(nil),          // 165: quorate.api.v1.ShutdownPlanResponse
+	(*ShutdownWave)(nil),                  // 166: quorate.api.v1.ShutdownWave
+	(*DisarmRequest)(nil),                 // 167: quorate.api.v1.DisarmRequest
+	(*DisarmResponse)(nil),                // 168: quorate.api.v1.DisarmResponse
+	(*DisarmInfo)(nil),                    // 169: quorate.api.v1.DisarmInfo
+	(*ArmRequest)(nil),                    // 170: quorate.api.v1.ArmRequest
+	(*ArmResponse)(nil),                   // 171: quorate.api.v1.ArmResponse
+	(*StatusRequest)(nil),                 // 172: quorate.api.v1.StatusRequest
+	(*StatusResponse)(nil),                // 173: quorate.api.v1.StatusResponse
+	(*SanPathInfo)(nil),                   // 174: quorate.api.v1.SanPathInfo
+	(*ProblemInfo)(nil),                   // 175: quorate.api.v1.ProblemInfo
+	(*GroupSetRequest)(nil),               // 176: quorate.api.v1.GroupSetRequest
+	(*GroupNames)(nil),                    // 177: quorate.api.v1.GroupNames
+	(*NodeNames)(nil),                     // 178: quorate.api.v1.NodeNames
+	(*GroupSetResponse)(nil),              // 179: quorate.api.v1.GroupSetResponse
+	(*RuleSetRequest)(nil),                // 180: quorate.api.v1.RuleSetRequest
+	(*RuleSetResponse)(nil),               // 181: quorate.api.v1.RuleSetResponse
+	(*RuleRemoveRequest)(nil),             // 182: quorate.api.v1.RuleRemoveRequest
+	(*RuleRemoveResponse)(nil),            // 183: quorate.api.v1.RuleRemoveResponse
+	(*ExplainRequest)(nil),                // 184: quorate.api.v1.ExplainRequest
+	(*ExplainResponse)(nil),               // 185: quorate.api.v1.ExplainResponse
+	(*NodeVerdict)(nil),                   // 186: quorate.api.v1.NodeVerdict
+	(*PlanRequest)(nil),                   // 187: quorate.api.v1.PlanRequest
+	(*PlanResponse)(nil),                  // 188: quorate.api.v1.PlanResponse
+	(*PlanItem)(nil),                      // 189: quorate.api.v1.PlanItem
+	(*VirtualNetworkInfo)(nil),            // 190: quorate.api.v1.VirtualNetworkInfo
+	(*VirtualNetworkNode)(nil),            // 191: quorate.api.v1.VirtualNetworkNode
+	(*VirtualNetworkSetRequest)(nil),      // 192: quorate.api.v1.VirtualNetworkSetRequest
+	(*VirtualNetworkSetResponse)(nil),     // 193: quorate.api.v1.VirtualNetworkSetResponse
+	(*VirtualNetworkRemoveRequest)(nil),   // 194: quorate.api.v1.VirtualNetworkRemoveRequest
+	(*VirtualNetworkRemoveResponse)(nil),  // 195: quorate.api.v1.VirtualNetworkRemoveResponse
+	(*NetworkInfo)(nil),                   // 196: quorate.api.v1.NetworkInfo
+	(*NetworkAddress)(nil),                // 197: quorate.api.v1.NetworkAddress
+	(*ClusterSetRequest)(nil),             // 198: quorate.api.v1.ClusterSetRequest
+	(*ClusterSetResponse)(nil),            // 199: quorate.api.v1.ClusterSetResponse
+	(*ClusterCpuRequest)(nil),             // 200: quorate.api.v1.ClusterCpuRequest
+	(*ClusterCpuSetRequest)(nil),          // 201: quorate.api.v1.ClusterCpuSetRequest
+	(*ClusterCpuResponse)(nil),            // 202: quorate.api.v1.ClusterCpuResponse
+	(*CpuNode)(nil),                       // 203: quorate.api.v1.CpuNode
+	(*CpuMachine)(nil),                    // 204: quorate.api.v1.CpuMachine
+	(*ClusterUpgradeRequest)(nil),         // 205: quorate.api.v1.ClusterUpgradeRequest
+	(*ClusterUpgradeResponse)(nil),        // 206: quorate.api.v1.ClusterUpgradeResponse
+	(*ClusterBackupRequest)(nil),          // 207: quorate.api.v1.ClusterBackupRequest
+	(*ClusterBackupResponse)(nil),         // 208: quorate.api.v1.ClusterBackupResponse
+	(*ClusterRestoreRequest)(nil),         // 209: quorate.api.v1.ClusterRestoreRequest
+	(*ClusterDestroyRequest)(nil),         // 210: quorate.api.v1.ClusterDestroyRequest
+	(*ConfigExportRequest)(nil),           // 211: quorate.api.v1.ConfigExportRequest
+	(*ConfigExportResponse)(nil),          // 212: quorate.api.v1.ConfigExportResponse
+	(*UserAddRequest)(nil),                // 213: quorate.api.v1.UserAddRequest
+	(*UserRenewRequest)(nil),              // 214: quorate.api.v1.UserRenewRequest
+	(*UserRenewResponse)(nil),             // 215: quorate.api.v1.UserRenewResponse
+	(*ConsoleLoginRequest)(nil),           // 216: quorate.api.v1.ConsoleLoginRequest
+	(*ConsoleLoginResponse)(nil),          // 217: quorate.api.v1.ConsoleLoginResponse
+	(*ConsoleRedeemRequest)(nil),          // 218: quorate.api.v1.ConsoleRedeemRequest
+	(*ConsoleRedeemResponse)(nil),         // 219: quorate.api.v1.ConsoleRedeemResponse
+	(*ConsoleSignOutRequest)(nil),         // 220: quorate.api.v1.ConsoleSignOutRequest
+	(*ConsoleSignOutResponse)(nil),        // 221: quorate.api.v1.ConsoleSignOutResponse
+	(*ConfigListRequest)(nil),             // 222: quorate.api.v1.ConfigListRequest
+	(*ConfigListResponse)(nil),            // 223: quorate.api.v1.ConfigListResponse
+	(*AdministratorInfo)(nil),             // 224: quorate.api.v1.AdministratorInfo
+	(*ConfigRevokeRequest)(nil),           // 225: quorate.api.v1.ConfigRevokeRequest
+	(*ConfigRevokeResponse)(nil),          // 226: quorate.api.v1.ConfigRevokeResponse
+	(*CertifyRequest)(nil),                // 227: quorate.api.v1.CertifyRequest
+	(*CertifyResponse)(nil),               // 228: quorate.api.v1.CertifyResponse
+	(*SecretRequest)(nil),                 // 229: quorate.api.v1.SecretRequest
+	(*SecretResponse)(nil),                // 230: quorate.api.v1.SecretResponse
+	(*TrustShowRequest)(nil),              // 231: quorate.api.v1.TrustShowRequest
+	(*TrustInfo)(nil),                     // 232: quorate.api.v1.TrustInfo
+	(*AuthorityInfo)(nil),                 // 233: quorate.api.v1.AuthorityInfo
+	(*TrustNode)(nil),                     // 234: quorate.api.v1.TrustNode
+	(*TrustRotateRequest)(nil),            // 235: quorate.api.v1.TrustRotateRequest
+	(*NetworkSetRequest)(nil),             // 236: quorate.api.v1.NetworkSetRequest
+	(*NetworkSetResponse)(nil),            // 237: quorate.api.v1.NetworkSetResponse
+	(*ClusterInfo)(nil),                   // 238: quorate.api.v1.ClusterInfo
+	(*QuorumInfo)(nil),                    // 239: quorate.api.v1.QuorumInfo
+	(*Vote)(nil),                          // 240: quorate.api.v1.Vote
+	(*Witness)(nil),                       // 241: quorate.api.v1.Witness
+	(*NodeInfo)(nil),                      // 242: quorate.api.v1.NodeInfo
+	(*WatchdogInfo)(nil),                  // 243: quorate.api.v1.WatchdogInfo
+	(*DiskInfo)(nil),                      // 244: quorate.api.v1.DiskInfo
+	(*VolumeInfo)(nil),                    // 245: quorate.api.v1.VolumeInfo
+	(*VolumeUnmapInfo)(nil),               // 246: quorate.api.v1.VolumeUnmapInfo
+	(*VolumeOnNode)(nil),                  // 247: quorate.api.v1.VolumeOnNode
+	(*PauseCount)(nil),                    // 248: quorate.api.v1.PauseCount
+	(*GroupInfo)(nil),                     // 249: quorate.api.v1.GroupInfo
+	(*WatchInfo)(nil),                     // 250: quorate.api.v1.WatchInfo
+	(*WatchItem)(nil),                     // 251: quorate.api.v1.WatchItem
+	(*ResourceInfo)(nil),                  // 252: quorate.api.v1.ResourceInfo
+	(*GroupCreateRequest)(nil),            // 253: quorate.api.v1.GroupCreateRequest
+	(*GroupCreateResponse)(nil),           // 254: quorate.api.v1.GroupCreateResponse
+	(*GroupMoveRequest)(nil),              // 255: quorate.api.v1.GroupMoveRequest
+	(*GroupMoveResponse)(nil),             // 256: quorate.api.v1.GroupMoveResponse
+	(*ResourceSetRequest)(nil),            // 257: quorate.api.v1.ResourceSetRequest
+	(*Needs)(nil),                         // 258: quorate.api.v1.Needs
+	(*ResourceSetResponse)(nil),           // 259: quorate.api.v1.ResourceSetResponse
+	(*ResourceRemoveRequest)(nil),         // 260: quorate.api.v1.ResourceRemoveRequest
+	(*ResourceRemoveResponse)(nil),        // 261: quorate.api.v1.ResourceRemoveResponse
+	(*PolicyInfo)(nil),                    // 262: quorate.api.v1.PolicyInfo
+	(*PlacementSetRequest)(nil),           // 263: quorate.api.v1.PlacementSetRequest
+	(*PlacementShowRequest)(nil),          // 264: quorate.api.v1.PlacementShowRequest
+	(*PlacementInfo)(nil),                 // 265: quorate.api.v1.PlacementInfo
+	(*RoomInfo)(nil),                      // 266: quorate.api.v1.RoomInfo
+	(*ShortageInfo)(nil),                  // 267: quorate.api.v1.ShortageInfo
+	(*FailoverListRequest)(nil),           // 268: quorate.api.v1.FailoverListRequest
+	(*FailoverListResponse)(nil),          // 269: quorate.api.v1.FailoverListResponse
+	(*FailoverInfo)(nil),                  // 270: quorate.api.v1.FailoverInfo
+	(*FailoverProofInfo)(nil),             // 271: quorate.api.v1.FailoverProofInfo
+	(*FailoverGroupInfo)(nil),             // 272: quorate.api.v1.FailoverGroupInfo
+	(*FailoverPartInfo)(nil),              // 273: quorate.api.v1.FailoverPartInfo
+	(*RuleInfo)(nil),                      // 274: quorate.api.v1.RuleInfo
+	(*Profile)(nil),                       // 275: quorate.api.v1.Profile
+	(*QuorumSetRequest)(nil),              // 276: quorate.api.v1.QuorumSetRequest
+	(*QuorumForceRequest)(nil),            // 277: quorate.api.v1.QuorumForceRequest
+	(*QuorumForceResponse)(nil),           // 278: quorate.api.v1.QuorumForceResponse
+	(*QuorumSetResponse)(nil),             // 279: quorate.api.v1.QuorumSetResponse
+	(*DiskAddRequest)(nil),                // 280: quorate.api.v1.DiskAddRequest
+	(*DiskAddResponse)(nil),               // 281: quorate.api.v1.DiskAddResponse
+	(*CsvEnableRequest)(nil),              // 282: quorate.api.v1.CsvEnableRequest
+	(*CsvEnableResponse)(nil),             // 283: quorate.api.v1.CsvEnableResponse
+	(*CsvAddRequest)(nil),                 // 284: quorate.api.v1.CsvAddRequest
+	(*CsvAddResponse)(nil),                // 285: quorate.api.v1.CsvAddResponse
+	(*CsvCheckRequest)(nil),               // 286: quorate.api.v1.CsvCheckRequest
+	(*CsvCheckResponse)(nil),              // 287: quorate.api.v1.CsvCheckResponse
+	(*VolumeFinding)(nil),                 // 288: quorate.api.v1.VolumeFinding
+	(*CsvMaintenanceRequest)(nil),         // 289: quorate.api.v1.CsvMaintenanceRequest
+	(*CsvMaintenanceResponse)(nil),        // 290: quorate.api.v1.CsvMaintenanceResponse
+	(*CsvSetRequest)(nil),                 // 291: quorate.api.v1.CsvSetRequest
+	(*CsvSetResponse)(nil),                // 292: quorate.api.v1.CsvSetResponse
+	(*CsvUnmapRequest)(nil),               // 293: quorate.api.v1.CsvUnmapRequest
+	(*CsvUnmapResponse)(nil),              // 294: quorate.api.v1.CsvUnmapResponse
+	(*TestUnmapRequest)(nil),              // 295: quorate.api.v1.TestUnmapRequest
+	(*TestUnmapResponse)(nil),             // 296: quorate.api.v1.TestUnmapResponse
+	(*CsvRemoveRequest)(nil),              // 297: quorate.api.v1.CsvRemoveRequest
+	(*CsvRemoveResponse)(nil),             // 298: quorate.api.v1.CsvRemoveResponse
+	(*AnswerDirectoryRequest)(nil),        // 299: quorate.api.v1.AnswerDirectoryRequest
+	(*AnswerDirectoryResponse)(nil),       // 300: quorate.api.v1.AnswerDirectoryResponse
+	(*GrowVolumeRequest)(nil),             // 301: quorate.api.v1.GrowVolumeRequest
+	(*GrowVolumeResponse)(nil),            // 302: quorate.api.v1.GrowVolumeResponse
+	(*CsvTrafficRequest)(nil),             // 303: quorate.api.v1.CsvTrafficRequest
+	(*CsvTrafficResponse)(nil),            // 304: quorate.api.v1.CsvTrafficResponse
+	(*VolumeTraffic)(nil),                 // 305: quorate.api.v1.VolumeTraffic
+	(*CsvGrowRequest)(nil),                // 306: quorate.api.v1.CsvGrowRequest
+	(*CsvGrowResponse)(nil),               // 307: quorate.api.v1.CsvGrowResponse
+	(*CsvMoveRequest)(nil),                // 308: quorate.api.v1.CsvMoveRequest
+	(*CsvMoveResponse)(nil),               // 309: quorate.api.v1.CsvMoveResponse
+	(*VmCreateRequest)(nil),               // 310: quorate.api.v1.VmCreateRequest
+	(*CloudInit)(nil),                     // 311: quorate.api.v1.CloudInit
+	(*VmHardware)(nil),                    // 312: quorate.api.v1.VmHardware
+	(*VmCreateResponse)(nil),              // 313: quorate.api.v1.VmCreateResponse
+	(*VmImportRequest)(nil),               // 314: quorate.api.v1.VmImportRequest
+	(*ImportNetwork)(nil),                 // 315: quorate.api.v1.ImportNetwork
+	(*VmImportResponse)(nil),              // 316: quorate.api.v1.VmImportResponse
+	(*ImportedDisk)(nil),                  // 317: quorate.api.v1.ImportedDisk
+	(*ImportedCard)(nil),                  // 318: quorate.api.v1.ImportedCard
+	(*VmCreateProgressRequest)(nil),       // 319: quorate.api.v1.VmCreateProgressRequest
+	(*VmCreateProgressResponse)(nil),      // 320: quorate.api.v1.VmCreateProgressResponse
+	(*VmAddRequest)(nil),                  // 321: quorate.api.v1.VmAddRequest
+	(*VmAddResponse)(nil),                 // 322: quorate.api.v1.VmAddResponse
+	(*VmRemoveRequest)(nil),               // 323: quorate.api.v1.VmRemoveRequest
+	(*VmRemoveResponse)(nil),              // 324: quorate.api.v1.VmRemoveResponse
+	(*VmDeleteRequest)(nil),               // 325: quorate.api.v1.VmDeleteRequest
+	(*VmDeleteResponse)(nil),              // 326: quorate.api.v1.VmDeleteResponse
+	(*VmCloneRequest)(nil),                // 327: quorate.api.v1.VmCloneRequest
+	(*VmCloneResponse)(nil),               // 328: quorate.api.v1.VmCloneResponse
+	(*VmTemplateRequest)(nil),             // 329: quorate.api.v1.VmTemplateRequest
+	(*VmTemplateResponse)(nil),            // 330: quorate.api.v1.VmTemplateResponse
+	(*VmRenameRequest)(nil),               // 331: quorate.api.v1.VmRenameRequest
+	(*VmRenameResponse)(nil),              // 332: quorate.api.v1.VmRenameResponse
+	(*VmStartRequest)(nil),                // 333: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),               // 334: quorate.api.v1.VmStartResponse
+	(*VmControlRequest)(nil),              // 335: quorate.api.v1.VmControlRequest
+	(*VmControlResponse)(nil),             // 336: quorate.api.v1.VmControlResponse
+	(*GuestDetails)(nil),                  // 337: quorate.api.v1.GuestDetails
+	(*VmStopRequest)(nil),                 // 338: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                // 339: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                 // 340: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                // 341: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                      // 342: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),             // 343: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),            // 344: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                // 345: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                // 346: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                   // 347: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                   // 348: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),            // 349: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),           // 350: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                // 351: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),              // 352: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),         // 353: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),          // 354: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),        // 355: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaTestRequest)(nil),            // 356: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                 // 357: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                // 358: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),         // 359: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),        // 360: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),       // 361: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),       // 362: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),      // 363: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),       // 364: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),      // 365: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),         // 366: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),        // 367: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                 // 368: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                // 369: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),               // 370: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),              // 371: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),               // 372: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                         // 373: quorate.api.v1.VmSet
+	(*VmTags)(nil),                        // 374: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 375: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 376: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 377: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 378: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 379: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 380: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 381: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 382: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 383: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 384: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 385: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 386: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 387: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 388: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 389: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 390: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),              // 391: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 392: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 393: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 394: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 395: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 396: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 397: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 398: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 399: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 400: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 401: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 402: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 403: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 404: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 405: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 406: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 407: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 408: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 409: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 410: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 411: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 412: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 413: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 414: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 415: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 416: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 417: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 418: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 419: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 420: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 421: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 422: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 423: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 424: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 425: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 426: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 427: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 428: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 429: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 430: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 431: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 432: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 433: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 434: quorate.api.v1.TrashSetResponse
+	nil,                                   // 435: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 436: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 437: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 438: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 439: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 440: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 441: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 442: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 443: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 444: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),   // 445: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
 	11,  // 1: quorate.api.v1.NodeDescription.cpu_models:type_name -> quorate.api.v1.CpuModel
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
-	182, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	190, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	424, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	435, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -30820,14 +31564,14 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	39,  // 19: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
 	43,  // 20: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
 	44,  // 21: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	425, // 22: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	407, // 23: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	436, // 22: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	418, // 23: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	59,  // 24: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	60,  // 25: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	59,  // 26: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	64,  // 27: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	67,  // 28: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	426, // 29: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	437, // 29: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
 	72,  // 30: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
 	76,  // 31: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
 	66,  // 32: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
@@ -30835,9 +31579,9 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	74,  // 34: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	79,  // 35: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	87,  // 36: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	427, // 37: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	438, // 37: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	91,  // 38: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	428, // 39: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	439, // 39: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	97,  // 40: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	98,  // 41: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	106, // 42: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -30860,493 +31604,506 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	145, // 59: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
 	141, // 60: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
 	97,  // 61: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	161, // 62: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	230, // 63: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	231, // 64: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	234, // 65: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	236, // 66: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	237, // 67: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	241, // 68: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	267, // 69: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	188, // 70: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	182, // 71: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	161, // 72: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	266, // 73: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	259, // 74: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	71,  // 75: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	126, // 76: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	337, // 77: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	331, // 78: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	167, // 79: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	166, // 80: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	170, // 81: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	170, // 82: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	169, // 83: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	169, // 84: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	241, // 85: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	266, // 86: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	266, // 87: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	241, // 88: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	178, // 89: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	181, // 90: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	183, // 91: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	429, // 92: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	182, // 93: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	189, // 94: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	230, // 95: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	195, // 96: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	196, // 97: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	216, // 98: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	225, // 99: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	226, // 100: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	188, // 101: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	233, // 102: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	232, // 103: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	5,   // 104: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	88,  // 105: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	235, // 106: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	239, // 107: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	238, // 108: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	240, // 109: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	254, // 110: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	244, // 111: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	242, // 112: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	243, // 113: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	430, // 114: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	241, // 115: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	241, // 116: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	431, // 117: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	250, // 118: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	241, // 119: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	258, // 120: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	259, // 121: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	262, // 122: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	263, // 123: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	264, // 124: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	265, // 125: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	231, // 126: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	236, // 127: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	237, // 128: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	280, // 129: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	237, // 130: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	237, // 131: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	237, // 132: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	297, // 133: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	237, // 134: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	237, // 135: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	304, // 136: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	303, // 137: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	307, // 138: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	309, // 139: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	310, // 140: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	241, // 141: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	303, // 142: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	241, // 143: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	241, // 144: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	241, // 145: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	337, // 146: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	331, // 147: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	341, // 148: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	341, // 149: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	241, // 150: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	347, // 151: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	241, // 152: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	241, // 153: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	241, // 154: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	362, // 155: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	364, // 156: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	365, // 157: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	366, // 158: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	367, // 159: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	368, // 160: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	369, // 161: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	370, // 162: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	363, // 163: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	372, // 164: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	377, // 165: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	378, // 166: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	375, // 167: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	375, // 168: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	375, // 169: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	241, // 170: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	373, // 171: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	374, // 172: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	372, // 173: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	393, // 174: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	396, // 175: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	432, // 176: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	433, // 177: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	399, // 178: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	407, // 179: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	393, // 180: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	393, // 181: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	404, // 182: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	415, // 183: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	415, // 184: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	415, // 185: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	67,  // 186: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	434, // 187: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	434, // 188: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	434, // 189: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 190: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 191: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 192: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 193: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 194: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 195: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 196: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 197: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 198: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 199: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 200: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 201: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 202: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	41,  // 203: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	32,  // 204: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	48,  // 205: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	65,  // 206: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	50,  // 207: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	394, // 208: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	397, // 209: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	278, // 210: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	291, // 211: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	293, // 212: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	287, // 213: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	155, // 214: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	107, // 215: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	139, // 216: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	118, // 217: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	219, // 218: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	221, // 219: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	55,  // 220: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	57,  // 221: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	61,  // 222: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	62,  // 223: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	63,  // 224: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	83,  // 225: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	85,  // 226: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	89,  // 227: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	157, // 228: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	92,  // 229: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	94,  // 230: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	95,  // 231: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	153, // 232: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	159, // 233: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	162, // 234: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	168, // 235: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	245, // 236: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	247, // 237: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	249, // 238: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	252, // 239: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	172, // 240: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	174, // 241: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	176, // 242: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	179, // 243: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	255, // 244: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	256, // 245: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	73,  // 246: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	74,  // 247: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	77,  // 248: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	80,  // 249: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	68,  // 250: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	69,  // 251: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	70,  // 252: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	260, // 253: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	164, // 254: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	268, // 255: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	269, // 256: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	272, // 257: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	274, // 258: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	276, // 259: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	278, // 260: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	300, // 261: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	281, // 262: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	289, // 263: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	283, // 264: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	295, // 265: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	285, // 266: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	298, // 267: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	302, // 268: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	306, // 269: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	311, // 270: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	313, // 271: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	315, // 272: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	317, // 273: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	319, // 274: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	321, // 275: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	323, // 276: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	325, // 277: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	327, // 278: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	329, // 279: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	355, // 280: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	332, // 281: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	334, // 282: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	335, // 283: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	336, // 284: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	336, // 285: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	338, // 286: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	340, // 287: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	343, // 288: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	340, // 289: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	340, // 290: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	344, // 291: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	345, // 292: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	348, // 293: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	350, // 294: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	351, // 295: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	351, // 296: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	416, // 297: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	418, // 298: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	420, // 299: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	422, // 300: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	353, // 301: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	357, // 302: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	388, // 303: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	359, // 304: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	361, // 305: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	376, // 306: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	380, // 307: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	382, // 308: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	384, // 309: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	386, // 310: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	52,  // 311: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	390, // 312: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	390, // 313: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	392, // 314: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	391, // 315: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	397, // 316: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	400, // 317: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	402, // 318: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	405, // 319: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	130, // 320: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	132, // 321: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	132, // 322: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	99,  // 323: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	101, // 324: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	102, // 325: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	104, // 326: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	112, // 327: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	114, // 328: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	115, // 329: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	116, // 330: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	121, // 331: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	123, // 332: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	124, // 333: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	127, // 334: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	134, // 335: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	135, // 336: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	137, // 337: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	143, // 338: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	146, // 339: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	147, // 340: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	149, // 341: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	150, // 342: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	151, // 343: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	412, // 344: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	408, // 345: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	410, // 346: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	228, // 347: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	184, // 348: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	186, // 349: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	190, // 350: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	192, // 351: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	193, // 352: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	197, // 353: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	199, // 354: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	201, // 355: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	202, // 356: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	203, // 357: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	205, // 358: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	206, // 359: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	208, // 360: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	210, // 361: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	212, // 362: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	214, // 363: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	217, // 364: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	223, // 365: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	227, // 366: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 367: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 368: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 369: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 370: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 371: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 372: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 373: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 374: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 375: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 376: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 377: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 378: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 379: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	42,  // 380: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	33,  // 381: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	49,  // 382: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	66,  // 383: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	51,  // 384: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	395, // 385: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	398, // 386: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	279, // 387: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	292, // 388: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	294, // 389: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	288, // 390: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	156, // 391: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	108, // 392: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	140, // 393: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	119, // 394: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	220, // 395: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	222, // 396: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	56,  // 397: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	58,  // 398: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	54,  // 399: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	54,  // 400: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	82,  // 401: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	84,  // 402: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	86,  // 403: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	90,  // 404: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	158, // 405: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	93,  // 406: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	91,  // 407: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	96,  // 408: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	154, // 409: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	160, // 410: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	163, // 411: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	171, // 412: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	246, // 413: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	248, // 414: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	251, // 415: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	253, // 416: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	173, // 417: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	175, // 418: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	177, // 419: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	180, // 420: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	257, // 421: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	257, // 422: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	75,  // 423: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	75,  // 424: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	78,  // 425: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	81,  // 426: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	71,  // 427: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 428: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 429: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	261, // 430: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	165, // 431: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	271, // 432: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	270, // 433: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	273, // 434: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	275, // 435: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	277, // 436: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	279, // 437: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	301, // 438: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	282, // 439: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	290, // 440: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	284, // 441: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	296, // 442: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	286, // 443: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	299, // 444: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	305, // 445: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	308, // 446: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	312, // 447: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	314, // 448: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	316, // 449: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	318, // 450: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	320, // 451: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	322, // 452: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	324, // 453: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	326, // 454: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	328, // 455: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	330, // 456: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	356, // 457: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	333, // 458: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	331, // 459: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	331, // 460: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	331, // 461: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	331, // 462: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	339, // 463: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	342, // 464: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	337, // 465: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	337, // 466: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	337, // 467: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	346, // 468: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	346, // 469: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	349, // 470: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	347, // 471: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	352, // 472: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	414, // 473: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	417, // 474: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	419, // 475: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	421, // 476: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	423, // 477: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	354, // 478: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	358, // 479: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	389, // 480: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	360, // 481: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	371, // 482: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	379, // 483: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	381, // 484: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	383, // 485: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	385, // 486: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	387, // 487: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	53,  // 488: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	390, // 489: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	390, // 490: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	407, // 491: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	407, // 492: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	398, // 493: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	401, // 494: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	403, // 495: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	406, // 496: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	131, // 497: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	133, // 498: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	133, // 499: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	100, // 500: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	98,  // 501: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	103, // 502: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	105, // 503: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	113, // 504: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	109, // 505: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	109, // 506: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	117, // 507: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	122, // 508: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	120, // 509: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	125, // 510: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	128, // 511: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	136, // 512: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	136, // 513: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	138, // 514: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	144, // 515: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	141, // 516: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	148, // 517: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	141, // 518: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	152, // 519: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	152, // 520: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	413, // 521: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	409, // 522: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	411, // 523: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	229, // 524: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	185, // 525: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	187, // 526: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	191, // 527: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	194, // 528: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	194, // 529: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	198, // 530: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	200, // 531: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	54,  // 532: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	54,  // 533: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	204, // 534: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	204, // 535: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	207, // 536: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	209, // 537: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	211, // 538: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	213, // 539: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	215, // 540: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	218, // 541: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	224, // 542: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	54,  // 543: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	367, // [367:544] is the sub-list for method output_type
-	190, // [190:367] is the sub-list for method input_type
-	190, // [190:190] is the sub-list for extension type_name
-	187, // [187:190] is the sub-list for extension extendee
-	0,   // [0:187] is the sub-list for field type_name
+	163, // 62: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	166, // 63: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	169, // 64: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	238, // 65: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	239, // 66: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	242, // 67: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	244, // 68: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	245, // 69: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	249, // 70: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	275, // 71: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	196, // 72: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	190, // 73: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	169, // 74: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	274, // 75: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	267, // 76: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	71,  // 77: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	126, // 78: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	348, // 79: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	342, // 80: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	175, // 81: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	174, // 82: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	163, // 83: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	178, // 84: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	178, // 85: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	177, // 86: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	177, // 87: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	249, // 88: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	274, // 89: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	274, // 90: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	249, // 91: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	186, // 92: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	189, // 93: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	191, // 94: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	440, // 95: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	190, // 96: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	197, // 97: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	238, // 98: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	203, // 99: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	204, // 100: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	224, // 101: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	233, // 102: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	234, // 103: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	196, // 104: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	241, // 105: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	240, // 106: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	5,   // 107: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	88,  // 108: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	243, // 109: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	247, // 110: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	246, // 111: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	248, // 112: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	262, // 113: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	252, // 114: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	250, // 115: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	337, // 116: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	251, // 117: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	441, // 118: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	249, // 119: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 120: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	442, // 121: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	258, // 122: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	249, // 123: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	266, // 124: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	267, // 125: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	270, // 126: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	271, // 127: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	272, // 128: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	273, // 129: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	239, // 130: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	244, // 131: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	245, // 132: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	288, // 133: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	245, // 134: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 135: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 136: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	305, // 137: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	245, // 138: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 139: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	312, // 140: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	311, // 141: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	315, // 142: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	317, // 143: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	318, // 144: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	249, // 145: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	311, // 146: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	249, // 147: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 148: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 149: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 150: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	348, // 151: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	342, // 152: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	352, // 153: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	352, // 154: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	249, // 155: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	358, // 156: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	249, // 157: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 158: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 159: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	373, // 160: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	375, // 161: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	376, // 162: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	377, // 163: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	378, // 164: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	379, // 165: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	380, // 166: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	381, // 167: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	374, // 168: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	383, // 169: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	388, // 170: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	389, // 171: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	386, // 172: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	386, // 173: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	386, // 174: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	249, // 175: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	384, // 176: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	385, // 177: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	383, // 178: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	404, // 179: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	407, // 180: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	443, // 181: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	444, // 182: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	410, // 183: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	418, // 184: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	404, // 185: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	404, // 186: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	415, // 187: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	426, // 188: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	426, // 189: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	426, // 190: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	67,  // 191: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	445, // 192: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	445, // 193: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	445, // 194: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 195: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 196: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 197: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 198: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 199: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 200: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 201: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 202: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 203: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 204: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 205: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 206: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 207: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	41,  // 208: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	32,  // 209: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	48,  // 210: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	65,  // 211: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	50,  // 212: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	405, // 213: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	408, // 214: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	286, // 215: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	299, // 216: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	301, // 217: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	295, // 218: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	155, // 219: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	107, // 220: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	139, // 221: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	118, // 222: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	227, // 223: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	229, // 224: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	55,  // 225: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	57,  // 226: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	61,  // 227: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	62,  // 228: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	63,  // 229: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	83,  // 230: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	85,  // 231: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	89,  // 232: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	157, // 233: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	92,  // 234: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	94,  // 235: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	95,  // 236: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	153, // 237: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	159, // 238: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	161, // 239: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	164, // 240: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	167, // 241: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	170, // 242: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	176, // 243: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	253, // 244: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	255, // 245: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	257, // 246: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	260, // 247: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	180, // 248: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	182, // 249: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	184, // 250: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	187, // 251: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	263, // 252: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	264, // 253: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	73,  // 254: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	74,  // 255: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	77,  // 256: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	80,  // 257: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	68,  // 258: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	69,  // 259: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	70,  // 260: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	268, // 261: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	172, // 262: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	276, // 263: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	277, // 264: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	280, // 265: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	282, // 266: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	284, // 267: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	286, // 268: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	308, // 269: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	289, // 270: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	297, // 271: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	291, // 272: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	303, // 273: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	293, // 274: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	306, // 275: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	310, // 276: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	314, // 277: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	319, // 278: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	321, // 279: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	323, // 280: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	325, // 281: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	327, // 282: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	329, // 283: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	331, // 284: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	333, // 285: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	338, // 286: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	335, // 287: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	340, // 288: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	366, // 289: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	343, // 290: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	345, // 291: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	346, // 292: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	347, // 293: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	347, // 294: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	349, // 295: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	351, // 296: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	354, // 297: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	351, // 298: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	351, // 299: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	355, // 300: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	356, // 301: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	359, // 302: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	361, // 303: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	362, // 304: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	362, // 305: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	427, // 306: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	429, // 307: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	431, // 308: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	433, // 309: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	364, // 310: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	368, // 311: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	399, // 312: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	370, // 313: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	372, // 314: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	387, // 315: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	391, // 316: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	393, // 317: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	395, // 318: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	397, // 319: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	52,  // 320: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	401, // 321: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	401, // 322: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	403, // 323: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	402, // 324: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	408, // 325: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	411, // 326: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	413, // 327: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	416, // 328: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	130, // 329: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	132, // 330: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	132, // 331: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	99,  // 332: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	101, // 333: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	102, // 334: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	104, // 335: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	112, // 336: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	114, // 337: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	115, // 338: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	116, // 339: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	121, // 340: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	123, // 341: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	124, // 342: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	127, // 343: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	134, // 344: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	135, // 345: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	137, // 346: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	143, // 347: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	146, // 348: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	147, // 349: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	149, // 350: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	150, // 351: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	151, // 352: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	423, // 353: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	419, // 354: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	421, // 355: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	236, // 356: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	192, // 357: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	194, // 358: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	198, // 359: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	200, // 360: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	201, // 361: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	205, // 362: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	207, // 363: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	209, // 364: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	210, // 365: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	211, // 366: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	213, // 367: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	214, // 368: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	216, // 369: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	218, // 370: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	220, // 371: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	222, // 372: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	225, // 373: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	231, // 374: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	235, // 375: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 376: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 377: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 378: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 379: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 380: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 381: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 382: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 383: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 384: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 385: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 386: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 387: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 388: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	42,  // 389: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	33,  // 390: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	49,  // 391: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	66,  // 392: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	51,  // 393: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	406, // 394: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	409, // 395: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	287, // 396: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	300, // 397: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	302, // 398: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	296, // 399: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	156, // 400: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	108, // 401: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	140, // 402: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	119, // 403: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	228, // 404: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	230, // 405: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	56,  // 406: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	58,  // 407: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	54,  // 408: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	54,  // 409: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	82,  // 410: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	84,  // 411: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	86,  // 412: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	90,  // 413: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	158, // 414: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	93,  // 415: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	91,  // 416: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	96,  // 417: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	154, // 418: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	160, // 419: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	162, // 420: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	165, // 421: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	168, // 422: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	171, // 423: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	179, // 424: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	254, // 425: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	256, // 426: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	259, // 427: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	261, // 428: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	181, // 429: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	183, // 430: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	185, // 431: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	188, // 432: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	265, // 433: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	265, // 434: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	75,  // 435: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	75,  // 436: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	78,  // 437: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	81,  // 438: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	71,  // 439: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 440: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 441: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	269, // 442: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	173, // 443: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	279, // 444: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	278, // 445: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	281, // 446: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	283, // 447: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	285, // 448: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	287, // 449: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	309, // 450: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	290, // 451: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	298, // 452: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	292, // 453: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	304, // 454: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	294, // 455: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	307, // 456: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	313, // 457: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	316, // 458: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	320, // 459: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	322, // 460: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	324, // 461: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	326, // 462: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	328, // 463: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	330, // 464: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	332, // 465: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	334, // 466: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	339, // 467: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	336, // 468: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	341, // 469: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	367, // 470: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	344, // 471: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	342, // 472: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	342, // 473: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	342, // 474: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	342, // 475: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	350, // 476: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	353, // 477: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	348, // 478: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 479: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 480: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	357, // 481: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	357, // 482: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	360, // 483: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	358, // 484: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	363, // 485: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	425, // 486: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	428, // 487: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	430, // 488: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	432, // 489: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	434, // 490: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	365, // 491: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	369, // 492: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	400, // 493: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	371, // 494: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	382, // 495: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	390, // 496: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	392, // 497: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	394, // 498: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	396, // 499: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	398, // 500: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	53,  // 501: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	401, // 502: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	401, // 503: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	418, // 504: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	418, // 505: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	409, // 506: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	412, // 507: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	414, // 508: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	417, // 509: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	131, // 510: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	133, // 511: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	133, // 512: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	100, // 513: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	98,  // 514: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	103, // 515: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	105, // 516: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	113, // 517: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	109, // 518: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	109, // 519: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	117, // 520: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	122, // 521: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	120, // 522: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	125, // 523: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	128, // 524: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	136, // 525: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	136, // 526: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	138, // 527: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	144, // 528: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	141, // 529: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	148, // 530: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	141, // 531: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	152, // 532: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	152, // 533: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	424, // 534: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	420, // 535: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	422, // 536: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	237, // 537: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	193, // 538: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	195, // 539: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	199, // 540: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	202, // 541: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	202, // 542: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	206, // 543: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	208, // 544: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	54,  // 545: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	54,  // 546: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	212, // 547: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	212, // 548: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	215, // 549: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	217, // 550: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	219, // 551: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	221, // 552: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	223, // 553: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	226, // 554: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	232, // 555: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	54,  // 556: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	376, // [376:557] is the sub-list for method output_type
+	195, // [195:376] is the sub-list for method input_type
+	195, // [195:195] is the sub-list for extension type_name
+	192, // [192:195] is the sub-list for extension extendee
+	0,   // [0:192] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -31360,16 +32117,16 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[94].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[111].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[123].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[168].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[184].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[190].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[228].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[249].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[255].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[304].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[335].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[343].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[361].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[176].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[192].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[198].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[236].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[257].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[263].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[312].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[346].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[354].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[372].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -31379,19 +32136,19 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[362].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[365].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[369].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[393].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[405].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[422].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[373].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[376].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[380].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[404].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[416].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[433].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   434,
+			NumMessages:   445,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

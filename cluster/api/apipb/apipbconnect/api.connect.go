@@ -138,6 +138,14 @@ const (
 	ClusterServiceFenceTestProcedure = "/quorate.api.v1.ClusterService/FenceTest"
 	// ClusterServiceFenceNowProcedure is the fully-qualified name of the ClusterService's FenceNow RPC.
 	ClusterServiceFenceNowProcedure = "/quorate.api.v1.ClusterService/FenceNow"
+	// ClusterServiceShutdownProcedure is the fully-qualified name of the ClusterService's Shutdown RPC.
+	ClusterServiceShutdownProcedure = "/quorate.api.v1.ClusterService/Shutdown"
+	// ClusterServiceShutdownCancelProcedure is the fully-qualified name of the ClusterService's
+	// ShutdownCancel RPC.
+	ClusterServiceShutdownCancelProcedure = "/quorate.api.v1.ClusterService/ShutdownCancel"
+	// ClusterServiceShutdownPlanProcedure is the fully-qualified name of the ClusterService's
+	// ShutdownPlan RPC.
+	ClusterServiceShutdownPlanProcedure = "/quorate.api.v1.ClusterService/ShutdownPlan"
 	// ClusterServiceDisarmProcedure is the fully-qualified name of the ClusterService's Disarm RPC.
 	ClusterServiceDisarmProcedure = "/quorate.api.v1.ClusterService/Disarm"
 	// ClusterServiceArmProcedure is the fully-qualified name of the ClusterService's Arm RPC.
@@ -253,6 +261,9 @@ const (
 	ClusterServiceVmStartProcedure = "/quorate.api.v1.ClusterService/VmStart"
 	// ClusterServiceVmStopProcedure is the fully-qualified name of the ClusterService's VmStop RPC.
 	ClusterServiceVmStopProcedure = "/quorate.api.v1.ClusterService/VmStop"
+	// ClusterServiceVmControlProcedure is the fully-qualified name of the ClusterService's VmControl
+	// RPC.
+	ClusterServiceVmControlProcedure = "/quorate.api.v1.ClusterService/VmControl"
 	// ClusterServiceVmSaveProcedure is the fully-qualified name of the ClusterService's VmSave RPC.
 	ClusterServiceVmSaveProcedure = "/quorate.api.v1.ClusterService/VmSave"
 	// ClusterServiceVmDiscardStateProcedure is the fully-qualified name of the ClusterService's
@@ -1472,6 +1483,12 @@ type ClusterServiceClient interface {
 	FenceTest(context.Context, *connect.Request[apipb.FenceTestRequest]) (*connect.Response[apipb.FenceTestResponse], error)
 	// FenceNow fences a node immediately, even if it is healthy.
 	FenceNow(context.Context, *connect.Request[apipb.FenceNowRequest]) (*connect.Response[apipb.FenceNowResponse], error)
+	// Shutdown saves or stops all VMs and groups before a power failure. They start again when the servers have restarted.
+	Shutdown(context.Context, *connect.Request[apipb.ShutdownRequest]) (*connect.Response[apipb.ShutdownResponse], error)
+	// ShutdownCancel calls a shutdown off, and starts the VMs and groups again.
+	ShutdownCancel(context.Context, *connect.Request[apipb.ShutdownCancelRequest]) (*connect.Response[apipb.ShutdownCancelResponse], error)
+	// ShutdownPlan returns the order and the estimated duration of a shutdown.
+	ShutdownPlan(context.Context, *connect.Request[apipb.ShutdownPlanRequest]) (*connect.Response[apipb.ShutdownPlanResponse], error)
 	// Disarm suspends the cluster's automatic actions for a limited time.
 	Disarm(context.Context, *connect.Request[apipb.DisarmRequest]) (*connect.Response[apipb.DisarmResponse], error)
 	// Arm resumes the cluster's automatic actions after Disarm.
@@ -1569,6 +1586,8 @@ type ClusterServiceClient interface {
 	VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error)
 	// VmStop shuts a VM down or powers it off. If wait is set, it returns when the VM is off.
 	VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error)
+	// VmControl restarts, resets, pauses or resumes a running VM. If wait is set, it returns when that is done.
+	VmControl(context.Context, *connect.Request[apipb.VmControlRequest]) (*connect.Response[apipb.VmControlResponse], error)
 	// VmSave saves a VM's memory to its volume and stops it. If wait is set, it returns when the VM is saved.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	// VmDiscardState discards a VM's saved state, so that it next boots from disk.
@@ -1852,6 +1871,24 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("FenceNow")),
 			connect.WithClientOptions(opts...),
 		),
+		shutdown: connect.NewClient[apipb.ShutdownRequest, apipb.ShutdownResponse](
+			httpClient,
+			baseURL+ClusterServiceShutdownProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("Shutdown")),
+			connect.WithClientOptions(opts...),
+		),
+		shutdownCancel: connect.NewClient[apipb.ShutdownCancelRequest, apipb.ShutdownCancelResponse](
+			httpClient,
+			baseURL+ClusterServiceShutdownCancelProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ShutdownCancel")),
+			connect.WithClientOptions(opts...),
+		),
+		shutdownPlan: connect.NewClient[apipb.ShutdownPlanRequest, apipb.ShutdownPlanResponse](
+			httpClient,
+			baseURL+ClusterServiceShutdownPlanProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("ShutdownPlan")),
+			connect.WithClientOptions(opts...),
+		),
 		disarm: connect.NewClient[apipb.DisarmRequest, apipb.DisarmResponse](
 			httpClient,
 			baseURL+ClusterServiceDisarmProcedure,
@@ -2126,6 +2163,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			httpClient,
 			baseURL+ClusterServiceVmStopProcedure,
 			connect.WithSchema(clusterServiceMethods.ByName("VmStop")),
+			connect.WithClientOptions(opts...),
+		),
+		vmControl: connect.NewClient[apipb.VmControlRequest, apipb.VmControlResponse](
+			httpClient,
+			baseURL+ClusterServiceVmControlProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("VmControl")),
 			connect.WithClientOptions(opts...),
 		),
 		vmSave: connect.NewClient[apipb.VmSaveRequest, apipb.VmSaveResponse](
@@ -2674,6 +2717,9 @@ type clusterServiceClient struct {
 	fenceSet              *connect.Client[apipb.FenceSetRequest, apipb.FenceInfo]
 	fenceTest             *connect.Client[apipb.FenceTestRequest, apipb.FenceTestResponse]
 	fenceNow              *connect.Client[apipb.FenceNowRequest, apipb.FenceNowResponse]
+	shutdown              *connect.Client[apipb.ShutdownRequest, apipb.ShutdownResponse]
+	shutdownCancel        *connect.Client[apipb.ShutdownCancelRequest, apipb.ShutdownCancelResponse]
+	shutdownPlan          *connect.Client[apipb.ShutdownPlanRequest, apipb.ShutdownPlanResponse]
 	disarm                *connect.Client[apipb.DisarmRequest, apipb.DisarmResponse]
 	arm                   *connect.Client[apipb.ArmRequest, apipb.ArmResponse]
 	groupSet              *connect.Client[apipb.GroupSetRequest, apipb.GroupSetResponse]
@@ -2720,6 +2766,7 @@ type clusterServiceClient struct {
 	vmRename              *connect.Client[apipb.VmRenameRequest, apipb.VmRenameResponse]
 	vmStart               *connect.Client[apipb.VmStartRequest, apipb.VmStartResponse]
 	vmStop                *connect.Client[apipb.VmStopRequest, apipb.VmStopResponse]
+	vmControl             *connect.Client[apipb.VmControlRequest, apipb.VmControlResponse]
 	vmSave                *connect.Client[apipb.VmSaveRequest, apipb.VmSaveResponse]
 	vmDiscardState        *connect.Client[apipb.VmDiscardStateRequest, apipb.VmDiscardStateResponse]
 	peerEnroll            *connect.Client[apipb.PeerEnrollRequest, apipb.PeerEnrollResponse]
@@ -2873,6 +2920,21 @@ func (c *clusterServiceClient) FenceTest(ctx context.Context, req *connect.Reque
 // FenceNow calls quorate.api.v1.ClusterService.FenceNow.
 func (c *clusterServiceClient) FenceNow(ctx context.Context, req *connect.Request[apipb.FenceNowRequest]) (*connect.Response[apipb.FenceNowResponse], error) {
 	return c.fenceNow.CallUnary(ctx, req)
+}
+
+// Shutdown calls quorate.api.v1.ClusterService.Shutdown.
+func (c *clusterServiceClient) Shutdown(ctx context.Context, req *connect.Request[apipb.ShutdownRequest]) (*connect.Response[apipb.ShutdownResponse], error) {
+	return c.shutdown.CallUnary(ctx, req)
+}
+
+// ShutdownCancel calls quorate.api.v1.ClusterService.ShutdownCancel.
+func (c *clusterServiceClient) ShutdownCancel(ctx context.Context, req *connect.Request[apipb.ShutdownCancelRequest]) (*connect.Response[apipb.ShutdownCancelResponse], error) {
+	return c.shutdownCancel.CallUnary(ctx, req)
+}
+
+// ShutdownPlan calls quorate.api.v1.ClusterService.ShutdownPlan.
+func (c *clusterServiceClient) ShutdownPlan(ctx context.Context, req *connect.Request[apipb.ShutdownPlanRequest]) (*connect.Response[apipb.ShutdownPlanResponse], error) {
+	return c.shutdownPlan.CallUnary(ctx, req)
 }
 
 // Disarm calls quorate.api.v1.ClusterService.Disarm.
@@ -3103,6 +3165,11 @@ func (c *clusterServiceClient) VmStart(ctx context.Context, req *connect.Request
 // VmStop calls quorate.api.v1.ClusterService.VmStop.
 func (c *clusterServiceClient) VmStop(ctx context.Context, req *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error) {
 	return c.vmStop.CallUnary(ctx, req)
+}
+
+// VmControl calls quorate.api.v1.ClusterService.VmControl.
+func (c *clusterServiceClient) VmControl(ctx context.Context, req *connect.Request[apipb.VmControlRequest]) (*connect.Response[apipb.VmControlResponse], error) {
+	return c.vmControl.CallUnary(ctx, req)
 }
 
 // VmSave calls quorate.api.v1.ClusterService.VmSave.
@@ -3575,6 +3642,12 @@ type ClusterServiceHandler interface {
 	FenceTest(context.Context, *connect.Request[apipb.FenceTestRequest]) (*connect.Response[apipb.FenceTestResponse], error)
 	// FenceNow fences a node immediately, even if it is healthy.
 	FenceNow(context.Context, *connect.Request[apipb.FenceNowRequest]) (*connect.Response[apipb.FenceNowResponse], error)
+	// Shutdown saves or stops all VMs and groups before a power failure. They start again when the servers have restarted.
+	Shutdown(context.Context, *connect.Request[apipb.ShutdownRequest]) (*connect.Response[apipb.ShutdownResponse], error)
+	// ShutdownCancel calls a shutdown off, and starts the VMs and groups again.
+	ShutdownCancel(context.Context, *connect.Request[apipb.ShutdownCancelRequest]) (*connect.Response[apipb.ShutdownCancelResponse], error)
+	// ShutdownPlan returns the order and the estimated duration of a shutdown.
+	ShutdownPlan(context.Context, *connect.Request[apipb.ShutdownPlanRequest]) (*connect.Response[apipb.ShutdownPlanResponse], error)
 	// Disarm suspends the cluster's automatic actions for a limited time.
 	Disarm(context.Context, *connect.Request[apipb.DisarmRequest]) (*connect.Response[apipb.DisarmResponse], error)
 	// Arm resumes the cluster's automatic actions after Disarm.
@@ -3672,6 +3745,8 @@ type ClusterServiceHandler interface {
 	VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error)
 	// VmStop shuts a VM down or powers it off. If wait is set, it returns when the VM is off.
 	VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error)
+	// VmControl restarts, resets, pauses or resumes a running VM. If wait is set, it returns when that is done.
+	VmControl(context.Context, *connect.Request[apipb.VmControlRequest]) (*connect.Response[apipb.VmControlResponse], error)
 	// VmSave saves a VM's memory to its volume and stops it. If wait is set, it returns when the VM is saved.
 	VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error)
 	// VmDiscardState discards a VM's saved state, so that it next boots from disk.
@@ -3951,6 +4026,24 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("FenceNow")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceShutdownHandler := connect.NewUnaryHandler(
+		ClusterServiceShutdownProcedure,
+		svc.Shutdown,
+		connect.WithSchema(clusterServiceMethods.ByName("Shutdown")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceShutdownCancelHandler := connect.NewUnaryHandler(
+		ClusterServiceShutdownCancelProcedure,
+		svc.ShutdownCancel,
+		connect.WithSchema(clusterServiceMethods.ByName("ShutdownCancel")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceShutdownPlanHandler := connect.NewUnaryHandler(
+		ClusterServiceShutdownPlanProcedure,
+		svc.ShutdownPlan,
+		connect.WithSchema(clusterServiceMethods.ByName("ShutdownPlan")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceDisarmHandler := connect.NewUnaryHandler(
 		ClusterServiceDisarmProcedure,
 		svc.Disarm,
@@ -4225,6 +4318,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		ClusterServiceVmStopProcedure,
 		svc.VmStop,
 		connect.WithSchema(clusterServiceMethods.ByName("VmStop")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceVmControlHandler := connect.NewUnaryHandler(
+		ClusterServiceVmControlProcedure,
+		svc.VmControl,
+		connect.WithSchema(clusterServiceMethods.ByName("VmControl")),
 		connect.WithHandlerOptions(opts...),
 	)
 	clusterServiceVmSaveHandler := connect.NewUnaryHandler(
@@ -4783,6 +4882,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceFenceTestHandler.ServeHTTP(w, r)
 		case ClusterServiceFenceNowProcedure:
 			clusterServiceFenceNowHandler.ServeHTTP(w, r)
+		case ClusterServiceShutdownProcedure:
+			clusterServiceShutdownHandler.ServeHTTP(w, r)
+		case ClusterServiceShutdownCancelProcedure:
+			clusterServiceShutdownCancelHandler.ServeHTTP(w, r)
+		case ClusterServiceShutdownPlanProcedure:
+			clusterServiceShutdownPlanHandler.ServeHTTP(w, r)
 		case ClusterServiceDisarmProcedure:
 			clusterServiceDisarmHandler.ServeHTTP(w, r)
 		case ClusterServiceArmProcedure:
@@ -4875,6 +4980,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceVmStartHandler.ServeHTTP(w, r)
 		case ClusterServiceVmStopProcedure:
 			clusterServiceVmStopHandler.ServeHTTP(w, r)
+		case ClusterServiceVmControlProcedure:
+			clusterServiceVmControlHandler.ServeHTTP(w, r)
 		case ClusterServiceVmSaveProcedure:
 			clusterServiceVmSaveHandler.ServeHTTP(w, r)
 		case ClusterServiceVmDiscardStateProcedure:
@@ -5112,6 +5219,18 @@ func (UnimplementedClusterServiceHandler) FenceNow(context.Context, *connect.Req
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.FenceNow is not implemented"))
 }
 
+func (UnimplementedClusterServiceHandler) Shutdown(context.Context, *connect.Request[apipb.ShutdownRequest]) (*connect.Response[apipb.ShutdownResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.Shutdown is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ShutdownCancel(context.Context, *connect.Request[apipb.ShutdownCancelRequest]) (*connect.Response[apipb.ShutdownCancelResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ShutdownCancel is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) ShutdownPlan(context.Context, *connect.Request[apipb.ShutdownPlanRequest]) (*connect.Response[apipb.ShutdownPlanResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.ShutdownPlan is not implemented"))
+}
+
 func (UnimplementedClusterServiceHandler) Disarm(context.Context, *connect.Request[apipb.DisarmRequest]) (*connect.Response[apipb.DisarmResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.Disarm is not implemented"))
 }
@@ -5294,6 +5413,10 @@ func (UnimplementedClusterServiceHandler) VmStart(context.Context, *connect.Requ
 
 func (UnimplementedClusterServiceHandler) VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.VmStop is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) VmControl(context.Context, *connect.Request[apipb.VmControlRequest]) (*connect.Response[apipb.VmControlResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.VmControl is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) VmSave(context.Context, *connect.Request[apipb.VmSaveRequest]) (*connect.Response[apipb.VmSaveResponse], error) {

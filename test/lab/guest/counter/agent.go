@@ -72,6 +72,10 @@ func answerTo(q question, running map[int]chan int) map[string]any {
 	switch q.Execute {
 	case "guest-sync":
 		return map[string]any{"return": q.Arguments.ID}
+	case "guest-get-host-name": // with an escape sequence, which must not reach a terminal
+		return map[string]any{"return": map[string]string{"host-name": "counter\x1b[2J"}}
+	case "guest-network-get-interfaces":
+		return map[string]any{"return": []any{map[string]any{"ip-addresses": []any{map[string]string{"ip-address": "192.0.2.7"}}}}}
 	case "guest-exec":
 		cmd := exec.Command(q.Arguments.Path, q.Arguments.Arg...)
 		if err := cmd.Start(); err != nil {

@@ -23,7 +23,7 @@ func GuestShutDown(group string, node, epoch uint64, staysOff bool) *pb.Command 
 // guests shut down on every boot.
 func (d *Database) shutDown(c *pb.Command, g *pb.Group, staysOff bool) {
 	switch {
-	case g.Desire != pb.Desire_DESIRE_STARTED:
+	case g.Desire != pb.Desire_DESIRE_STARTED, Restarting(g):
 	case staysOff:
 		d.forgetHeld(g.Name)
 		g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0, 0

@@ -1,0 +1,209 @@
+package cluster
+
+import (
+	"cmp"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
+)
+
+// A shutdown prepares the cluster for the loss of all power. From ShutdownBegin on, no group starts or moves, and the leader saves or
+// stops the groups in waves (ShutdownHold). When the nodes have restarted, or the shutdown is cancelled, the groups start again by
+// priority. The state is in the database, so a shutdown continues if its caller or the leader fails.
+
+const (
+	phaseStopping = pb.ShutdownPhase_SHUTDOWN_PHASE_STOPPING
+	phaseDown     = pb.ShutdownPhase_SHUTDOWN_PHASE_DOWN
+	phaseHigh     = pb.ShutdownPhase_SHUTDOWN_PHASE_STARTING_HIGH
+	phaseEnded    = pb.ShutdownPhase_SHUTDOWN_PHASE_ENDED
+)
+
+// inShutdown is the reason why something waits during a shutdown.
+const inShutdown = "the cluster is shut down"
+
+// maxWhyBytes limits the reason of a shutdown.
+const maxWhyBytes = 256
+
+func shutdownOf(s *pb.State) *pb.Shutdown { return s.GetCluster().GetShutdown() }
+
+// shuttingDown reports whether groups are being stopped for a shutdown, or are kept off by it.
+func shuttingDown(s *pb.State) bool { return shutdownOf(s) != nil && shutdownOf(s).Phase < phaseHigh }
+
+// shutdownHolds returns why a shutdown keeps a group from starting, or an empty string.
+func shutdownHolds(s *pb.State, g *pb.Group) string {
+	switch x := shutdownOf(s); {
+	case x == nil || mutant.On("starts during a shutdown"):
+		return ""
+	case x.Phase < phaseHigh:
+		return inShutdown
+	case priorityRank(g) > int(x.Phase-phaseHigh):
+		return "groups of higher priority start first after the shutdown"
+	}
+	return ""
+}
+
+// refuseInShutdown refuses the operations that would start a process or delay a shutdown.
+func refuseInShutdown(s *pb.State, name string, op pb.Operation) *pb.Result {
+	if !shuttingDown(s) || op != opStart && op != opRestart && op != opMigration && op != opStorageMove {
+		return nil
+	}
+	return refuse(pb.Code_CODE_REFUSED, "%s cannot be %s, because %s: call that off with `clusterctl cluster shutdown --cancel`",
+		name, operations[op].participle, inShutdown)
+}
+
+func (d *Database) applyShutdown(c *pb.Command) *pb.Result {
+	switch k := c.Kind.(type) {
+	case *pb.Command_ShutdownBegin:
+		return d.shutdownBegin(c, k.ShutdownBegin)
+	case *pb.Command_ShutdownHold:
+		return d.shutdownHold(c, k.ShutdownHold)
+	case *pb.Command_ShutdownAdvance:
+		return d.shutdownAdvance(c, k.ShutdownAdvance)
+	case *pb.Command_ShutdownNodeBack:
+		return d.shutdownNodeBack(k.ShutdownNodeBack)
+	case *pb.Command_ShutdownCancel:
+		if !shuttingDown(d.s) {
+			return refuse(pb.Code_CODE_REFUSED, "the cluster is not shut down")
+		}
+		d.restartAfterShutdown(c, "the shutdown was called off")
+		return ok()
+	}
+	return nil
+}
+
+// shutdownBegin begins a shutdown, or joins the one in progress: every server may request it when its UPS runs low.
+func (d *Database) shutdownBegin(c *pb.Command, k *pb.ShutdownBegin) *pb.Result {
+	if len(k.Why) > maxWhyBytes || checkOneLine(k.Why) != nil {
+		return refuse(pb.Code_CODE_INVALID, "the reason %.40q must be one line of at most %d bytes", k.Why, maxWhyBytes)
+	}
+	if shuttingDown(d.s) {
+		shutdownOf(d.s).Stop = k.Stop
+		return &pb.Result{Number: shutdownOf(d.s).Id}
+	}
+	d.s.NextControl++
+	x := &pb.Shutdown{
+		Id: d.s.NextControl, Stop: k.Stop, Why: k.Why, SinceMs: c.AtMs, Awaited: map[uint64]string{}, Waves: uint32(len(shutdownWaves(d.s))),
+	}
+	for id, n := range d.s.Nodes {
+		if d.up(id) {
+			x.Awaited[id] = n.Facts.GetBootId()
+		}
+	}
+	d.s.Cluster.Shutdown = x
+	d.event(c, Warning, "cluster-shutdown", d.s.Cluster.Name, "the cluster is being shut down%s", withReason(k.Why))
+	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.Type != TypeCluster }) {
+		d.cancelStorageMove(c, g, inShutdown)
+		switch {
+		case g.Saving.GetTo() != 0:
+			d.cancelSave(c, g, inShutdown)
+		case g.Migration.GetBegun():
+			g.Migration.Cancel = true
+		case g.Migration != nil:
+			d.endMigration(c, g, Info, inShutdown)
+		}
+	}
+	return &pb.Result{Number: x.Id}
+}
+
+func (d *Database) refuseStaleShutdown(id uint64) *pb.Result {
+	if x := shutdownOf(d.s); x == nil || x.Id != id {
+		return refuse(pb.Code_CODE_STALE, "shutdown %d has ended", id)
+	}
+	return nil
+}
+
+// shutdownHold saves or stops one group.
+func (d *Database) shutdownHold(c *pb.Command, k *pb.ShutdownHold) *pb.Result {
+	g := d.s.Groups[k.Group]
+	switch {
+	case d.refuseStaleShutdown(k.Id) != nil || !shuttingDown(d.s):
+		return refuse(pb.Code_CODE_STALE, "shutdown %d has ended", k.Id)
+	case g == nil:
+		return notFound("group", k.Group)
+	case g.Type == TypeCluster:
+		return refuseCluster(g)
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	case g.Desire != pb.Desire_DESIRE_STARTED || g.Saving != nil || g.Saved.GetTo() != 0:
+		return refuse(pb.Code_CODE_STALE, "%s is already being stopped or saved", g.Name)
+	}
+	if k.Save {
+		if res := d.refuseSave(g); res != nil {
+			return res
+		}
+		d.beginSave(c, g, 0)
+	} else {
+		if res := d.admit(c, g.Name, opStop); res != nil {
+			return res
+		}
+		g.Desire, g.HardStop, g.StopTimeoutMs, g.Restarts, g.NotBeforeMs = pb.Desire_DESIRE_STOPPED, false, 0, 0, 0
+		d.event(c, Info, "group-wanted", g.Name, "%s will be stopped: %s", g.Name, inShutdown)
+	}
+	g.HeldByShutdown = true
+	return ok()
+}
+
+func (d *Database) shutdownAdvance(c *pb.Command, k *pb.ShutdownAdvance) *pb.Result {
+	if res := d.refuseStaleShutdown(k.Id); res != nil {
+		return res
+	}
+	switch x := shutdownOf(d.s); {
+	case k.Phase <= x.Phase, k.Phase > phaseHigh && x.Phase < phaseHigh:
+		return refuse(pb.Code_CODE_STALE, "shutdown %d is in another phase", k.Id)
+	case k.Phase == phaseDown:
+		if running := RunningInShutdown(d.s); len(running) > 0 {
+			return refuse(pb.Code_CODE_STALE, "%s still runs", someNames(running))
+		}
+		x.Phase, x.TookMs = phaseDown, max(c.AtMs-x.SinceMs, 1)
+		d.s.Cluster.SaveRate = cmp.Or(measuredSaveRate(d.s), d.s.Cluster.SaveRate)
+		d.event(c, Info, "cluster-shutdown", d.s.Cluster.Name, "the cluster is shut down after %s: the servers can be switched off",
+			seconds(time.Duration(x.TookMs)*time.Millisecond))
+	case k.Phase == phaseHigh:
+		d.restartAfterShutdown(c, "the servers have restarted")
+	case k.Phase >= phaseEnded:
+		d.s.Cluster.Shutdown = nil
+	default:
+		x.Phase = k.Phase
+	}
+	return ok()
+}
+
+func (d *Database) shutdownNodeBack(k *pb.ShutdownNodeBack) *pb.Result {
+	if res := d.refuseStaleShutdown(k.Id); res != nil {
+		return res
+	}
+	x := shutdownOf(d.s)
+	delete(x.Awaited, k.Node)
+	x.AnyBack = true
+	return ok()
+}
+
+// restartAfterShutdown requests the start of the groups that the shutdown has saved or stopped.
+func (d *Database) restartAfterShutdown(c *pb.Command, why string) {
+	shutdownOf(d.s).Phase = phaseHigh
+	d.event(c, Info, "cluster-shutdown", d.s.Cluster.Name, "%s: the VMs and groups start again, high priorities first", why)
+	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.HeldByShutdown }) {
+		g.HeldByShutdown = false
+		d.cancelSave(c, g, why)
+		if v := d.s.Volumes[g.Volume]; v != nil && wantsClosed(v) {
+			d.event(c, Warning, "group-not-started", g.Name, "%s stays off after the shutdown: %s is in maintenance", g.Name, v.Name)
+			continue
+		}
+		d.recordStart(g)
+		d.allowStart(g)
+		g.Desire = pb.Desire_DESIRE_STARTED
+	}
+}
+
+// reportPowerOn reports that this node has restarted since the shutdown began. The start time of noded counts too: without noded,
+// a node runs nothing, as after a reboot.
+func reportPowerOn(s *pb.State, l Local) []Action {
+	x := shutdownOf(s)
+	boot, awaited := x.GetAwaited()[l.Node]
+	if !awaited || !shuttingDown(s) || !l.Lease || l.KeeperStartedMS <= x.SinceMs && (boot == "" || l.BootID == "" || l.BootID == boot) {
+		return nil
+	}
+	back := &pb.ShutdownNodeBack{Id: x.Id, Node: l.Node}
+	return []Action{Report{What: "power-on", Command: &pb.Command{Kind: &pb.Command_ShutdownNodeBack{ShutdownNodeBack: back}}}}
+}
