@@ -106,6 +106,7 @@ func (d *Database) groupControl(c *pb.Command, k *pb.GroupControl) *pb.Result {
 	d.s.NextControl++
 	g.Control = &pb.Control{Id: d.s.NextControl, Operation: op}
 	if op == opRestart {
+		g.HardStop, g.StopTimeoutMs = false, 0
 		d.allowStart(g)
 	}
 	d.event(c, Info, "group-wanted", g.Name, "%s will be %s", g.Name, participle)

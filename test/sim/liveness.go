@@ -97,6 +97,8 @@ func (c *livenessCheck) group(g *pb.Group) string {
 			}
 			if (m.running || m.captured) && n.id == g.Owner {
 				running++
+			} else if n.id == g.Owner && g.Control.GetPaused() {
+				continue
 			} else if g.Migration == nil && (m.running || !justBalanced(g, c.leader().n.wall())) {
 				return fmt.Sprintf("%s has a process on %s, running: %v, where it should not be", g.Name, n.name, m.running)
 			}
