@@ -99,6 +99,11 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	switch {
 	case k.Memory && !isOnline(g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is not running (it is %s), so it has no memory to keep: leave out --memory", g.Name, state)
+	case k.Freeze && k.Memory:
+		return refuse(pb.Code_CODE_INVALID, "a checkpoint with memory would resume %s with frozen file systems: leave out --freeze or --memory",
+			g.Name)
+	case k.Freeze && g.Saved != nil:
+		return refuse(pb.Code_CODE_REFUSED, "%s is saved, so its guest cannot be frozen: start it first, or leave out --freeze", g.Name)
 	case !isOnline(g) && !isStopped(g):
 		return refuse(pb.Code_CODE_REFUSED, "%s is %s: a checkpoint can be made only while it runs or is off", g.Name, state)
 	case len(g.Checkpoints.GetList()) >= MaxCheckpoints:
@@ -116,7 +121,7 @@ func (d *Database) checkpointCreate(c *pb.Command, k *pb.CheckpointCreate) *pb.R
 	if err := CheckNewLabel(d.s, "checkpoint", name, slices.Values(names)); err != nil {
 		return refuse(pb.Code_CODE_INVALID, "%v", err)
 	}
-	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory})
+	return request(c, g, &pb.CheckpointRequest{Name: name, Memory: k.Memory, Freeze: k.Freeze && isOnline(g)})
 }
 
 // freeCheckpointName returns a numbered name that comes after all those that are taken.

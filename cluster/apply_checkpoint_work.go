@@ -172,6 +172,9 @@ func (d *Database) checkpointTaken(c *pb.Command, g *pb.Group, k *pb.CheckpointT
 	if k.Memory != nil {
 		with = ", with its memory"
 	}
+	if made.Frozen = k.Frozen; k.Frozen {
+		with = ", with frozen file systems"
+	}
 	d.event(&pb.Command{AtMs: c.AtMs, AskedBy: made.By}, Info, "checkpoint-made", g.Name, "the checkpoint %s of %s is made%s",
 		made.Name, g.Name, with)
 	return ok()

@@ -341,7 +341,7 @@ func (a *Agent) groupReport(name string, epoch uint64, state pb.GroupState, deta
 		if cards := CardsOf(mc.Settings()); len(cards.Networks)+len(cards.Hardware) > 0 {
 			st.Cards = cards
 		}
-		st.Size = machineSize(mc.Settings())
+		st.Size = reportedSize(mc.Settings())
 	}
 	return &pb.Command{Kind: &pb.Command_GroupReport{GroupReport: &pb.GroupReport{Name: name, Status: st}}}
 }

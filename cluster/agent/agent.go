@@ -503,7 +503,7 @@ func (a *Agent) pollMachines(ctx context.Context, all []Machine) []cluster.Local
 func (a *Agent) pollMachine(ctx context.Context, mc Machine) cluster.LocalMachine {
 	lm := cluster.LocalMachine{
 		Incoming: mc.Incoming(), CPUModel: mc.Settings().CPUModel, CPUFrom: mc.Settings().CPUFrom, Networks: NetworksOf(mc.Settings()),
-		Hardware: mc.Settings().Emulated(), Size: machineSize(mc.Settings()),
+		Hardware: mc.Settings().Emulated(), Size: reportedSize(mc.Settings()),
 	}
 	a.mu.Lock()
 	hangs := a.hanging[mc]

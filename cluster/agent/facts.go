@@ -14,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/cluster/sanpath"
+	"quorate/internal/qemucaps"
 	"quorate/resources/vm"
 )
 
@@ -23,6 +24,7 @@ func (s *Server) Facts(ctx context.Context) *pb.NodeFacts {
 	meter.Capacity(f)
 	f.QemuVersion = s.qemuVersion(ctx)
 	s.LookAccelerator(ctx, f)
+	s.LookMachineTypes(ctx, f)
 	s.LookBridges(f)
 	s.LookWatchdog(ctx, f)
 	return f
@@ -33,6 +35,18 @@ func (s *Server) LookAccelerator(ctx context.Context, f *pb.NodeFacts) {
 	was := f.Accelerator
 	if f.Accelerator, f.AcceleratorNote = s.acceleration(ctx); f.Accelerator != was {
 		f.CpuModels, f.CpuGuards = s.cpuModels(ctx)
+	}
+}
+
+// LookMachineTypes updates the machine types in f, which change when QEMU is upgraded. If QEMU cannot be asked, f is
+// unchanged.
+func (s *Server) LookMachineTypes(ctx context.Context, f *pb.NodeFacts) {
+	host, err := s.vmHost()
+	if err != nil || f.Accelerator == "none" {
+		return
+	}
+	if build, err := qemucaps.Of(ctx, host.Program()); err == nil && len(build.MachineTypes) > 0 {
+		f.MachineTypes = &pb.MachineTypes{Current: build.MachineTypes, Deprecated: build.DeprecatedTypes}
 	}
 }
 

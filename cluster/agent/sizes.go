@@ -43,6 +43,13 @@ func machineSize(s vm.Settings) *pb.MachineSize {
 	return &pb.MachineSize{MemoryMib: uint64(s.MemoryMiB), Cpus: uint32(s.CPUs), Cards: CardsOf(s)}
 }
 
+// reportedSize is machineSize for a group's status, with the hardware of which `status` may warn.
+func reportedSize(s vm.Settings) *pb.MachineSize {
+	size := machineSize(s)
+	size.MachineType, size.MissingDevices = s.MachineType, s.MissingDevices()
+	return size
+}
+
 // known returns the cached sizes, and starts a refresh if one is due.
 func (z *sizes) known() map[string]*pb.MachineSize {
 	z.mu.Lock()
@@ -113,7 +120,7 @@ func (z *sizes) readOne(name, folder string) (tags []string, known bool) {
 	}
 	z.mu.Lock()
 	defer z.mu.Unlock()
-	z.all[name] = readSize{machineSize(s), folder, file, s.Tags}
+	z.all[name] = readSize{reportedSize(s), folder, file, s.Tags}
 	return s.Tags, true
 }
 

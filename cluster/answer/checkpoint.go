@@ -32,7 +32,7 @@ func Checkpoints(g *pb.Group, layers, states map[uint64]int64) *apipb.Checkpoint
 	for _, c := range cp.GetList() {
 		info := &apipb.CheckpointInfo{
 			Id: c.Id, Name: c.Name, Parent: usableFrom(cp, c.Parent).GetName(), AtMs: c.AtMs, By: c.By, Memory: c.Memory != nil,
-			Current: c.Id == CurrentCheckpoint(cp), Bytes: layers[c.Layer] + states[c.Id], State: "ready",
+			Current: c.Id == CurrentCheckpoint(cp), Bytes: layers[c.Layer] + states[c.Id], State: "ready", Frozen: c.Frozen,
 		}
 		switch {
 		case c.Deleted:

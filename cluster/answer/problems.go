@@ -39,6 +39,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 		groupProblem(g, add)
 		checkpointProblem(g, add)
 	}
+	hardwareProblems(s.Groups, add)
 	for _, n := range s.Networks {
 		if n.State != "up" && n.State != "" {
 			add(Weak, "network", n.Name, fmt.Sprintf("network %s is %s%s", n.Name, n.State, reason(n.Detail)),

@@ -32,6 +32,13 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 	if onlyLimits(r.Msg) { // no file changes, so a backup can continue
 		op = pb.Operation_OPERATION_SETTINGS_CHANGE
 	}
+	hardware := r.Msg.GetSet().GetHardware()
+	if needsStoppedVM(hardware) { // the UEFI variables are a disk, and a backup must not copy half of the change
+		op = pb.Operation_OPERATION_DISK_CHANGE
+	}
+	if m.DB.View(func(s *pb.State) { err = checkHardwareChange(s, hardware) }); err != nil {
+		return nil, err
+	}
 	if err := m.Claims.Refusal(ctx, op, name); err != nil {
 		return nil, err
 	}
@@ -61,7 +68,7 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 			return nil, err
 		}
 	}
-	res := &apipb.VmChangeResponse{}
+	res := &apipb.VmChangeResponse{HardwareSet: hardware != nil}
 	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
 		if res.Saved, err = savedForChange(ctx, m, r.Msg); err != nil {
 			return err
@@ -116,7 +123,7 @@ func savedForChange(ctx context.Context, m *member.Member, r *apipb.VmChangeRequ
 		switch {
 		case g != nil && g.Type != cluster.TypeVM:
 			err = fmt.Errorf("%s is not a VM: see `clusterctl group set --help`", r.Name)
-		case !saved || r.GetSet() != nil || onlyLimits(r):
+		case !saved || r.GetSet() != nil && !needsStoppedVM(r.GetSet().Hardware) || onlyLimits(r):
 		default:
 			err = fmt.Errorf("%s is saved, and will resume with its current devices: "+
 				"start it first, or discard its saved state with `clusterctl vm discard-state %s`", r.Name, shell.Quote(r.Name))

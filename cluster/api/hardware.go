@@ -11,6 +11,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/choice"
 	"quorate/resources/vm"
 )
 
@@ -36,7 +37,26 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
 		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
 		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()),
+		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat,
 	}, nil
+}
+
+// needsStoppedVM reports whether a change of the hardware, which may be nil, is one for a VM that is off.
+func needsStoppedVM(r *apipb.VmSetHardware) bool {
+	return r != nil && (r.Firmware != nil || r.SecureBoot != nil || r.Tpm != nil || r.UpdateCertificates)
+}
+
+// checkHardwareChange refuses a change of the hardware, which may be nil, that some node would not understand or cannot
+// emulate.
+func checkHardwareChange(s *pb.State, r *apipb.VmSetHardware) error {
+	if r == nil {
+		return nil
+	}
+	if err := cluster.Has(s, cluster.DevicesFormat); err != nil {
+		return connect.NewError(connect.CodeFailedPrecondition, err)
+	}
+	firmware, _ := choice.Among(r.GetFirmware(), vm.Firmwares)
+	return checkEmulated(s, vm.Settings{Firmware: firmware, SecureBoot: r.GetSecureBoot(), TPM: r.GetTpm()}.Emulated())
 }
 
 // checkEmulated refuses hardware that some node cannot emulate, because a VM may have to start on any node.

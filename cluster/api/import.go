@@ -48,7 +48,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	s, left := vm.Adopt(was)
-	s.MachineType = m.Types.ForNew(ctx, m.Host.Program())
+	s.MachineType = m.MachineTypeForNew(ctx)
 	on, err := placeFor(m, &s, r.Msg)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (h *API) importDisks(ctx context.Context, m *member.Member, on string, s vm
 	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
 		copied, over := h.copies.beginTask(ctx, s.Name)
 		defer over()
-		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, on), s, images, copied); err != nil {
+		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, on), m.WithNewDevices(s), images, copied); err != nil {
 			return creationFailed(m, s.Name, on, err)
 		}
 		return nil

@@ -77,7 +77,7 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 	}
 	spec := vm.Spec{
 		Name: r.Msg.Name, MemoryMiB: r.Msg.MemoryMib, CPUs: int(r.Msg.Cpus), DiskSize: r.Msg.DiskSize,
-		Networks: networks, CPUModel: model, MachineType: m.Types.ForNew(ctx, m.Host.Program()),
+		Networks: networks, CPUModel: model, MachineType: m.MachineTypeForNew(ctx),
 		CheckImageSize: func(size int64) error { return agent.Plain(m.DiskSizeCheck(on)(size)) },
 	}
 	m.DB.View(func(s *pb.State) {
@@ -281,6 +281,9 @@ func (h *API) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest
 	showDevices(ctx, m, r.Msg.Name, res)
 	if s, err := vm.Load(res.Folder); err == nil { // the text is shown in any case
 		res.Template = s.Template
+		if !r.Msg.Console {
+			res.Certificates = m.CertificatesOf(ctx, res.Folder, s)
+		}
 	}
 	if owner != 0 && owner != m.ID.NodeID && !askedByNode(ctx) {
 		return connect.NewResponse(res), askOwner(ctx, m, owner, r.Msg, res)

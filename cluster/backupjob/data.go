@@ -77,14 +77,14 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 		return nil, err
 	}
 	defer files.close()
-	job.UUID = files.uuid
+	job.UUID = files.settings.UUID
 	deliver, err := s.destination(ctx, job, r)
 	if err != nil {
 		return nil, err
 	}
 	source := capture.OffBy(s.Host.Program(), files.disks, files.small)
 	if !job.Off {
-		source = running(mc, t.Name, files.small)
+		source = running(mc, job, files)
 	}
 	point, err := deliver(source)
 	if err != nil && !job.Off && mc.Gone() {
@@ -117,7 +117,8 @@ func (s Server) destination(ctx context.Context, job Job, r store.Request) (func
 }
 
 // running returns the backup source for a running VM, with its current disks.
-func running(mc *vm.Machine, series string, small map[string][]byte) protection.Source {
+func running(mc *vm.Machine, job Job, files vmFiles) protection.Source {
+	series, small := job.Target.Name, files.small
 	return func(ctx context.Context, base protection.Base) (protection.Snapshot, error) {
 		now, err := mc.Now(ctx)
 		if err != nil {
@@ -126,6 +127,9 @@ func running(mc *vm.Machine, series string, small map[string][]byte) protection.
 		o := capture.Options{Series: series, Files: func(ctx context.Context) (map[string][]byte, error) {
 			return runCancellable(ctx, func() (map[string][]byte, error) { return vm.WithTPMState(mc.Folder(), maps.Clone(small)) }, nil)
 		}}
+		if o.NoFreeze = !files.settings.FreezesForBackup(); job.Peer != nil {
+			o.NoFreeze = !files.settings.FreezesForReplica(job.Previous, time.Now())
+		}
 		for i, d := range now.Disks {
 			o.Disks = append(o.Disks, capture.Disk{Name: d.Path, Number: now.DiskNumber(i)})
 		}
@@ -135,9 +139,9 @@ func running(mc *vm.Machine, series string, small map[string][]byte) protection.
 
 // vmFiles holds the files of a VM. disks is set only if the VM is off.
 type vmFiles struct {
-	uuid  string
-	small map[string][]byte
-	disks []capture.OffDisk
+	settings vm.Settings
+	small    map[string][]byte
+	disks    []capture.OffDisk
 }
 
 func (o vmFiles) close() {
@@ -153,15 +157,13 @@ func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 	defer cancel()
 	folder := s.Home(job.Machine)
 	return runCancellable(ctx, func() (o vmFiles, err error) {
-		var settings vm.Settings
-		settings, o.small, err = s.Host.PointFiles(folder)
-		if o.uuid = settings.UUID; err != nil || !job.Off {
+		if o.settings, o.small, err = s.Host.PointFiles(folder); err != nil || !job.Off {
 			return o, err
 		}
 		if o.small, err = vm.WithTPMState(folder, o.small); err != nil {
 			return o, err
 		}
-		for _, d := range settings.Disks {
+		for _, d := range o.settings.Disks {
 			files, formats, err := s.Host.OpenLayers(folder, d)
 			if err != nil {
 				o.close()

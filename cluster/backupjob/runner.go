@@ -61,6 +61,8 @@ type Job struct {
 	// status, which is sent along.
 	Peer     *pb.Peer
 	Standing *pb.ReplicaStanding
+	// Previous is the time of the peer's newest restore point.
+	Previous time.Time
 	// Cluster and Schedule name the origin of the restore point. Schedule is empty for a manual backup.
 	Cluster, Schedule string
 	ClusterID         string
@@ -205,6 +207,7 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		}
 		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
 			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)
+			job.Previous = time.UnixMilli(r.Point.GetAtMs())
 		}
 	})
 	return job, err

@@ -25,7 +25,7 @@ type Folders interface {
 	// Index returns the checkpoint index of a directory, or nil.
 	Index(ctx context.Context, folder string) (*pb.Checkpoints, error)
 	// WriteIndex records the current layers for the VM's next start. If reverted is set, it first restores
-	// the TPM state of the current checkpoint.
+	// the TPM state of the current checkpoint, and renews the VM's generation ID.
 	WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoints, reverted bool) error
 	// NewLayer creates the empty layer and the other files of the pending request, and returns the disks that
 	// the layer covers.

@@ -75,6 +75,9 @@ func (s Server) finishRevert(ctx context.Context, folder string, cp *pb.Checkpoi
 	if err := s.keepDiscarded(ctx, folder, cp); err != nil {
 		return err
 	}
+	if err := vm.RenewGeneration(folder); err != nil {
+		return err
+	}
 	tpm := cp.Current
 	if overlay.HasTPM(folder, cp.Reverted) { // it came from the trash
 		if err := forgetRestored(folder, cp); err != nil {

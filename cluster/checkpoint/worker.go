@@ -133,6 +133,7 @@ func (w *Worker) Tend(ctx context.Context, act cluster.TendCheckpoints) error {
 	var fault error
 	unfollowed := k.syncLayers(ctx) // a persistent error is returned by the second call below
 	if end.Request = k.g.Checkpoints.GetRequest().GetId(); unfollowed == nil {
+		k.thawLeftover(ctx)
 		fault = k.runNext(ctx)
 	}
 	// Whatever the outcome, QEMU must use the committed layers before it resumes.
@@ -239,7 +240,7 @@ func (k *work) runRequest(ctx context.Context, r *pb.CheckpointRequest) error {
 	switch {
 	case r.Revert != 0 && k.process != nil:
 		return errYields // the VM is still stopping
-	case r.Memory && k.process == nil:
+	case (r.Memory || r.Freeze) && k.process == nil:
 		return errors.New("the VM is no longer running")
 	}
 	disks, err := k.Folders.NewLayer(ctx, k.g, k.folder)
@@ -258,9 +259,12 @@ func (k *work) runRequest(ctx context.Context, r *pb.CheckpointRequest) error {
 		return err
 	}
 	taken := &pb.CheckpointTaken{Id: r.Id}
-	if r.Memory {
+	switch {
+	case r.Memory:
 		taken.Memory, err = k.saveMemory(ctx)
-	} else {
+	case r.Freeze:
+		taken.Frozen, err = true, k.applyFrozen(ctx)
+	default:
 		err = k.apply(ctx)
 	}
 	if err != nil {

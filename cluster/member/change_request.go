@@ -15,7 +15,10 @@ import (
 func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Change, error) {
 	switch k := r.Change.(type) {
 	case *apipb.VmChangeRequest_Set:
-		return settingsOf(k.Set), nil
+		c := settingsOf(k.Set)
+		var err error
+		c.Hardware, err = m.hardwareChange(k.Set.Hardware)
+		return c, err
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}

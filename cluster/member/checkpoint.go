@@ -117,7 +117,9 @@ func (m *Member) CreateCheckpoint(ctx context.Context, r *apipb.CheckpointCreate
 		return nil, err
 	}
 	id, err := m.requestOfOwner(ctx, r.Name, &pb.Command{
-		Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{Group: r.Name, Name: r.Checkpoint, Memory: r.Memory}},
+		Kind: &pb.Command_CheckpointCreate{CheckpointCreate: &pb.CheckpointCreate{
+			Group: r.Name, Name: r.Checkpoint, Memory: r.Memory, Freeze: r.Freeze,
+		}},
 	})
 	if err != nil {
 		return nil, err

@@ -24,6 +24,7 @@ func (m *part) reportFacts() {
 		facts.Stopping = m.stopping.Load()
 		m.agent.Replug()
 		m.n.server.LookAccelerator(m.ctx, facts)
+		m.n.server.LookMachineTypes(m.ctx, facts)
 		m.n.server.LookBridges(facts)
 		m.n.server.LookWatchdog(m.ctx, facts)
 		addrs, err := m.n.server.Addresses()

@@ -110,7 +110,7 @@ func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point protection.Point, err error) {
 	planned := !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
 	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
-		return point, nil
+		return point, f.renewLocalCopy(ctx)
 	}
 	if err := f.replaceable(ctx); err != nil {
 		return point, err
@@ -121,6 +121,21 @@ func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point
 		return err
 	})
 	return point, err
+}
+
+// renewLocalCopy gives the copy that a forced failover runs again a new generation ID, because the peer may have run
+// the VM since. In a conflict the copy here has not been set back.
+func (f *failover) renewLocalCopy(ctx context.Context) error {
+	if !f.req.Force || f.replica.Conflict {
+		return nil
+	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: f.name, Detail: "for its failover from " + f.peer.Name}
+	return f.m.Claims.Run(ctx, task, func(ctx context.Context) error {
+		if _, err := f.m.Claims.Commit(ctx); err != nil {
+			return err
+		}
+		return vm.RenewGeneration(f.m.HomeOf(f.name))
+	})
 }
 
 // replaceDisks rebuilds the VM's directory from a restore point. A planned failover uses the newest that the
@@ -170,6 +185,7 @@ func (f *failover) requestPoint(ctx context.Context, r *sitepb.Request) (protect
 func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
 	p, err := f.fromPoint(ctx, point, f.folder)
 	p.Discard = f.discardOldCopy
+	p.KeepGeneration = !f.req.Force // only a forced failover loses writes
 	p.Replace, p.Check = true, func(s vm.Settings) error {
 		if old, err := vm.Load(f.folder); err == nil && old.UUID != s.UUID {
 			return rpcerr.Refusedf("%s contains another VM of that name: rename it with `clusterctl vm set %s --name NEW`, or delete it",

@@ -25,6 +25,9 @@ var devices = []struct{ name, use string }{
 	{"virtio-net-pci", "VMs with virtio NICs"},
 	{"e1000e", "VMs with e1000e NICs"},
 	{"virtio-serial-pci", "VMs with a guest agent"},
+	{"vmgenid", "VMs with a generation ID"},
+	{"qemu-xhci", "VMs with a tablet"},
+	{"usb-tablet", "VMs with a tablet"},
 	{"tpm-crb", "VMs with a TPM"},
 }
 

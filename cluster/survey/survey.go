@@ -54,5 +54,7 @@ func Programs() []*apipb.Program {
 
 // Take runs the survey for a validation request.
 func Take(ctx context.Context, r *apipb.SurveyRequest) *apipb.SurveyResponse {
-	return &apipb.SurveyResponse{Time: Time(ctx), Hosts: Resolve(ctx, r.Hosts), Programs: Programs(), Bridges: bridges()}
+	return &apipb.SurveyResponse{
+		Time: Time(ctx), Hosts: Resolve(ctx, r.Hosts), Programs: Programs(), Bridges: bridges(), Certificates: templateCertificates(),
+	}
 }

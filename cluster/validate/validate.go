@@ -152,6 +152,7 @@ func Run(ctx context.Context, members []Member, opt Options, update func(*apipb.
 		r.checkTimeSources(found)
 		r.checkPrograms(found)
 		r.checkQEMUBuilds(found)
+		r.checkCertificates(found)
 		r.checkSpareCapacity()
 		r.checkResolution(found)
 		r.network(ctx)

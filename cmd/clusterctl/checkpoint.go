@@ -87,6 +87,9 @@ func (c *cmdCheckpointList) run(ctx context.Context, cl *client.Client, args []s
 		if k.Current {
 			mark = "*"
 		}
+		if k.Frozen {
+			k.State += ", frozen"
+		}
 		g.rows = append(g.rows,
 			row(mark, k.Name, time.UnixMilli(k.AtMs).In(c.app.zone).Format(time.DateTime), k.Parent, yesNo(k.Memory), formatSize(k.Bytes), k.State))
 	}
@@ -124,7 +127,10 @@ func (c *cmdCheckpointCreate) command() *cobra.Command {
 may be running or off. After a revert, the VM boots from that state, as after a power failure.
 
 With --memory, the VM resumes from that exact moment instead. The volume needs as much free space
-as the VM has memory.`,
+as the VM has memory.
+
+With --freeze, the guest agent flushes and freezes the file systems of a running VM for that moment.
+If it cannot, no checkpoint is created.`,
 		Example:           "  clusterctl checkpoint create vWS08-SQL01\n  clusterctl checkpoint create vWS08-SQL01 --name before-update --memory",
 		ValidArgsFunction: c.app.names(machineNames),
 		RunE:              c.app.long(c.run),
@@ -132,6 +138,7 @@ as the VM has memory.`,
 	c.addTagFlag(c.app, cmd)
 	cmd.Flags().StringVar(&c.req.Checkpoint, "name", "", "`name` of the checkpoint (default checkpoint-1, and so on)")
 	cmd.Flags().BoolVar(&c.req.Memory, "memory", false, "also save the memory of the running VM")
+	cmd.Flags().BoolVar(&c.req.Freeze, "freeze", false, "have the guest agent freeze the file systems")
 	complete(cmd, "name", cobra.NoFileCompletions)
 	return cmd
 }
@@ -152,6 +159,9 @@ func (c *cmdCheckpointCreate) create(ctx context.Context, a *app, cl *client.Cli
 	}
 	a.printf("The checkpoint %s of %s was created; revert to it with `clusterctl checkpoint revert %s %s`.\n",
 		clean(res.Msg.Name), clean(name), shell.Quote(clean(name)), shell.Quote(clean(res.Msg.Name)))
+	if c.req.Freeze && !res.Msg.Frozen {
+		a.printf("Nothing was frozen: the VM is off, or the node runs an earlier version of Quorate.\n")
+	}
 	return nil
 }
 

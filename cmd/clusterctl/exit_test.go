@@ -242,6 +242,7 @@ func TestRequestsSent(t *testing.T) {
 		"vm import a ./b --network x --check": `VmImportRequest files:"a" files:"/b" networks:{network:"x"} check:true`,
 		"vm set w --tag a --tag b":            `VmChangeRequest name:"w" set:{tags:{all:"a" all:"b"}}`,
 		"vm set w --cpus 2 --cpu-model host":  `VmChangeRequest name:"w" set:{cpus:2 cpu_model:"host"}`,
+		"vm set w --tpm=off --freeze NEVER":   `VmChangeRequest name:"w" set:{hardware:{tpm:false freeze:"never"}}`,
 		"vm disk add w --file a.raw":          `VmChangeRequest name:"w" add_disk:{path:"a.raw"}`,
 		"vm disk grow w d --size 2GiB":        `VmChangeRequest name:"w" grow_disk:{disk:"d" size:2147483648}`,
 		"vm nic set w External --vlan 0":      `VmChangeRequest name:"w" set_card:{card:"External" vlan:0}`,

@@ -477,7 +477,7 @@ func (f *fake) VmChange(_ context.Context, r *connect.Request[apipb.VmChangeRequ
 	res := &apipb.VmChangeResponse{Running: r.Msg.Name == web.Name, Saved: r.Msg.Name == sleeper.Name}
 	switch r.Msg.Change.(type) {
 	case *apipb.VmChangeRequest_Set:
-		res.Waits = waiting[:1]
+		res.Waits, res.HardwareSet = waiting[:1], r.Msg.GetSet().Hardware != nil
 	case *apipb.VmChangeRequest_AddDisk:
 		res.Device = "disk2.raw"
 	case *apipb.VmChangeRequest_RemoveDisk:

@@ -72,6 +72,9 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 			CPUModel: m.CpuModel, CPUNext: m.CpuNext,
 			Disks: each(m.Disks, message), Cards: each(m.Cards, message), Waits: each(m.Waits, message), WaitsUnknown: m.WaitsUnknown,
 		}
+		if m.Certificates != nil {
+			out.Certificates = new(message(m.Certificates))
+		}
 		if m.Group != nil {
 			g := machine(m.Group)
 			out.Group = &g
@@ -88,6 +91,7 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 			row("Volume", g.Volume), row("Storage moving to", g.StorageTo), row("Folder", m.Folder),
 			row("CPU model", processorText(m.CpuModel, m.CpuNext)),
 		}
+		rows = append(rows, certificateRows(m.Certificates)...)
 		rows = append(append(rows, guestRows(g)...), waitRows(m)...)
 		printPairs(c.app.out, append(rows, watchRows(g.Watch)...)...)
 	} else {
@@ -95,7 +99,8 @@ func (c *cmdVMShow) run(ctx context.Context, cl *client.Client, args []string) e
 		if m.Template {
 			state = "template; create VMs from it with `clusterctl vm clone`"
 		}
-		printPairs(c.app.out, row("Name", args[0]), row("State", state), row("Folder", m.Folder))
+		rows := []table.Row{row("Name", args[0]), row("State", state), row("Folder", m.Folder)}
+		printPairs(c.app.out, append(rows, certificateRows(m.Certificates)...)...)
 	}
 	c.app.printf("\nSettings\n%s\n", m.Settings)
 	return nil
@@ -141,8 +146,9 @@ type machineJSON struct {
 	Folder          string        `json:"folder"`
 	Settings        string        `json:"settings"`
 	Console         string        `json:"console"`
-	CPUModel        string        `json:"cpu_model"` // current CPU model; empty if the VM is off
-	CPUNext         string        `json:"cpu_next"`  // the model after the next start
+	CPUModel        string        `json:"cpu_model"`              // current CPU model; empty if the VM is off
+	CPUNext         string        `json:"cpu_next"`               // the model after the next start
+	Certificates    *messageJSON  `json:"certificates,omitempty"` // of Secure Boot
 	Disks           []messageJSON `json:"disks"`
 	Cards           []messageJSON `json:"cards"`
 	Waits           []messageJSON `json:"waits"`         // changes that take effect at the next start

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
@@ -22,6 +23,7 @@ type cmdVMSet struct {
 	name                                 string
 	tags                                 []string
 	stopTimeout                          time.Duration
+	hardware                             setHardwareFlags
 }
 
 func (c *cmdVMSet) command() *cobra.Command {
@@ -32,9 +34,13 @@ immediately, up to the --max-memory and --max-cpus that it was started with. Oth
 hardware apply the next time it is stopped and started; vm show lists such pending changes. Other
 settings apply immediately. A VM can be renamed only while it is off.
 
+The firmware, Secure Boot, its certificates and the TPM can be changed only while the VM is off. The
+clock, the machine type and new devices apply from the next start.
+
 Disks and NICs have their own commands: vm disk and vm nic.`,
 		Example: `  clusterctl vm set vWS08-SQL01 --memory 8GiB --cpus 4
   clusterctl vm set web1 --stop-timeout 20m --on-shutdown stay-off
+  clusterctl vm set DC1 --upgrade-devices --machine-type latest
   clusterctl vm set web1 --description "Web shop" --tag shop --tag production`,
 		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 	}
@@ -53,6 +59,7 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 	complete(cmd, "cpu-model", cobra.FixedCompletions([]string{"cluster", "host", "x86-64-v2"}, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "boot", cobra.FixedCompletions(wordLists["boot"].words, cobra.ShellCompDirectiveNoFileComp))
 	complete(cmd, "on-shutdown", cobra.FixedCompletions(wordLists["on-shutdown"].words, cobra.ShellCompDirectiveNoFileComp))
+	c.hardware.add(cmd)
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 		set, err := c.request(cmd)
 		if err != nil {
@@ -82,7 +89,7 @@ Disks and NICs have their own commands: vm disk and vm nic.`,
 
 // request makes the request from the flags.
 func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
-	set, r := cmd.Flags().Changed, &apipb.VmSet{}
+	set, r := cmd.Flags().Changed, &apipb.VmSet{Hardware: c.hardware.request(cmd)}
 	if set("memory") {
 		if c.memory < 1<<20 {
 			return nil, usage("--memory %s is less than 1 MiB: add a unit, as in 2GiB", c.memory.String())
@@ -116,7 +123,7 @@ func (c *cmdVMSet) request(cmd *cobra.Command) (*apipb.VmSet, error) {
 	}
 	if proto.Size(r) == 0 && !set("name") {
 		return nil, usage("name a setting: --name, --memory, --cpus, --sockets, --cpu-model, --stop-timeout, --boot, --on-shutdown, " +
-			"--description or --tag")
+			"--description, --tag, or another one from --help")
 	}
 	return r, nil
 }
@@ -129,6 +136,9 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 		return err
 	}
 	m := res.Msg
+	if r.GetSet().GetHardware() != nil && !m.HardwareSet {
+		return errors.New("the node runs an earlier version of Quorate, and has ignored the flags for the hardware and for freezing: upgrade it")
+	}
 	if a.asJSON() {
 		return a.printJSON(joined{map[string]string{"name": r.Name}, message(m)})
 	}

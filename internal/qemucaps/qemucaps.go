@@ -27,6 +27,8 @@ type Build struct {
 	SnapshotFilter bool
 	// Devices are the names of the device types.
 	Devices []string
+	// MachineTypes and DeprecatedTypes are the names of the machine types, sorted and without aliases.
+	MachineTypes, DeprecatedTypes []string
 }
 
 // schemaEntry is an element of the response to query-qmp-schema (SchemaInfo in qapi/introspect.json).
@@ -120,8 +122,30 @@ func probe(ctx context.Context, path string) (Build, error) {
 const commands = `{"execute": "qmp_capabilities"}
 {"execute": "query-qmp-schema", "id": "schema"}
 {"execute": "qom-list-types", "arguments": {"implements": "device"}, "id": "devices"}
+{"execute": "query-machines", "id": "machines"}
 {"execute": "blockdev-add", "arguments": {"driver": "snapshot-access", "node-name": "probe", "file": {"driver": "null-co"}}, "id": "filter"}
 `
+
+// readMachines reads the response to query-machines (MachineInfo in qapi/machine.json).
+func (b *Build) readMachines(response []byte) error {
+	var machines []struct {
+		Name       string
+		Deprecated bool
+	}
+	if err := json.Unmarshal(response, &machines); err != nil {
+		return err
+	}
+	for _, m := range machines {
+		if m.Deprecated {
+			b.DeprecatedTypes = append(b.DeprecatedTypes, m.Name)
+		} else {
+			b.MachineTypes = append(b.MachineTypes, m.Name)
+		}
+	}
+	slices.Sort(b.MachineTypes)
+	slices.Sort(b.DeprecatedTypes)
+	return nil
+}
 
 func ask(in io.Writer, out io.Reader) (build Build, err error) {
 	if _, err := io.WriteString(in, commands); err != nil {
@@ -142,6 +166,8 @@ func ask(in io.Writer, out io.Reader) (build Build, err error) {
 			err = json.Unmarshal(r.Return, &schema)
 		case "devices":
 			err = json.Unmarshal(r.Return, &devices)
+		case "machines":
+			err = build.readMachines(r.Return)
 		case "filter":
 			build.Zstd, build.SnapshotFilter = hasZstd(schema), r.Return != nil
 			for _, d := range devices {

@@ -1,6 +1,7 @@
 package capture
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -157,4 +158,33 @@ func (f *freezer) thaw(ctx context.Context) error {
 		case <-time.After(thawAgain):
 		}
 	}
+}
+
+// WhileFrozen calls do while the guest's file systems are frozen. It fails if they cannot be frozen, or do not stay so.
+// If its caller crashes, Thaw releases the guest.
+func WhileFrozen(ctx context.Context, m Machine, do func(context.Context) error) error {
+	q, err := m.Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	guest := &freezer{machine: m, q: q}
+	defer guest.hangUp()
+	if err = guest.freeze(ctx); err == nil && guest.frozen {
+		err = do(ctx)
+	}
+	if err = errors.Join(err, guest.thaw(context.WithoutCancel(ctx))); err == nil && !guest.frozen {
+		err = errors.New(cmp.Or(guest.warning, "no guest agent runs in the VM"))
+	}
+	return err
+}
+
+// Thaw releases a guest that an interrupted WhileFrozen has left frozen. It must not run concurrently with a snapshot.
+func Thaw(ctx context.Context, m Machine) error {
+	q, err := m.Monitor(ctx)
+	if err != nil {
+		return err
+	}
+	guest := &freezer{machine: m, q: q}
+	defer guest.hangUp()
+	return guest.thawIfFrozen(ctx)
 }

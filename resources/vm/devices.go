@@ -44,15 +44,14 @@ func (s Settings) slotted() bool {
 }
 
 // busArgs returns the options for the buses: a SCSI controller, and a PCI Express root port per slot for
-// hot-plugging (docs/pcie.txt of QEMU). The ports reserve no I/O address space, which is scarce and which no
-// supported device needs.
+// hot-plugging (docs/pcie.txt of QEMU). Only the ports in IOPorts reserve I/O address space, which is scarce.
 func (s Settings) busArgs() (a []string) {
 	if !s.slotted() && s.SCSIDrive == 0 {
 		return nil
 	}
 	for i := 0; s.slotted() && i < pciSlots; i++ {
-		a = append(a, "-device", fmt.Sprintf("pcie-root-port,id=port%d,chassis=%d,slot=%d,addr=0x%x.%d,multifunction=on,io-reserve=0",
-			i+1, i+1, i+1, portPlace+i/8, i%8))
+		a = append(a, "-device", fmt.Sprintf("pcie-root-port,id=port%d,chassis=%d,slot=%d,addr=0x%x.%d,multifunction=on,io-reserve=%d",
+			i+1, i+1, i+1, portPlace+i/8, i%8, s.ioReserve(i+1)))
 	}
 	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
 	// differ.

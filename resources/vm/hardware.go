@@ -77,6 +77,8 @@ type Hardware struct {
 	Tags                    []string
 	// Legacy creates a VM that nodes of an earlier version can run: its devices have no slots.
 	Legacy bool
+	// NewDevices adds the devices of Settings.WithNewDevices.
+	NewDevices bool
 }
 
 // applyTo returns the settings of a new VM with this hardware. Windows gets devices for which its installer
@@ -105,6 +107,9 @@ func (h Hardware) applyTo(s Settings) Settings {
 	if h.Legacy {
 		return s
 	}
+	if h.NewDevices {
+		s = s.WithNewDevices()
+	}
 	for i := range s.Disks {
 		s.Disks[i].Bus = cmp.Or(h.DiskBus, byOS(SATA, VirtIO))
 		s.Disks[i].Slot = s.FreeSlot(s.Disks[i].Bus)
@@ -121,6 +126,7 @@ func (h Hardware) applyTo(s Settings) Settings {
 func (s Settings) ForBoot() Settings {
 	s.GuestAgent, s.CDDrive, s.VHost = true, true, true
 	s.DIMMs, s.AddedCPUs = nil, nil
+	s.IOPorts = s.chooseIOPorts()
 	// Red Hat's machine types switch host-phys-bits on.
 	s.FixedAddressBits = strings.Contains(s.MachineType, "-rhel")
 	// The kernels of some cloud images, such as Debian 12's genericcloud, have no AHCI driver and would not find cloud-init's ISO image.
@@ -167,6 +173,13 @@ func (s Settings) validateHardware() (faults []error) {
 	oneOf("clock", s.Clock, Clocks)
 	oneOf("boot", s.Boot, BootOrders)
 	oneOf("on_shutdown", s.OnShutdown, ShutdownActs)
+	oneOf("freeze", s.Freeze, FreezeModes)
+	if t := s.FreezeEvery; t != 0 && (t < minFreezeEvery || t > maxFreezeEvery) {
+		fault("freeze_every %v must be between %v and %v", t, minFreezeEvery, maxFreezeEvery)
+	}
+	if s.GenerationID != "" && !uuidShape.MatchString(s.GenerationID) {
+		fault("generation_id %q must have the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx in hexadecimal", s.GenerationID)
+	}
 	if s.SecureBoot && s.Firmware != UEFI {
 		fault("secure_boot needs firmware: uefi")
 	}

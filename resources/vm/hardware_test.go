@@ -117,7 +117,7 @@ func TestWindowsHardware(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, err := h.Start(t.Context(), s, filepath.Join(dir, "dc1"))
+	m, err := h.Start(t.Context(), s.WithNewDevices().ForBoot(), filepath.Join(dir, "dc1"))
 	if err != nil {
 		t.Fatal(err)
 	}

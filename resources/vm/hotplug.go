@@ -28,6 +28,7 @@ const (
 	whySilent   = "its QEMU does not respond"
 	whyUsed     = "its guest has not released the device yet"
 	whyLayers   = "a disk that is based on another image cannot be added while it runs"
+	whyNoWindow = "the free slot has no I/O window, which Windows may need for an e1000e"
 	whySATASize = "its guest does not see the new size of a sata disk yet"
 )
 

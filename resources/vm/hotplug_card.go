@@ -26,6 +26,9 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 	if !present.slotted() {
 		return whyNoPorts, nil
 	}
+	if present.lacksIOWindow(n) {
+		return whyNoWindow, nil
+	}
 	with := present
 	with.Networks = append(slices.Clone(present.Networks), n)
 	i := len(with.Networks) - 1

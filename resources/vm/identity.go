@@ -63,8 +63,9 @@ func RenewIdentity(folder string) error {
 	return edit(folder, func(fields *yaml.Node) { renew(fields, s.Name) })
 }
 
-// renew gives settings a name, a new UUID and new addresses.
+// renew gives settings a name, a new UUID, a new generation ID and new addresses.
 func renew(fields *yaml.Node, name string) {
+	renewGeneration(fields)
 	for i := 0; i+1 < len(fields.Content); i += 2 {
 		switch value := fields.Content[i+1]; fields.Content[i].Value {
 		case "name":

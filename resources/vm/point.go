@@ -142,6 +142,8 @@ type FromPoint struct {
 	Replace bool
 	// Renew gives the VM a new UUID and new MAC addresses.
 	Renew bool
+	// KeepGeneration keeps the VM's generation ID. That is safe only if the restore point is the VM's latest state.
+	KeepGeneration bool
 	// Files are the restore point's small files. Sizes maps each disk's path in the settings to its size in
 	// bytes.
 	Files map[string][]byte
@@ -200,6 +202,8 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 		setField(fields, "name", old.Name)
 		if p.Renew {
 			renew(fields, old.Name)
+		} else if !p.KeepGeneration {
+			renewGeneration(fields)
 		}
 		for i := 0; i+1 < len(fields.Content); i += 2 {
 			if fields.Content[i].Value == "disks" && !slices.Equal(disks, old.Disks) {

@@ -45,6 +45,9 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 	if head.Settings, err = head.Settings.withOverlays(ctx, folder); err != nil { // the overlays may have been merged since
 		return nil, err
 	}
+	if head.Settings.GenerationID, err = generationFor(ctx, folder, path, head.Settings.GenerationID); err != nil {
+		return nil, err
+	}
 	head.Settings.Name = filepath.Base(folder) // a checkpoint may be older than the VM's name
 	m, started, err := h.launch(ctx, head.Settings.withCurrentLimits(ctx, folder), folder, true)
 	if err != nil {

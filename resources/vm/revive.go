@@ -53,6 +53,8 @@ func (r Revival) Settings() (Settings, []byte, error) {
 	text, s, err := Amend(r.Folder, text, func(fields *yaml.Node) {
 		if setField(fields, "name", name); r.Renew {
 			renew(fields, name)
+		} else {
+			renewGeneration(fields)
 		}
 	})
 	if err == nil { // this refuses absolute paths into the old directory
@@ -123,6 +125,10 @@ func (r Revival) Do() error {
 			err = durable.WriteLike(next, text, info)
 		}
 		if err != nil {
+			return err
+		}
+	} else if s, text, err := r.Settings(); err == nil && s.GenerationID != "" { // another copy of the VM may have run meanwhile
+		if err := renewGenerationIn(r.oldSettings(), r.Folder, text); err != nil {
 			return err
 		}
 	}

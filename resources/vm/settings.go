@@ -67,6 +67,9 @@ type Settings struct {
 	// FixedAddressBits is set in the settings of a running VM whose vCPUs ignore that its machine type asks for the host's
 	// physical address width. It is never in a settings file.
 	FixedAddressBits bool `yaml:"fixed_address_bits,omitempty" since:"16"`
+	// IOPorts are set in the settings of a running VM: the PCI slots whose root ports have an I/O window. They are never in a
+	// settings file.
+	IOPorts []int `yaml:"io_ports,omitempty,flow" since:"16"`
 	// Overlays are set in the settings of a running VM with checkpoints: for the path of each
 	// disk the files above it, the lowest first. They are never in a settings file.
 	Overlays map[string][]string `yaml:"overlays,omitempty" since:"13"`
@@ -91,6 +94,14 @@ type Settings struct {
 	SecureBoot bool `yaml:"secure_boot,omitempty" since:"12"`
 	// TPM gives the VM a TPM 2.0.
 	TPM bool `yaml:"tpm,omitempty" since:"12"`
+	// GenerationID is the VM Generation ID, which changes when the VM's state is set back or copied. Empty: the VM has none.
+	GenerationID string `yaml:"generation_id,omitempty" since:"16"`
+	// Tablet gives the VM a USB tablet, so that the guest's pointer is where that of the viewer is.
+	Tablet bool `yaml:"tablet,omitempty" since:"16"`
+	// Freeze is when the guest agent freezes the file systems: auto, which is the default, for every backup and for a replica
+	// once in FreezeEvery (0: an hour); always; or never.
+	Freeze      string        `yaml:"freeze,omitempty" since:"16"`
+	FreezeEvery time.Duration `yaml:"freeze_every,omitempty" measure:"time" since:"16"`
 	// Clock is the time zone of the hardware clock: utc, which is the default, or local, which Windows
 	// expects.
 	Clock string `yaml:"clock,omitempty" since:"12"`
@@ -245,7 +256,7 @@ func parse(text []byte) (Settings, error) {
 		return Settings{}, fmt.Errorf("vm: cannot parse the settings: %w", err)
 	}
 	s.UUID = strings.ToLower(s.UUID) // the notation that other programs use
-	for _, value := range []*string{&s.OS, &s.Firmware, &s.Clock, &s.Boot, &s.OnShutdown} {
+	for _, value := range []*string{&s.OS, &s.Firmware, &s.Clock, &s.Boot, &s.OnShutdown, &s.Freeze, &s.GenerationID} {
 		*value = normalizeValue(*value)
 	}
 	for i, d := range s.Disks {

@@ -169,6 +169,13 @@ func (b *Browser) Keys(text string, held ...kb.Modifier) {
 	b.do("press keys", chromedp.KeyEvent(text, chromedp.KeyModifiers(held...)))
 }
 
+// Click presses and releases the left mouse button in an element. x and y are shares of its width and height.
+func (b *Browser) Click(selector string, x, y float64) {
+	b.t.Helper()
+	box := "document.querySelector(" + quoted(selector) + ").getBoundingClientRect()."
+	b.do("click "+selector, chromedp.MouseClickXY(b.Number(box+"x")+x*b.Number(box+"width"), b.Number(box+"y")+y*b.Number(box+"height")))
+}
+
 // Insert enters a text at once, as an input method does.
 func (b *Browser) Insert(text string) {
 	b.t.Helper()

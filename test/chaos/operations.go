@@ -49,6 +49,7 @@ var operations = []*operation{
 	{name: "rename", weight: 3, states: "offline", do: (*admin).rename},
 	{name: "delete", weight: 1, states: "offline", do: (*admin).delete},
 	{name: "describe", weight: 2, do: (*admin).describe},
+	{name: "set-hardware", weight: 2, needs: "trash", do: (*admin).setHardware}, // both came with the same release
 	{name: "add-disk", weight: 1, do: (*admin).addDisk},
 	{name: "remove-disk", weight: 1, states: "offline", do: (*admin).removeDisk},
 	{name: "limit-disk", weight: 2, needs: "task", do: (*admin).limitDisk},
@@ -277,6 +278,13 @@ func (a *admin) delete() {
 func (a *admin) describe() {
 	text := fmt.Sprint("text", a.history.nextNumber())
 	a.change("description", text, "vm", "set", a.vm.Name, "--description", text)
+}
+
+// setHardware changes what the guest does not depend on. The description shows whether the change was made.
+func (a *admin) setHardware() {
+	text := fmt.Sprint("text", a.history.nextNumber())
+	flag := pick(a.random, []string{"--tpm", "--tpm=false", "--clock=local", "--machine-type=7.1", "--machine-type=latest", "--freeze=never"})
+	a.change("description", text, "vm", "set", a.vm.Name, "--description", text, flag)
 }
 
 // mostDevices limits the disks and the NICs of a VM.

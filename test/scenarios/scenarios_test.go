@@ -53,7 +53,7 @@ func scenarios() []scenario {
 		sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(),
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
-		recoveryScenarios())
+		recoveryScenarios(), windowsScenarios())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.

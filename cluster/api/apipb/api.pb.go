@@ -2588,12 +2588,13 @@ func (x *SurveyRequest) GetHosts() []string {
 }
 
 type SurveyResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Time          *TimeSource            `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
-	Hosts         []*ResolvedHost        `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"` // in the order of the request
-	Programs      []*Program             `protobuf:"bytes,3,rep,name=programs,proto3" json:"programs,omitempty"`
-	Bridges       []*SurveyedBridge      `protobuf:"bytes,4,rep,name=bridges,proto3" json:"bridges,omitempty"`
-	Qemu          *QemuBuild             `protobuf:"bytes,5,opt,name=qemu,proto3" json:"qemu,omitempty"` // unset: it is not known
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Time          *TimeSource             `protobuf:"bytes,1,opt,name=time,proto3" json:"time,omitempty"`
+	Hosts         []*ResolvedHost         `protobuf:"bytes,2,rep,name=hosts,proto3" json:"hosts,omitempty"` // in the order of the request
+	Programs      []*Program              `protobuf:"bytes,3,rep,name=programs,proto3" json:"programs,omitempty"`
+	Bridges       []*SurveyedBridge       `protobuf:"bytes,4,rep,name=bridges,proto3" json:"bridges,omitempty"`
+	Qemu          *QemuBuild              `protobuf:"bytes,5,opt,name=qemu,proto3" json:"qemu,omitempty"`                    // unset: it is not known
+	Certificates  *SecureBootCertificates `protobuf:"bytes,1620,opt,name=certificates,proto3" json:"certificates,omitempty"` // of new VMs; unset: the node has no firmware with Secure Boot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2659,6 +2660,13 @@ func (x *SurveyResponse) GetBridges() []*SurveyedBridge {
 func (x *SurveyResponse) GetQemu() *QemuBuild {
 	if x != nil {
 		return x.Qemu
+	}
+	return nil
+}
+
+func (x *SurveyResponse) GetCertificates() *SecureBootCertificates {
+	if x != nil {
+		return x.Certificates
 	}
 	return nil
 }
@@ -11295,7 +11303,7 @@ func (x *SanPathInfo) GetReason() string {
 type ProblemInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // the name of the affected object; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
@@ -16116,37 +16124,41 @@ func (x *PauseCount) GetCount() uint32 {
 }
 
 type GroupInfo struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type            string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	State           string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
-	Owner           string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch           uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Detail          string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	Desired         string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
-	MigratingTo     string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
-	Volume          string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
-	MemoryMib       uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	StorageTo       string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
-	SavedMs         int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
-	SavedBytes      int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
-	SavedFault      string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
-	Policy          *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
-	Resources       []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
-	Watch           *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
-	Ended           string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
-	Cpus            uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	NextMemoryMib   uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
-	NextCpus        uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
-	Checkpoints     uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
-	OldCheckpoint   string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
-	CheckpointBytes int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
-	MergeFault      string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
-	LostFiles       []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
-	Tags            []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
-	Guest           *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"` // unset: the VM is off, or its guest agent has not responded
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type             string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	State            string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Owner            string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	Epoch            uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Detail           string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	Desired          string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
+	MigratingTo      string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
+	Volume           string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
+	MemoryMib        uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	StorageTo        string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
+	SavedMs          int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
+	SavedBytes       int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
+	SavedFault       string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
+	Policy           *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
+	Resources        []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
+	Watch            *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
+	Ended            string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
+	Cpus             uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	NextMemoryMib    uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
+	NextCpus         uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
+	Checkpoints      uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
+	OldCheckpoint    string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
+	CheckpointBytes  int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
+	MergeFault       string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
+	LostFiles        []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
+	Tags             []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
+	Guest            *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"`                                                 // unset: the VM is off, or its guest agent has not responded
+	MachineType      string                 `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`                  // QEMU's machine type at the VM's next start; empty: unknown
+	MachineTypeFault string                 `protobuf:"bytes,1621,opt,name=machine_type_fault,json=machineTypeFault,proto3" json:"machine_type_fault,omitempty"` // on which nodes QEMU has deprecated or lacks that type
+	MissingDevices   []string               `protobuf:"bytes,1622,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"`         // the devices that a Windows VM should have and lacks
+	DevicesPending   bool                   `protobuf:"varint,1623,opt,name=devices_pending,json=devicesPending,proto3" json:"devices_pending,omitempty"`        // the VM gets missing_devices at its next start
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *GroupInfo) Reset() {
@@ -16373,6 +16385,34 @@ func (x *GroupInfo) GetGuest() *GuestDetails {
 		return x.Guest
 	}
 	return nil
+}
+
+func (x *GroupInfo) GetMachineType() string {
+	if x != nil {
+		return x.MachineType
+	}
+	return ""
+}
+
+func (x *GroupInfo) GetMachineTypeFault() string {
+	if x != nil {
+		return x.MachineTypeFault
+	}
+	return ""
+}
+
+func (x *GroupInfo) GetMissingDevices() []string {
+	if x != nil {
+		return x.MissingDevices
+	}
+	return nil
+}
+
+func (x *GroupInfo) GetDevicesPending() bool {
+	if x != nil {
+		return x.DevicesPending
+	}
+	return false
 }
 
 // WatchInfo describes a VM's health checks, their status, and the action on failure.
@@ -23305,11 +23345,12 @@ type CheckpointInfo struct {
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Parent        string                 `protobuf:"bytes,3,opt,name=parent,proto3" json:"parent,omitempty"` // the parent checkpoint; empty: none
 	AtMs          int64                  `protobuf:"varint,4,opt,name=at_ms,json=atMs,proto3" json:"at_ms,omitempty"`
-	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`            // the requesting user
-	Memory        bool                   `protobuf:"varint,6,opt,name=memory,proto3" json:"memory,omitempty"`   // the checkpoint includes memory, so the VM resumes after a revert instead of booting
-	Current       bool                   `protobuf:"varint,7,opt,name=current,proto3" json:"current,omitempty"` // the VM's current state is based on this checkpoint
-	State         string                 `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`      // ready; incomplete while it is made; deleted until it is merged
-	Bytes         int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`     // size of the saved memory and of the data written since the parent checkpoint
+	By            string                 `protobuf:"bytes,5,opt,name=by,proto3" json:"by,omitempty"`             // the requesting user
+	Memory        bool                   `protobuf:"varint,6,opt,name=memory,proto3" json:"memory,omitempty"`    // the checkpoint includes memory, so the VM resumes after a revert instead of booting
+	Current       bool                   `protobuf:"varint,7,opt,name=current,proto3" json:"current,omitempty"`  // the VM's current state is based on this checkpoint
+	State         string                 `protobuf:"bytes,8,opt,name=state,proto3" json:"state,omitempty"`       // ready; incomplete while it is made; deleted until it is merged
+	Bytes         int64                  `protobuf:"varint,9,opt,name=bytes,proto3" json:"bytes,omitempty"`      // size of the saved memory and of the data written since the parent checkpoint
+	Frozen        bool                   `protobuf:"varint,1620,opt,name=frozen,proto3" json:"frozen,omitempty"` // the guest's file systems were frozen
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23405,6 +23446,13 @@ func (x *CheckpointInfo) GetBytes() int64 {
 		return x.Bytes
 	}
 	return 0
+}
+
+func (x *CheckpointInfo) GetFrozen() bool {
+	if x != nil {
+		return x.Frozen
+	}
+	return false
 }
 
 type CheckpointListRequest struct {
@@ -23548,6 +23596,7 @@ type CheckpointCreateRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Checkpoint    string                 `protobuf:"bytes,2,opt,name=checkpoint,proto3" json:"checkpoint,omitempty"` // empty: a numbered name is generated
 	Memory        bool                   `protobuf:"varint,3,opt,name=memory,proto3" json:"memory,omitempty"`
+	Freeze        bool                   `protobuf:"varint,1620,opt,name=freeze,proto3" json:"freeze,omitempty"` // the guest agent freezes the file systems, or else no checkpoint is created
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23599,6 +23648,13 @@ func (x *CheckpointCreateRequest) GetCheckpoint() string {
 func (x *CheckpointCreateRequest) GetMemory() bool {
 	if x != nil {
 		return x.Memory
+	}
+	return false
+}
+
+func (x *CheckpointCreateRequest) GetFreeze() bool {
+	if x != nil {
+		return x.Freeze
 	}
 	return false
 }
@@ -24347,6 +24403,7 @@ type VmSet struct {
 	StopTimeoutMs *int64                 `protobuf:"varint,7,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3,oneof" json:"stop_timeout_ms,omitempty"`
 	OnShutdown    *string                `protobuf:"bytes,8,opt,name=on_shutdown,json=onShutdown,proto3,oneof" json:"on_shutdown,omitempty"` // restart or stay-off
 	Boot          *string                `protobuf:"bytes,9,opt,name=boot,proto3,oneof" json:"boot,omitempty"`                               // disk, cd or network
+	Hardware      *VmSetHardware         `protobuf:"bytes,1620,opt,name=hardware,proto3" json:"hardware,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24458,6 +24515,191 @@ func (x *VmSet) GetBoot() string {
 	return ""
 }
 
+func (x *VmSet) GetHardware() *VmSetHardware {
+	if x != nil {
+		return x.Hardware
+	}
+	return nil
+}
+
+// VmSetHardware changes a VM's virtual hardware, and when its guest is frozen. Unset fields stay as they are.
+type VmSetHardware struct {
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Firmware           *string                `protobuf:"bytes,1,opt,name=firmware,proto3,oneof" json:"firmware,omitempty"`                                          // bios or uefi; the VM must be off
+	SecureBoot         *bool                  `protobuf:"varint,2,opt,name=secure_boot,json=secureBoot,proto3,oneof" json:"secure_boot,omitempty"`                   // the VM must be off
+	Tpm                *bool                  `protobuf:"varint,3,opt,name=tpm,proto3,oneof" json:"tpm,omitempty"`                                                   // the VM must be off
+	Clock              *string                `protobuf:"bytes,4,opt,name=clock,proto3,oneof" json:"clock,omitempty"`                                                // utc or local
+	MachineType        *string                `protobuf:"bytes,5,opt,name=machine_type,json=machineType,proto3,oneof" json:"machine_type,omitempty"`                 // a q35 type that all nodes have, or latest
+	UpgradeDevices     bool                   `protobuf:"varint,6,opt,name=upgrade_devices,json=upgradeDevices,proto3" json:"upgrade_devices,omitempty"`             // add the devices of a new VM that this one lacks
+	UpdateCertificates bool                   `protobuf:"varint,7,opt,name=update_certificates,json=updateCertificates,proto3" json:"update_certificates,omitempty"` // add the Secure Boot certificates of the node's template; the VM must be off
+	Freeze             *string                `protobuf:"bytes,8,opt,name=freeze,proto3,oneof" json:"freeze,omitempty"`                                              // auto, always or never
+	FreezeEveryMs      *int64                 `protobuf:"varint,9,opt,name=freeze_every_ms,json=freezeEveryMs,proto3,oneof" json:"freeze_every_ms,omitempty"`        // how often a replica freezes the guest with auto; 0: the default, an hour
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
+}
+
+func (x *VmSetHardware) Reset() {
+	*x = VmSetHardware{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VmSetHardware) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VmSetHardware) ProtoMessage() {}
+
+func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VmSetHardware.ProtoReflect.Descriptor instead.
+func (*VmSetHardware) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+}
+
+func (x *VmSetHardware) GetFirmware() string {
+	if x != nil && x.Firmware != nil {
+		return *x.Firmware
+	}
+	return ""
+}
+
+func (x *VmSetHardware) GetSecureBoot() bool {
+	if x != nil && x.SecureBoot != nil {
+		return *x.SecureBoot
+	}
+	return false
+}
+
+func (x *VmSetHardware) GetTpm() bool {
+	if x != nil && x.Tpm != nil {
+		return *x.Tpm
+	}
+	return false
+}
+
+func (x *VmSetHardware) GetClock() string {
+	if x != nil && x.Clock != nil {
+		return *x.Clock
+	}
+	return ""
+}
+
+func (x *VmSetHardware) GetMachineType() string {
+	if x != nil && x.MachineType != nil {
+		return *x.MachineType
+	}
+	return ""
+}
+
+func (x *VmSetHardware) GetUpgradeDevices() bool {
+	if x != nil {
+		return x.UpgradeDevices
+	}
+	return false
+}
+
+func (x *VmSetHardware) GetUpdateCertificates() bool {
+	if x != nil {
+		return x.UpdateCertificates
+	}
+	return false
+}
+
+func (x *VmSetHardware) GetFreeze() string {
+	if x != nil && x.Freeze != nil {
+		return *x.Freeze
+	}
+	return ""
+}
+
+func (x *VmSetHardware) GetFreezeEveryMs() int64 {
+	if x != nil && x.FreezeEveryMs != nil {
+		return *x.FreezeEveryMs
+	}
+	return 0
+}
+
+// SecureBootCertificates describes the certificates in a VM's UEFI variables, or in a node's template for them.
+type SecureBootCertificates struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Db            []string               `protobuf:"bytes,1,rep,name=db,proto3" json:"db,omitempty"`           // the names of the certificates that may sign boot loaders
+	Kek           []string               `protobuf:"bytes,2,rep,name=kek,proto3" json:"kek,omitempty"`         // the names of the certificates that may sign updates of db
+	Missing       []string               `protobuf:"bytes,3,rep,name=missing,proto3" json:"missing,omitempty"` // Microsoft's certificates of 2023 that are in neither list
+	Fault         string                 `protobuf:"bytes,4,opt,name=fault,proto3" json:"fault,omitempty"`     // why the variables cannot be read
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SecureBootCertificates) Reset() {
+	*x = SecureBootCertificates{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SecureBootCertificates) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SecureBootCertificates) ProtoMessage() {}
+
+func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SecureBootCertificates.ProtoReflect.Descriptor instead.
+func (*SecureBootCertificates) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+}
+
+func (x *SecureBootCertificates) GetDb() []string {
+	if x != nil {
+		return x.Db
+	}
+	return nil
+}
+
+func (x *SecureBootCertificates) GetKek() []string {
+	if x != nil {
+		return x.Kek
+	}
+	return nil
+}
+
+func (x *SecureBootCertificates) GetMissing() []string {
+	if x != nil {
+		return x.Missing
+	}
+	return nil
+}
+
+func (x *SecureBootCertificates) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
 type VmTags struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	All           []string               `protobuf:"bytes,1,rep,name=all,proto3" json:"all,omitempty"`
@@ -24467,7 +24709,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24479,7 +24721,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[374]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24492,7 +24734,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{374}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -24517,7 +24759,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24529,7 +24771,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[375]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24542,7 +24784,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{375}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -24606,7 +24848,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24618,7 +24860,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[376]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24631,7 +24873,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{376}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -24672,7 +24914,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24684,7 +24926,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[377]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24697,7 +24939,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{377}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -24724,7 +24966,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24736,7 +24978,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24749,7 +24991,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -24778,7 +25020,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24790,7 +25032,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24803,7 +25045,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -24846,7 +25088,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24858,7 +25100,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24871,7 +25113,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -24911,7 +25153,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24923,7 +25165,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24936,7 +25178,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -24949,18 +25191,19 @@ func (x *VmCardRemove) GetCard() string {
 type VmChangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Running       bool                   `protobuf:"varint,1,opt,name=running,proto3" json:"running,omitempty"`
-	Saved         bool                   `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`   // the VM is saved, and resumes with its former settings first
-	Waits         []*VmDifference        `protobuf:"bytes,3,rep,name=waits,proto3" json:"waits,omitempty"`    // the part of the change that applies from the next start
-	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`        // why the change does not apply immediately, if that is unusual
-	Device        string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`  // the path of the added disk, or the address of the added NIC
-	Trash         string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"` // the entry of the trash that has the deleted disk; empty: there is none
+	Saved         bool                   `protobuf:"varint,2,opt,name=saved,proto3" json:"saved,omitempty"`                                   // the VM is saved, and resumes with its former settings first
+	Waits         []*VmDifference        `protobuf:"bytes,3,rep,name=waits,proto3" json:"waits,omitempty"`                                    // the part of the change that applies from the next start
+	Why           string                 `protobuf:"bytes,4,opt,name=why,proto3" json:"why,omitempty"`                                        // why the change does not apply immediately, if that is unusual
+	Device        string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`                                  // the path of the added disk, or the address of the added NIC
+	Trash         string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the entry of the trash that has the deleted disk; empty: there is none
+	HardwareSet   bool                   `protobuf:"varint,1620,opt,name=hardware_set,json=hardwareSet,proto3" json:"hardware_set,omitempty"` // VmSet.hardware was applied; an older node ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24972,7 +25215,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24985,7 +25228,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -25030,6 +25273,13 @@ func (x *VmChangeResponse) GetTrash() string {
 	return ""
 }
 
+func (x *VmChangeResponse) GetHardwareSet() bool {
+	if x != nil {
+		return x.HardwareSet
+	}
+	return false
+}
+
 // VmDifference is a setting of a running VM that changes at its next start.
 type VmDifference struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -25042,7 +25292,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25054,7 +25304,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25067,7 +25317,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -25106,7 +25356,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25118,7 +25368,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25131,7 +25381,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -25195,7 +25445,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25207,7 +25457,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25220,7 +25470,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -25267,7 +25517,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25279,7 +25529,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25292,7 +25542,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -25355,7 +25605,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25367,7 +25617,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25380,7 +25630,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -25416,7 +25666,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25428,7 +25678,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25441,7 +25691,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *MediumStart) GetName() string {
@@ -25482,7 +25732,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25494,7 +25744,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25507,7 +25757,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -25533,7 +25783,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25545,7 +25795,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25558,7 +25808,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -25576,7 +25826,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25588,7 +25838,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25601,7 +25851,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 type MediaListResponse struct {
@@ -25614,7 +25864,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25626,7 +25876,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25639,7 +25889,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -25666,7 +25916,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25678,7 +25928,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25691,7 +25941,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -25717,7 +25967,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25729,7 +25979,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25742,7 +25992,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -25761,7 +26011,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25773,7 +26023,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25786,7 +26036,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -25805,7 +26055,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25817,7 +26067,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25830,7 +26080,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -25850,7 +26100,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25862,7 +26112,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25875,7 +26125,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -25900,7 +26150,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25912,7 +26162,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25925,7 +26175,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 type VmShowRequest struct {
@@ -25939,7 +26189,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25951,7 +26201,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25964,7 +26214,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -25989,25 +26239,26 @@ func (x *VmShowRequest) GetConsoleBytes() int32 {
 }
 
 type VmShowResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`       // unset: not highly available
-	Settings      string                 `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"` // YAML
-	Folder        string                 `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
-	Console       []byte                 `protobuf:"bytes,4,opt,name=console,proto3" json:"console,omitempty"`                     // the end of its console log on its node
-	CpuModel      string                 `protobuf:"bytes,720,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"` // the CPU model that the VM was started with; empty: it is off
-	CpuNext       string                 `protobuf:"bytes,721,opt,name=cpu_next,json=cpuNext,proto3" json:"cpu_next,omitempty"`    // the CPU model that the VM would get if it started now
-	Disks         []*VmDiskInfo          `protobuf:"bytes,810,rep,name=disks,proto3" json:"disks,omitempty"`                       // as in its settings
-	Cards         []*VmCardInfo          `protobuf:"bytes,811,rep,name=cards,proto3" json:"cards,omitempty"`
-	Waits         []*VmDifference        `protobuf:"bytes,812,rep,name=waits,proto3" json:"waits,omitempty"`                                   // changes that a running VM gets at its next start
-	WaitsUnknown  string                 `protobuf:"bytes,813,opt,name=waits_unknown,json=waitsUnknown,proto3" json:"waits_unknown,omitempty"` // why the pending changes are unknown
-	Template      bool                   `protobuf:"varint,814,opt,name=template,proto3" json:"template,omitempty"`                            // the VM is a template, and never starts
+	state         protoimpl.MessageState  `protogen:"open.v1"`
+	Group         *GroupInfo              `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`       // unset: not highly available
+	Settings      string                  `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"` // YAML
+	Folder        string                  `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
+	Console       []byte                  `protobuf:"bytes,4,opt,name=console,proto3" json:"console,omitempty"`                     // the end of its console log on its node
+	CpuModel      string                  `protobuf:"bytes,720,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"` // the CPU model that the VM was started with; empty: it is off
+	CpuNext       string                  `protobuf:"bytes,721,opt,name=cpu_next,json=cpuNext,proto3" json:"cpu_next,omitempty"`    // the CPU model that the VM would get if it started now
+	Disks         []*VmDiskInfo           `protobuf:"bytes,810,rep,name=disks,proto3" json:"disks,omitempty"`                       // as in its settings
+	Cards         []*VmCardInfo           `protobuf:"bytes,811,rep,name=cards,proto3" json:"cards,omitempty"`
+	Waits         []*VmDifference         `protobuf:"bytes,812,rep,name=waits,proto3" json:"waits,omitempty"`                                   // changes that a running VM gets at its next start
+	WaitsUnknown  string                  `protobuf:"bytes,813,opt,name=waits_unknown,json=waitsUnknown,proto3" json:"waits_unknown,omitempty"` // why the pending changes are unknown
+	Template      bool                    `protobuf:"varint,814,opt,name=template,proto3" json:"template,omitempty"`                            // the VM is a template, and never starts
+	Certificates  *SecureBootCertificates `protobuf:"bytes,1620,opt,name=certificates,proto3" json:"certificates,omitempty"`                    // unset: the VM has no Secure Boot
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26019,7 +26270,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26032,7 +26283,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -26112,6 +26363,13 @@ func (x *VmShowResponse) GetTemplate() bool {
 	return false
 }
 
+func (x *VmShowResponse) GetCertificates() *SecureBootCertificates {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
 type Chunk struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -26123,7 +26381,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26135,7 +26393,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26148,7 +26406,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *Chunk) GetName() string {
@@ -26182,7 +26440,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26194,7 +26452,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26207,7 +26465,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -26236,7 +26494,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26248,7 +26506,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26261,7 +26519,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -26307,7 +26565,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26319,7 +26577,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26332,7 +26590,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -26388,7 +26646,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26400,7 +26658,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26413,7 +26671,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -26459,7 +26717,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26471,7 +26729,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26484,7 +26742,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -26597,7 +26855,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26609,7 +26867,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26622,7 +26880,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -26657,7 +26915,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26669,7 +26927,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26682,7 +26940,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -26725,7 +26983,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26737,7 +26995,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26750,7 +27008,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -26841,7 +27099,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26853,7 +27111,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26866,7 +27124,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -26898,7 +27156,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26910,7 +27168,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26923,7 +27181,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 type MigrationListResponse struct {
@@ -26935,7 +27193,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26947,7 +27205,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26960,7 +27218,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -26979,7 +27237,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26991,7 +27249,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27004,7 +27262,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -27022,7 +27280,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27034,7 +27292,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27047,7 +27305,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 type MigrationSettings struct {
@@ -27062,7 +27320,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27074,7 +27332,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27087,7 +27345,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -27130,7 +27388,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27142,7 +27400,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27155,7 +27413,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -27195,7 +27453,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27207,7 +27465,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27220,7 +27478,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -27262,7 +27520,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27274,7 +27532,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27287,7 +27545,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -27468,7 +27726,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27480,7 +27738,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27493,7 +27751,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -27518,7 +27776,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27530,7 +27788,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27543,7 +27801,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 type LogCollectRequest struct {
@@ -27557,7 +27815,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27569,7 +27827,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27582,7 +27840,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -27617,7 +27875,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27629,7 +27887,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27642,7 +27900,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -27682,7 +27940,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27694,7 +27952,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27707,7 +27965,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -27774,7 +28032,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27786,7 +28044,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27799,7 +28057,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *Event) GetId() uint64 {
@@ -27863,7 +28121,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27875,7 +28133,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27888,7 +28146,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -27938,7 +28196,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27950,7 +28208,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27963,7 +28221,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -28045,7 +28303,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28057,7 +28315,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28070,7 +28328,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -28091,7 +28349,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28103,7 +28361,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28116,7 +28374,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -28153,7 +28411,7 @@ type TrashRestoreRequest struct {
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28165,7 +28423,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28178,7 +28436,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -28231,7 +28489,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28243,7 +28501,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28256,7 +28514,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -28318,7 +28576,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28330,7 +28588,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28343,7 +28601,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -28369,7 +28627,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28381,7 +28639,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28394,7 +28652,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -28413,7 +28671,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28425,7 +28683,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28438,7 +28696,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -28457,7 +28715,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28469,7 +28727,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28482,7 +28740,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -28759,13 +29017,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\agossips\x18\x88\x03 \x01(\bR\agossips\x12\"\n" +
 	"\fgossip_error\x18\x89\x03 \x01(\tR\vgossipError\"%\n" +
 	"\rSurveyRequest\x12\x14\n" +
-	"\x05hosts\x18\x01 \x03(\tR\x05hosts\"\x92\x02\n" +
+	"\x05hosts\x18\x01 \x03(\tR\x05hosts\"\xdf\x02\n" +
 	"\x0eSurveyResponse\x12.\n" +
 	"\x04time\x18\x01 \x01(\v2\x1a.quorate.api.v1.TimeSourceR\x04time\x122\n" +
 	"\x05hosts\x18\x02 \x03(\v2\x1c.quorate.api.v1.ResolvedHostR\x05hosts\x123\n" +
 	"\bprograms\x18\x03 \x03(\v2\x17.quorate.api.v1.ProgramR\bprograms\x128\n" +
 	"\abridges\x18\x04 \x03(\v2\x1e.quorate.api.v1.SurveyedBridgeR\abridges\x12-\n" +
-	"\x04qemu\x18\x05 \x01(\v2\x19.quorate.api.v1.QemuBuildR\x04qemu\"=\n" +
+	"\x04qemu\x18\x05 \x01(\v2\x19.quorate.api.v1.QemuBuildR\x04qemu\x12K\n" +
+	"\fcertificates\x18\xd4\f \x01(\v2&.quorate.api.v1.SecureBootCertificatesR\fcertificates\"=\n" +
 	"\tQemuBuild\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12\x16\n" +
 	"\x06limits\x18\x02 \x03(\tR\x06limits\"l\n" +
@@ -29821,7 +30080,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"PauseCount\x12\x18\n" +
 	"\bup_to_ms\x18\x01 \x01(\x03R\x06upToMs\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\xd9\b\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\x80\n" +
+	"\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04type\x18\x02 \x01(\tR\x04type\x12\x14\n" +
@@ -29857,7 +30117,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"lost_files\x18\xa0\v \x03(\tR\tlostFiles\x12\x13\n" +
 	"\x04tags\x18\xa4\r \x03(\tR\x04tags\x123\n" +
-	"\x05guest\x18\xa5\r \x01(\v2\x1c.quorate.api.v1.GuestDetailsR\x05guest:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
+	"\x05guest\x18\xa5\r \x01(\v2\x1c.quorate.api.v1.GuestDetailsR\x05guest\x12\"\n" +
+	"\fmachine_type\x18\xd4\f \x01(\tR\vmachineType\x12-\n" +
+	"\x12machine_type_fault\x18\xd5\f \x01(\tR\x10machineTypeFault\x12(\n" +
+	"\x0fmissing_devices\x18\xd6\f \x03(\tR\x0emissingDevices\x12(\n" +
+	"\x0fdevices_pending\x18\xd7\f \x01(\bR\x0edevicesPending:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
 	"\tWatchInfo\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.quorate.api.v1.WatchItemR\x05items\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x16\n" +
@@ -30402,7 +30666,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04done\x18\x04 \x01(\bR\x04done\x12\x18\n" +
 	"\amachine\x18\x05 \x01(\tR\amachine\x126\n" +
 	"\x05point\x18\x06 \x01(\v2 .quorate.api.v1.ReplicaPointInfoR\x05point\x12/\n" +
-	"\x05group\x18\a \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group:6ҵ\x182machine point? state=group.state owner=group.owner\"\x84\x02\n" +
+	"\x05group\x18\a \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group:6ҵ\x182machine point? state=group.state owner=group.owner\"\xa5\x02\n" +
 	"\x0eCheckpointInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -30412,7 +30676,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06memory\x18\x06 \x01(\bR\x06memory\x12\x18\n" +
 	"\acurrent\x18\a \x01(\bR\acurrent\x12\x14\n" +
 	"\x05state\x18\b \x01(\tR\x05state\x12\x14\n" +
-	"\x05bytes\x18\t \x01(\x03R\x05bytes:3ҵ\x18/name parent at_ms by memory current state bytes\"1\n" +
+	"\x05bytes\x18\t \x01(\x03R\x05bytes\x12\x17\n" +
+	"\x06frozen\x18\xd4\f \x01(\bR\x06frozen:;ҵ\x187name parent at_ms by memory current state bytes frozen?\"1\n" +
 	"\x15CheckpointListRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\"\x87\x02\n" +
 	"\x16CheckpointListResponse\x12\x12\n" +
@@ -30423,13 +30688,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fmerged_bytes\x18\x05 \x01(\x03R\vmergedBytes\x12\x1f\n" +
 	"\vmerge_bytes\x18\x06 \x01(\x03R\n" +
 	"mergeBytes\x12\x14\n" +
-	"\x05fault\x18\a \x01(\tR\x05fault\"k\n" +
+	"\x05fault\x18\a \x01(\tR\x05fault\"\x84\x01\n" +
 	"\x17CheckpointCreateRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1e\n" +
 	"\n" +
 	"checkpoint\x18\x02 \x01(\tR\n" +
 	"checkpoint\x12\x16\n" +
-	"\x06memory\x18\x03 \x01(\bR\x06memory\"\x96\x01\n" +
+	"\x06memory\x18\x03 \x01(\bR\x06memory\x12\x17\n" +
+	"\x06freeze\x18\xd4\f \x01(\bR\x06freeze\"\x96\x01\n" +
 	"\x17CheckpointRevertRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1e\n" +
 	"\n" +
@@ -30479,7 +30745,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bset_card\x18\b \x01(\v2\x19.quorate.api.v1.VmCardSetH\x00R\asetCard\x12?\n" +
 	"\vremove_card\x18\t \x01(\v2\x1c.quorate.api.v1.VmCardRemoveH\x00R\n" +
 	"removeCardB\b\n" +
-	"\x06change\"\xa0\x04\n" +
+	"\x06change\"\xdc\x04\n" +
 	"\x05VmSet\x12\"\n" +
 	"\n" +
 	"memory_mib\x18\x01 \x01(\x03H\x00R\tmemoryMib\x88\x01\x01\x12\x17\n" +
@@ -30493,7 +30759,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0fstop_timeout_ms\x18\a \x01(\x03H\aR\rstopTimeoutMs\x88\x01\x01\x12$\n" +
 	"\von_shutdown\x18\b \x01(\tH\bR\n" +
 	"onShutdown\x88\x01\x01\x12\x17\n" +
-	"\x04boot\x18\t \x01(\tH\tR\x04boot\x88\x01\x01B\r\n" +
+	"\x04boot\x18\t \x01(\tH\tR\x04boot\x88\x01\x01\x12:\n" +
+	"\bhardware\x18\xd4\f \x01(\v2\x1d.quorate.api.v1.VmSetHardwareR\bhardwareB\r\n" +
 	"\v_memory_mibB\a\n" +
 	"\x05_cpusB\n" +
 	"\n" +
@@ -30505,7 +30772,30 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\f_descriptionB\x12\n" +
 	"\x10_stop_timeout_msB\x0e\n" +
 	"\f_on_shutdownB\a\n" +
-	"\x05_boot\"\x1a\n" +
+	"\x05_boot\"\xb3\x03\n" +
+	"\rVmSetHardware\x12\x1f\n" +
+	"\bfirmware\x18\x01 \x01(\tH\x00R\bfirmware\x88\x01\x01\x12$\n" +
+	"\vsecure_boot\x18\x02 \x01(\bH\x01R\n" +
+	"secureBoot\x88\x01\x01\x12\x15\n" +
+	"\x03tpm\x18\x03 \x01(\bH\x02R\x03tpm\x88\x01\x01\x12\x19\n" +
+	"\x05clock\x18\x04 \x01(\tH\x03R\x05clock\x88\x01\x01\x12&\n" +
+	"\fmachine_type\x18\x05 \x01(\tH\x04R\vmachineType\x88\x01\x01\x12'\n" +
+	"\x0fupgrade_devices\x18\x06 \x01(\bR\x0eupgradeDevices\x12/\n" +
+	"\x13update_certificates\x18\a \x01(\bR\x12updateCertificates\x12\x1b\n" +
+	"\x06freeze\x18\b \x01(\tH\x05R\x06freeze\x88\x01\x01\x12+\n" +
+	"\x0ffreeze_every_ms\x18\t \x01(\x03H\x06R\rfreezeEveryMs\x88\x01\x01B\v\n" +
+	"\t_firmwareB\x0e\n" +
+	"\f_secure_bootB\x06\n" +
+	"\x04_tpmB\b\n" +
+	"\x06_clockB\x0f\n" +
+	"\r_machine_typeB\t\n" +
+	"\a_freezeB\x12\n" +
+	"\x10_freeze_every_ms\"\x84\x01\n" +
+	"\x16SecureBootCertificates\x12\x0e\n" +
+	"\x02db\x18\x01 \x03(\tR\x02db\x12\x10\n" +
+	"\x03kek\x18\x02 \x03(\tR\x03kek\x12\x18\n" +
+	"\amissing\x18\x03 \x03(\tR\amissing\x12\x14\n" +
+	"\x05fault\x18\x04 \x01(\tR\x05fault:\x18ҵ\x18\x14db kek missing fault\"\x1a\n" +
 	"\x06VmTags\x12\x10\n" +
 	"\x03all\x18\x01 \x03(\tR\x03all\"\xc0\x01\n" +
 	"\tVmDiskAdd\x12\x12\n" +
@@ -30545,14 +30835,15 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06_modelB\a\n" +
 	"\x05_vlan\"\"\n" +
 	"\fVmCardRemove\x12\x12\n" +
-	"\x04card\x18\x01 \x01(\tR\x04card\"\xe2\x01\n" +
+	"\x04card\x18\x01 \x01(\tR\x04card\"\x86\x02\n" +
 	"\x10VmChangeResponse\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\bR\x05saved\x122\n" +
 	"\x05waits\x18\x03 \x03(\v2\x1c.quorate.api.v1.VmDifferenceR\x05waits\x12\x10\n" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x16\n" +
 	"\x06device\x18\x05 \x01(\tR\x06device\x12\x15\n" +
-	"\x05trash\x18\xa0\v \x01(\tR\x05trash:)ҵ\x18%running saved device waits why trash?\"N\n" +
+	"\x05trash\x18\xa0\v \x01(\tR\x05trash\x12\"\n" +
+	"\fhardware_set\x18\xd4\f \x01(\bR\vhardwareSet:)ҵ\x18%running saved device waits why trash?\"N\n" +
 	"\fVmDifference\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\tR\x03now\x12\x12\n" +
@@ -30616,7 +30907,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\rVmShowRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x18\n" +
 	"\aconsole\x18\x02 \x01(\bR\aconsole\x12#\n" +
-	"\rconsole_bytes\x18\x03 \x01(\x05R\fconsoleBytes\"\xa7\x03\n" +
+	"\rconsole_bytes\x18\x03 \x01(\x05R\fconsoleBytes\"\xf4\x03\n" +
 	"\x0eVmShowResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x1a\n" +
 	"\bsettings\x18\x02 \x01(\tR\bsettings\x12\x16\n" +
@@ -30628,7 +30919,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05cards\x18\xab\x06 \x03(\v2\x1a.quorate.api.v1.VmCardInfoR\x05cards\x123\n" +
 	"\x05waits\x18\xac\x06 \x03(\v2\x1c.quorate.api.v1.VmDifferenceR\x05waits\x12$\n" +
 	"\rwaits_unknown\x18\xad\x06 \x01(\tR\fwaitsUnknown\x12\x1b\n" +
-	"\btemplate\x18\xae\x06 \x01(\bR\btemplate\"I\n" +
+	"\btemplate\x18\xae\x06 \x01(\bR\btemplate\x12K\n" +
+	"\fcertificates\x18\xd4\f \x01(\v2&.quorate.api.v1.SecureBootCertificatesR\fcertificates\"I\n" +
 	"\x05Chunk\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x12\n" +
@@ -31092,7 +31384,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 445)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 447)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                    // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),              // 1: quorate.api.v1.ChallengeRequest
@@ -31468,78 +31760,80 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*VmMediumResponse)(nil),              // 371: quorate.api.v1.VmMediumResponse
 	(*VmChangeRequest)(nil),               // 372: quorate.api.v1.VmChangeRequest
 	(*VmSet)(nil),                         // 373: quorate.api.v1.VmSet
-	(*VmTags)(nil),                        // 374: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                     // 375: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                     // 376: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                    // 377: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                  // 378: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                     // 379: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                     // 380: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                  // 381: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),              // 382: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                  // 383: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                    // 384: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                    // 385: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                    // 386: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),               // 387: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                   // 388: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                     // 389: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),              // 390: quorate.api.v1.MediaAddResponse
-	(*MediaListRequest)(nil),              // 391: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),             // 392: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),            // 393: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),           // 394: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),           // 395: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),          // 396: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),             // 397: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),            // 398: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                 // 399: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                // 400: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                         // 401: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),           // 402: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),            // 403: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),              // 404: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),         // 405: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),        // 406: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                    // 407: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),         // 408: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),        // 409: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),              // 410: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),          // 411: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),         // 412: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),        // 413: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),       // 414: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),             // 415: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),           // 416: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),          // 417: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),               // 418: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),               // 419: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),              // 420: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),             // 421: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                      // 422: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                 // 423: quorate.api.v1.EventsRequest
-	(*Event)(nil),                         // 424: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil), // 425: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                    // 426: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),              // 427: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),             // 428: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),           // 429: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),          // 430: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),             // 431: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),            // 432: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),               // 433: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),              // 434: quorate.api.v1.TrashSetResponse
-	nil,                                   // 435: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                   // 436: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                   // 437: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                   // 438: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                   // 439: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                   // 440: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                   // 441: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                   // 442: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                   // 443: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                   // 444: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),   // 445: google.protobuf.MessageOptions
+	(*VmSetHardware)(nil),                 // 374: quorate.api.v1.VmSetHardware
+	(*SecureBootCertificates)(nil),        // 375: quorate.api.v1.SecureBootCertificates
+	(*VmTags)(nil),                        // 376: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 377: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 378: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 379: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 380: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 381: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 382: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 383: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 384: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 385: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 386: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 387: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 388: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 389: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 390: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 391: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 392: quorate.api.v1.MediaAddResponse
+	(*MediaListRequest)(nil),              // 393: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 394: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 395: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 396: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 397: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 398: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 399: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 400: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 401: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 402: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 403: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 404: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 405: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 406: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 407: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 408: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 409: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 410: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 411: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 412: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 413: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 414: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 415: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 416: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 417: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 418: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 419: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 420: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 421: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 422: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 423: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 424: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 425: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 426: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 427: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 428: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 429: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 430: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 431: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 432: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 433: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 434: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 435: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 436: quorate.api.v1.TrashSetResponse
+	nil,                                   // 437: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 438: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 439: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 440: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 441: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 442: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 443: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 444: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 445: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 446: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),   // 447: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
@@ -31547,7 +31841,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	190, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	435, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	437, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -31562,548 +31856,551 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	47,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
 	40,  // 18: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
 	39,  // 19: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
-	43,  // 20: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
-	44,  // 21: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	436, // 22: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	418, // 23: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	59,  // 24: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
-	60,  // 25: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
-	59,  // 26: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
-	64,  // 27: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
-	67,  // 28: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	437, // 29: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
-	72,  // 30: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
-	76,  // 31: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
-	66,  // 32: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
-	79,  // 33: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	74,  // 34: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
-	79,  // 35: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
-	87,  // 36: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	438, // 37: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
-	91,  // 38: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	439, // 39: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
-	97,  // 40: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
-	98,  // 41: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
-	106, // 42: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
-	110, // 43: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
-	109, // 44: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
-	111, // 45: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	111, // 46: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
-	120, // 47: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
-	126, // 48: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
-	133, // 49: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
-	129, // 50: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	129, // 51: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
-	142, // 52: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
-	141, // 53: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
-	145, // 54: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
-	145, // 55: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
-	141, // 56: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	145, // 57: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
-	145, // 58: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
-	145, // 59: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
-	141, // 60: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	97,  // 61: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	163, // 62: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	166, // 63: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	169, // 64: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	238, // 65: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	239, // 66: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	242, // 67: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	244, // 68: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	245, // 69: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	249, // 70: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	275, // 71: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	196, // 72: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	190, // 73: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	169, // 74: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	274, // 75: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	267, // 76: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	71,  // 77: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	126, // 78: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	348, // 79: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	342, // 80: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	175, // 81: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	174, // 82: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	163, // 83: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	178, // 84: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	178, // 85: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	177, // 86: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	177, // 87: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	249, // 88: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	274, // 89: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	274, // 90: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	249, // 91: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	186, // 92: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	189, // 93: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	191, // 94: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	440, // 95: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	190, // 96: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	197, // 97: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	238, // 98: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	203, // 99: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	204, // 100: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	224, // 101: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	233, // 102: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	234, // 103: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	196, // 104: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	241, // 105: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	240, // 106: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	5,   // 107: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	88,  // 108: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	243, // 109: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	247, // 110: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	246, // 111: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	248, // 112: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	262, // 113: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	252, // 114: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	250, // 115: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	337, // 116: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	251, // 117: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	441, // 118: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	249, // 119: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 120: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	442, // 121: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	258, // 122: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	249, // 123: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	266, // 124: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	267, // 125: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	270, // 126: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	271, // 127: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	272, // 128: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	273, // 129: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	239, // 130: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	244, // 131: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	245, // 132: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	288, // 133: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	245, // 134: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	245, // 135: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	245, // 136: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	305, // 137: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	245, // 138: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	245, // 139: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	312, // 140: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	311, // 141: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	315, // 142: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	317, // 143: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	318, // 144: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	249, // 145: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	311, // 146: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	249, // 147: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 148: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 149: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 150: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	348, // 151: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	342, // 152: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	352, // 153: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	352, // 154: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	249, // 155: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	358, // 156: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	249, // 157: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 158: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 159: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	373, // 160: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	375, // 161: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	376, // 162: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	377, // 163: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	378, // 164: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	379, // 165: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	380, // 166: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	381, // 167: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	374, // 168: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	383, // 169: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	388, // 170: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	389, // 171: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	386, // 172: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	386, // 173: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	386, // 174: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	249, // 175: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	384, // 176: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	385, // 177: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	383, // 178: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	404, // 179: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	407, // 180: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	443, // 181: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	444, // 182: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	410, // 183: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	418, // 184: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	404, // 185: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	404, // 186: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	415, // 187: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	426, // 188: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	426, // 189: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	426, // 190: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	67,  // 191: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	445, // 192: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	445, // 193: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	445, // 194: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 195: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 196: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 197: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 198: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 199: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 200: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 201: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 202: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 203: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 204: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 205: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 206: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 207: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	41,  // 208: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	32,  // 209: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	48,  // 210: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	65,  // 211: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	50,  // 212: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	405, // 213: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	408, // 214: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	286, // 215: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	299, // 216: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	301, // 217: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	295, // 218: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	155, // 219: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	107, // 220: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	139, // 221: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	118, // 222: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	227, // 223: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	229, // 224: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	55,  // 225: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	57,  // 226: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	61,  // 227: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	62,  // 228: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	63,  // 229: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	83,  // 230: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	85,  // 231: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	89,  // 232: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	157, // 233: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	92,  // 234: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	94,  // 235: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	95,  // 236: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	153, // 237: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	159, // 238: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	161, // 239: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	164, // 240: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	167, // 241: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	170, // 242: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	176, // 243: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	253, // 244: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	255, // 245: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	257, // 246: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	260, // 247: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	180, // 248: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	182, // 249: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	184, // 250: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	187, // 251: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	263, // 252: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	264, // 253: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	73,  // 254: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	74,  // 255: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	77,  // 256: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	80,  // 257: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	68,  // 258: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	69,  // 259: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	70,  // 260: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	268, // 261: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	172, // 262: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	276, // 263: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	277, // 264: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	280, // 265: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	282, // 266: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	284, // 267: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	286, // 268: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	308, // 269: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	289, // 270: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	297, // 271: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	291, // 272: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	303, // 273: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	293, // 274: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	306, // 275: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	310, // 276: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	314, // 277: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	319, // 278: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	321, // 279: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	323, // 280: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	325, // 281: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	327, // 282: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	329, // 283: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	331, // 284: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	333, // 285: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	338, // 286: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	335, // 287: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	340, // 288: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	366, // 289: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	343, // 290: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	345, // 291: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	346, // 292: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	347, // 293: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	347, // 294: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	349, // 295: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	351, // 296: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	354, // 297: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	351, // 298: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	351, // 299: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	355, // 300: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	356, // 301: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	359, // 302: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	361, // 303: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	362, // 304: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	362, // 305: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	427, // 306: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	429, // 307: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	431, // 308: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	433, // 309: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	364, // 310: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	368, // 311: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	399, // 312: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	370, // 313: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	372, // 314: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	387, // 315: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	391, // 316: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	393, // 317: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	395, // 318: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	397, // 319: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	52,  // 320: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	401, // 321: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	401, // 322: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	403, // 323: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	402, // 324: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	408, // 325: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	411, // 326: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	413, // 327: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	416, // 328: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	130, // 329: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	132, // 330: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	132, // 331: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	99,  // 332: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	101, // 333: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	102, // 334: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	104, // 335: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	112, // 336: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	114, // 337: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	115, // 338: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	116, // 339: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	121, // 340: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	123, // 341: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	124, // 342: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	127, // 343: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	134, // 344: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	135, // 345: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	137, // 346: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	143, // 347: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	146, // 348: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	147, // 349: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	149, // 350: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	150, // 351: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	151, // 352: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	423, // 353: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	419, // 354: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	421, // 355: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	236, // 356: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	192, // 357: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	194, // 358: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	198, // 359: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	200, // 360: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	201, // 361: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	205, // 362: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	207, // 363: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	209, // 364: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	210, // 365: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	211, // 366: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	213, // 367: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	214, // 368: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	216, // 369: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	218, // 370: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	220, // 371: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	222, // 372: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	225, // 373: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	231, // 374: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	235, // 375: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 376: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 377: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 378: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 379: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 380: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 381: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 382: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 383: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 384: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 385: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 386: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 387: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 388: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	42,  // 389: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	33,  // 390: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	49,  // 391: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	66,  // 392: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	51,  // 393: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	406, // 394: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	409, // 395: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	287, // 396: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	300, // 397: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	302, // 398: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	296, // 399: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	156, // 400: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	108, // 401: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	140, // 402: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	119, // 403: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	228, // 404: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	230, // 405: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	56,  // 406: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	58,  // 407: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	54,  // 408: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	54,  // 409: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	82,  // 410: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	84,  // 411: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	86,  // 412: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	90,  // 413: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	158, // 414: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	93,  // 415: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	91,  // 416: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	96,  // 417: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	154, // 418: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	160, // 419: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	162, // 420: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	165, // 421: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	168, // 422: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	171, // 423: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	179, // 424: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	254, // 425: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	256, // 426: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	259, // 427: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	261, // 428: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	181, // 429: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	183, // 430: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	185, // 431: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	188, // 432: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	265, // 433: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	265, // 434: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	75,  // 435: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	75,  // 436: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	78,  // 437: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	81,  // 438: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	71,  // 439: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 440: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 441: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	269, // 442: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	173, // 443: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	279, // 444: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	278, // 445: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	281, // 446: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	283, // 447: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	285, // 448: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	287, // 449: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	309, // 450: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	290, // 451: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	298, // 452: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	292, // 453: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	304, // 454: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	294, // 455: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	307, // 456: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	313, // 457: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	316, // 458: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	320, // 459: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	322, // 460: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	324, // 461: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	326, // 462: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	328, // 463: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	330, // 464: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	332, // 465: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	334, // 466: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	339, // 467: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	336, // 468: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	341, // 469: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	367, // 470: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	344, // 471: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	342, // 472: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	342, // 473: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	342, // 474: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	342, // 475: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	350, // 476: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	353, // 477: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	348, // 478: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	348, // 479: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	348, // 480: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	357, // 481: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	357, // 482: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	360, // 483: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	358, // 484: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	363, // 485: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	425, // 486: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	428, // 487: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	430, // 488: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	432, // 489: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	434, // 490: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	365, // 491: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	369, // 492: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	400, // 493: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	371, // 494: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	382, // 495: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	390, // 496: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	392, // 497: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	394, // 498: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	396, // 499: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	398, // 500: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	53,  // 501: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	401, // 502: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	401, // 503: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	418, // 504: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	418, // 505: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	409, // 506: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	412, // 507: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	414, // 508: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	417, // 509: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	131, // 510: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	133, // 511: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	133, // 512: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	100, // 513: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	98,  // 514: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	103, // 515: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	105, // 516: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	113, // 517: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	109, // 518: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	109, // 519: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	117, // 520: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	122, // 521: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	120, // 522: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	125, // 523: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	128, // 524: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	136, // 525: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	136, // 526: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	138, // 527: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	144, // 528: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	141, // 529: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	148, // 530: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	141, // 531: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	152, // 532: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	152, // 533: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	424, // 534: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	420, // 535: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	422, // 536: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	237, // 537: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	193, // 538: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	195, // 539: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	199, // 540: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	202, // 541: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	202, // 542: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	206, // 543: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	208, // 544: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	54,  // 545: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	54,  // 546: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	212, // 547: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	212, // 548: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	215, // 549: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	217, // 550: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	219, // 551: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	221, // 552: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	223, // 553: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	226, // 554: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	232, // 555: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	54,  // 556: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	376, // [376:557] is the sub-list for method output_type
-	195, // [195:376] is the sub-list for method input_type
-	195, // [195:195] is the sub-list for extension type_name
-	192, // [192:195] is the sub-list for extension extendee
-	0,   // [0:192] is the sub-list for field type_name
+	375, // 20: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	43,  // 21: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
+	44,  // 22: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
+	438, // 23: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	420, // 24: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	59,  // 25: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
+	60,  // 26: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
+	59,  // 27: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
+	64,  // 28: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
+	67,  // 29: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
+	439, // 30: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	72,  // 31: quorate.api.v1.UpdateInfo.nodes:type_name -> quorate.api.v1.UpdateNodeInfo
+	76,  // 32: quorate.api.v1.BalanceInfo.nodes:type_name -> quorate.api.v1.NodeLoad
+	66,  // 33: quorate.api.v1.NodeLoad.load:type_name -> quorate.api.v1.LoadResponse
+	79,  // 34: quorate.api.v1.BalanceRunResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	74,  // 35: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
+	79,  // 36: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
+	87,  // 37: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
+	440, // 38: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	91,  // 39: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
+	441, // 40: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	97,  // 41: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
+	98,  // 42: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
+	106, // 43: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
+	110, // 44: quorate.api.v1.BackupTargetSettings.archive:type_name -> quorate.api.v1.BackupArchive
+	109, // 45: quorate.api.v1.BackupTargetListResponse.targets:type_name -> quorate.api.v1.BackupTargetInfo
+	111, // 46: quorate.api.v1.BackupTargetAddRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	111, // 47: quorate.api.v1.BackupTargetSetRequest.settings:type_name -> quorate.api.v1.BackupTargetSettings
+	120, // 48: quorate.api.v1.BackupScheduleListResponse.schedules:type_name -> quorate.api.v1.BackupScheduleInfo
+	126, // 49: quorate.api.v1.BackupStatusResponse.machines:type_name -> quorate.api.v1.BackupStanding
+	133, // 50: quorate.api.v1.TaskListResponse.tasks:type_name -> quorate.api.v1.TaskInfo
+	129, // 51: quorate.api.v1.BackupJobsResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	129, // 52: quorate.api.v1.BackupProgressResponse.jobs:type_name -> quorate.api.v1.BackupJobInfo
+	142, // 53: quorate.api.v1.BackupPointInfo.disks:type_name -> quorate.api.v1.BackupDiskInfo
+	141, // 54: quorate.api.v1.BackupListResponse.points:type_name -> quorate.api.v1.BackupPointInfo
+	145, // 55: quorate.api.v1.BackupShowRequest.point:type_name -> quorate.api.v1.BackupChoice
+	145, // 56: quorate.api.v1.BackupFetchRequest.point:type_name -> quorate.api.v1.BackupChoice
+	141, // 57: quorate.api.v1.BackupFetchResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	145, // 58: quorate.api.v1.BackupRemoveRequest.point:type_name -> quorate.api.v1.BackupChoice
+	145, // 59: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
+	145, // 60: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
+	141, // 61: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	97,  // 62: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	163, // 63: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	166, // 64: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	169, // 65: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	238, // 66: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	239, // 67: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	242, // 68: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	244, // 69: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	245, // 70: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	249, // 71: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	275, // 72: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	196, // 73: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	190, // 74: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	169, // 75: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	274, // 76: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	267, // 77: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	71,  // 78: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	126, // 79: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	348, // 80: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	342, // 81: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	175, // 82: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	174, // 83: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	163, // 84: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	178, // 85: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	178, // 86: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	177, // 87: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	177, // 88: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	249, // 89: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	274, // 90: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	274, // 91: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	249, // 92: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	186, // 93: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	189, // 94: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	191, // 95: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	442, // 96: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	190, // 97: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	197, // 98: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	238, // 99: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	203, // 100: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	204, // 101: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	224, // 102: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	233, // 103: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	234, // 104: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	196, // 105: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	241, // 106: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	240, // 107: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	5,   // 108: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	88,  // 109: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	243, // 110: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	247, // 111: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	246, // 112: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	248, // 113: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	262, // 114: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	252, // 115: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	250, // 116: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	337, // 117: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	251, // 118: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	443, // 119: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	249, // 120: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 121: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	444, // 122: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	258, // 123: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	249, // 124: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	266, // 125: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	267, // 126: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	270, // 127: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	271, // 128: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	272, // 129: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	273, // 130: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	239, // 131: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	244, // 132: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	245, // 133: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	288, // 134: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	245, // 135: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 136: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 137: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	305, // 138: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	245, // 139: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	245, // 140: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	312, // 141: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	311, // 142: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	315, // 143: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	317, // 144: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	318, // 145: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	249, // 146: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	311, // 147: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	249, // 148: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 149: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 150: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 151: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	348, // 152: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	342, // 153: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	352, // 154: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	352, // 155: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	249, // 156: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	358, // 157: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	249, // 158: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 159: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 160: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	373, // 161: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	377, // 162: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	378, // 163: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	379, // 164: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	380, // 165: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	381, // 166: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	382, // 167: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	383, // 168: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	376, // 169: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	374, // 170: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	385, // 171: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	390, // 172: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	391, // 173: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	388, // 174: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	388, // 175: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	388, // 176: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	249, // 177: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	386, // 178: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	387, // 179: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	385, // 180: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	375, // 181: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	406, // 182: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	409, // 183: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	445, // 184: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	446, // 185: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	412, // 186: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	420, // 187: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	406, // 188: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	406, // 189: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	417, // 190: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	428, // 191: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	428, // 192: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	428, // 193: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	67,  // 194: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	447, // 195: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	447, // 196: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	447, // 197: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 198: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 199: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 200: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 201: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 202: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 203: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 204: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 205: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 206: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 207: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 208: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 209: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 210: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	41,  // 211: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	32,  // 212: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	48,  // 213: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	65,  // 214: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	50,  // 215: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	407, // 216: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	410, // 217: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	286, // 218: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	299, // 219: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	301, // 220: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	295, // 221: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	155, // 222: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	107, // 223: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	139, // 224: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	118, // 225: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	227, // 226: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	229, // 227: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	55,  // 228: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	57,  // 229: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	61,  // 230: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	62,  // 231: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	63,  // 232: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	83,  // 233: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	85,  // 234: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	89,  // 235: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	157, // 236: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	92,  // 237: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	94,  // 238: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	95,  // 239: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	153, // 240: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	159, // 241: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	161, // 242: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	164, // 243: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	167, // 244: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	170, // 245: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	176, // 246: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	253, // 247: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	255, // 248: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	257, // 249: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	260, // 250: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	180, // 251: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	182, // 252: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	184, // 253: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	187, // 254: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	263, // 255: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	264, // 256: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	73,  // 257: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	74,  // 258: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	77,  // 259: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	80,  // 260: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	68,  // 261: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	69,  // 262: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	70,  // 263: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	268, // 264: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	172, // 265: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	276, // 266: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	277, // 267: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	280, // 268: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	282, // 269: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	284, // 270: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	286, // 271: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	308, // 272: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	289, // 273: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	297, // 274: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	291, // 275: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	303, // 276: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	293, // 277: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	306, // 278: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	310, // 279: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	314, // 280: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	319, // 281: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	321, // 282: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	323, // 283: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	325, // 284: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	327, // 285: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	329, // 286: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	331, // 287: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	333, // 288: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	338, // 289: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	335, // 290: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	340, // 291: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	366, // 292: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	343, // 293: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	345, // 294: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	346, // 295: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	347, // 296: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	347, // 297: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	349, // 298: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	351, // 299: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	354, // 300: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	351, // 301: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	351, // 302: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	355, // 303: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	356, // 304: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	359, // 305: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	361, // 306: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	362, // 307: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	362, // 308: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	429, // 309: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	431, // 310: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	433, // 311: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	435, // 312: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	364, // 313: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	368, // 314: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	401, // 315: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	370, // 316: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	372, // 317: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	389, // 318: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	393, // 319: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	395, // 320: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	397, // 321: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	399, // 322: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	52,  // 323: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	403, // 324: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	403, // 325: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	405, // 326: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	404, // 327: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	410, // 328: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	413, // 329: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	415, // 330: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	418, // 331: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	130, // 332: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	132, // 333: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	132, // 334: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	99,  // 335: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	101, // 336: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	102, // 337: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	104, // 338: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	112, // 339: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	114, // 340: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	115, // 341: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	116, // 342: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	121, // 343: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	123, // 344: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	124, // 345: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	127, // 346: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	134, // 347: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	135, // 348: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	137, // 349: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	143, // 350: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	146, // 351: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	147, // 352: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	149, // 353: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	150, // 354: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	151, // 355: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	425, // 356: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	421, // 357: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	423, // 358: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	236, // 359: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	192, // 360: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	194, // 361: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	198, // 362: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	200, // 363: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	201, // 364: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	205, // 365: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	207, // 366: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	209, // 367: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	210, // 368: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	211, // 369: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	213, // 370: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	214, // 371: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	216, // 372: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	218, // 373: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	220, // 374: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	222, // 375: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	225, // 376: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	231, // 377: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	235, // 378: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 379: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 380: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 381: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 382: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 383: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 384: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 385: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 386: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 387: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 388: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 389: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 390: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 391: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	42,  // 392: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	33,  // 393: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	49,  // 394: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	66,  // 395: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	51,  // 396: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	408, // 397: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	411, // 398: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	287, // 399: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	300, // 400: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	302, // 401: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	296, // 402: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	156, // 403: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	108, // 404: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	140, // 405: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	119, // 406: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	228, // 407: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	230, // 408: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	56,  // 409: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	58,  // 410: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	54,  // 411: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	54,  // 412: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	82,  // 413: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	84,  // 414: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	86,  // 415: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	90,  // 416: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	158, // 417: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	93,  // 418: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	91,  // 419: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	96,  // 420: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	154, // 421: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	160, // 422: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	162, // 423: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	165, // 424: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	168, // 425: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	171, // 426: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	179, // 427: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	254, // 428: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	256, // 429: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	259, // 430: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	261, // 431: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	181, // 432: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	183, // 433: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	185, // 434: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	188, // 435: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	265, // 436: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	265, // 437: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	75,  // 438: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	75,  // 439: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	78,  // 440: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	81,  // 441: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	71,  // 442: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 443: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 444: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	269, // 445: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	173, // 446: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	279, // 447: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	278, // 448: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	281, // 449: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	283, // 450: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	285, // 451: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	287, // 452: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	309, // 453: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	290, // 454: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	298, // 455: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	292, // 456: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	304, // 457: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	294, // 458: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	307, // 459: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	313, // 460: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	316, // 461: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	320, // 462: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	322, // 463: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	324, // 464: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	326, // 465: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	328, // 466: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	330, // 467: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	332, // 468: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	334, // 469: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	339, // 470: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	336, // 471: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	341, // 472: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	367, // 473: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	344, // 474: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	342, // 475: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	342, // 476: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	342, // 477: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	342, // 478: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	350, // 479: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	353, // 480: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	348, // 481: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 482: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 483: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	357, // 484: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	357, // 485: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	360, // 486: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	358, // 487: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	363, // 488: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	427, // 489: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	430, // 490: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	432, // 491: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	434, // 492: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	436, // 493: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	365, // 494: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	369, // 495: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	402, // 496: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	371, // 497: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	384, // 498: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	392, // 499: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	394, // 500: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	396, // 501: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	398, // 502: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	400, // 503: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	53,  // 504: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	403, // 505: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	403, // 506: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	420, // 507: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	420, // 508: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	411, // 509: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	414, // 510: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	416, // 511: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	419, // 512: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	131, // 513: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	133, // 514: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	133, // 515: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	100, // 516: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	98,  // 517: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	103, // 518: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	105, // 519: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	113, // 520: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	109, // 521: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	109, // 522: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	117, // 523: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	122, // 524: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	120, // 525: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	125, // 526: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	128, // 527: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	136, // 528: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	136, // 529: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	138, // 530: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	144, // 531: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	141, // 532: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	148, // 533: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	141, // 534: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	152, // 535: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	152, // 536: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	426, // 537: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	422, // 538: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	424, // 539: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	237, // 540: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	193, // 541: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	195, // 542: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	199, // 543: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	202, // 544: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	202, // 545: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	206, // 546: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	208, // 547: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	54,  // 548: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	54,  // 549: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	212, // 550: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	212, // 551: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	215, // 552: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	217, // 553: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	219, // 554: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	221, // 555: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	223, // 556: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	226, // 557: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	232, // 558: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	54,  // 559: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	379, // [379:560] is the sub-list for method output_type
+	198, // [198:379] is the sub-list for method input_type
+	198, // [198:198] is the sub-list for extension type_name
+	195, // [195:198] is the sub-list for extension extendee
+	0,   // [0:195] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -32137,18 +32434,19 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
 	file_cluster_api_apipb_api_proto_msgTypes[373].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[376].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[380].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[404].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[416].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[433].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[374].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[378].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[382].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[406].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[418].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[435].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   445,
+			NumMessages:   447,
 			NumExtensions: 3,
 			NumServices:   3,
 		},

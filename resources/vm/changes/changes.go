@@ -56,9 +56,13 @@ type Set struct {
 	// MaxMemoryMiB and MaxCPUs apply from the next start.
 	MaxMemoryMiB *int64
 	MaxCPUs      *int
+	Hardware     Hardware
 }
 
-func (c Set) apply(s, _ *vm.Settings) (err error) {
+func (c Set) apply(s, running *vm.Settings) (err error) {
+	if err := c.Hardware.apply(s, running); err != nil {
+		return err
+	}
 	set(&s.MemoryMiB, c.MemoryMiB)
 	set(&s.CPUs, c.CPUs)
 	set(&s.MaxMemoryMiB, c.MaxMemoryMiB)

@@ -23,7 +23,7 @@ var notCompared = map[string]bool{
 	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
 	"dimms": true, "added_cpus": true,
 	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
-	"scsi_drive": true, "fixed_address_bits": true,
+	"scsi_drive": true, "fixed_address_bits": true, "io_ports": true, "freeze": true, "freeze_every": true,
 }
 
 // defaults are the default values of empty settings.

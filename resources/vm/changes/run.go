@@ -129,6 +129,10 @@ func (r *run) applyAll(ctx context.Context, c Change) (device, why string, err e
 		}
 	case AddCard:
 		device = r.next.Networks[len(r.next.Networks)-1].MAC
+	case Set:
+		if k.Hardware.changesVariables(r.was, r.next) { // the VM is off
+			return "", "", r.writeWithVariables(k.Hardware)
+		}
 	}
 	putBack, err := r.writeSettings(c)
 	if err != nil {

@@ -1,0 +1,89 @@
+package cluster
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// DevicesFormat is the first database format in which VMs can have a generation ID, a tablet and a setting for freezing,
+// and in which nodes report their machine types.
+const DevicesFormat = 16
+
+var typeVersion = regexp.MustCompile(`\d+`)
+
+// compareTypes orders machine types by their versions, as in pc-q35-9.2, pc-q35-10.0 and pc-q35-rhel9.6.0.
+func compareTypes(a, b string) int {
+	version := func(name string) (numbers []int) {
+		for _, text := range typeVersion.FindAllString(name, -1) {
+			n, _ := strconv.Atoi(text)
+			numbers = append(numbers, n)
+		}
+		return numbers
+	}
+	return slices.Compare(version(a), version(b))
+}
+
+// nodesAgainst returns the nodes whose QEMU has deprecated a machine type, and those whose QEMU lacks it. Nodes that have
+// not reported their types are in neither list.
+func nodesAgainst(s *pb.State, name string) (deprecated, lacking []string) {
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		switch types := s.Nodes[id].GetFacts().GetMachineTypes(); {
+		case types == nil || slices.Contains(types.Current, name):
+		case slices.Contains(types.Deprecated, name):
+			deprecated = append(deprecated, s.Nodes[id].Name)
+		default:
+			lacking = append(lacking, s.Nodes[id].Name)
+		}
+	}
+	return deprecated, lacking
+}
+
+// MachineTypeFault says on which nodes QEMU lacks a versioned machine type or has deprecated it, or returns "".
+func MachineTypeFault(s *pb.State, name string) string {
+	if !strings.Contains(name, ".") {
+		return "" // an alias such as q35, which nodes do not report
+	}
+	switch deprecated, lacking := nodesAgainst(s, name); {
+	case len(lacking) > 0:
+		return "QEMU on " + strings.Join(lacking, ", ") + " lacks the machine type " + name
+	case len(deprecated) > 0:
+		return "QEMU on " + strings.Join(deprecated, ", ") + " has deprecated the machine type " + name
+	}
+	return ""
+}
+
+// ChooseMachineType returns the q35 machine type that an administrator named, as in pc-q35-9.2 or 9.2, if all nodes have
+// it. latest and q35 name the newest such type.
+func ChooseMachineType(s *pb.State, text string) (string, error) {
+	var known []string
+	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		types := s.Nodes[id].GetFacts().GetMachineTypes()
+		if types == nil {
+			return "", fmt.Errorf("%s has not reported the machine types of its QEMU: check it with `clusterctl validate`", s.Nodes[id].Name)
+		}
+		known = slices.Concat(known, types.Current, types.Deprecated)
+	}
+	known = slices.DeleteFunc(known, func(name string) bool { return !strings.HasPrefix(name, "pc-q35-") })
+	common := slices.DeleteFunc(slices.Clone(known), func(name string) bool { _, lacking := nodesAgainst(s, name); return len(lacking) > 0 })
+	if len(common) == 0 {
+		return "", fmt.Errorf("the nodes have no q35 machine type in common, so %q cannot be chosen: install the same QEMU on all", text)
+	}
+	latest, name := slices.MaxFunc(common, compareTypes), strings.ToLower(strings.TrimSpace(text))
+	if name == "latest" || name == "q35" {
+		return latest, nil
+	}
+	name = "pc-q35-" + strings.TrimPrefix(name, "pc-q35-")
+	switch {
+	case slices.Contains(common, name):
+		return name, nil
+	case slices.Contains(known, name):
+		return "", fmt.Errorf("%s, so the VM could not run there: upgrade QEMU first, or choose %s", MachineTypeFault(s, name), latest)
+	}
+	return "", fmt.Errorf("%q is not a q35 machine type of the nodes' QEMU: the latest that all have is %s", text, latest)
+}

@@ -1,0 +1,82 @@
+package member
+
+import (
+	"context"
+	"time"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/survey"
+	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
+	"quorate/resources/vm/changes"
+	"quorate/resources/vm/firmware"
+)
+
+// MachineTypeForNew returns the machine type of a new VM: the usual one, unless a node's QEMU has deprecated or removed it.
+func (m *Member) MachineTypeForNew(ctx context.Context) string {
+	name := m.Types.ForNew(ctx, m.Host.Program())
+	m.DB.View(func(s *pb.State) {
+		if cluster.MachineTypeFault(s, name) == "" {
+			return
+		}
+		if latest, err := cluster.ChooseMachineType(s, "latest"); err == nil {
+			name = latest
+		}
+	})
+	return name
+}
+
+// WithNewDevices adds the devices of a new VM to its settings, if all nodes know them.
+func (m *Member) WithNewDevices(settings vm.Settings) vm.Settings {
+	m.DB.View(func(s *pb.State) {
+		if cluster.FormatOf(s) >= cluster.DevicesFormat {
+			settings = settings.WithNewDevices()
+		}
+	})
+	return settings
+}
+
+// hardwareChange converts the hardware of a request, which may be nil.
+func (m *Member) hardwareChange(r *apipb.VmSetHardware) (c changes.Hardware, err error) {
+	if r == nil {
+		return c, nil
+	}
+	c = changes.Hardware{
+		Firmware: r.Firmware, SecureBoot: r.SecureBoot, TPM: r.Tpm, Clock: r.Clock, Freeze: r.Freeze, UpgradeDevices: r.UpgradeDevices,
+		UpdateCertificates: r.UpdateCertificates,
+	}
+	if r.FreezeEveryMs != nil {
+		c.FreezeEvery = new(time.Duration(*r.FreezeEveryMs) * time.Millisecond)
+	}
+	if r.MachineType != nil {
+		c.MachineType = new("")
+		m.DB.View(func(s *pb.State) { *c.MachineType, err = cluster.ChooseMachineType(s, *r.MachineType) })
+	}
+	if err != nil {
+		return c, rpcerr.Refusedf("%w", err)
+	}
+	return c, nil
+}
+
+// CertificatesOf returns the Secure Boot certificates of the VM in folder, or nil if it has no Secure Boot.
+func (m *Member) CertificatesOf(ctx context.Context, folder string, s vm.Settings) *apipb.SecureBootCertificates {
+	disk, has := s.Variables()
+	if !has || !s.SecureBoot {
+		return nil
+	}
+	var file []byte
+	err := inFolder(ctx, func(ctx context.Context) error {
+		cp, err := m.Checkpoints.Folders.Index(ctx, folder)
+		if err == nil {
+			file, err = checkpoint.DisksOf(folder, cp).ReadVariables(ctx, disk, cluster.PresentLayers(cp))
+		}
+		return err
+	})
+	if err != nil {
+		return survey.DescribeCertificates(firmware.Certificates{}, err)
+	}
+	return survey.DescribeCertificates(firmware.CertificatesIn(file))
+}

@@ -1,0 +1,31 @@
+package vm
+
+import (
+	"cmp"
+	"time"
+)
+
+// FreezeModes are the values of Settings.Freeze. The first one is the default.
+var FreezeModes = []string{"auto", freezeAlways, freezeNever}
+
+const (
+	freezeAlways = "always"
+	freezeNever  = "never"
+)
+
+// The default and the limits of Settings.FreezeEvery.
+const (
+	defaultFreezeEvery = time.Hour
+	minFreezeEvery     = time.Minute
+	maxFreezeEvery     = 7 * 24 * time.Hour
+)
+
+// FreezesForBackup reports whether the guest is frozen for a backup.
+func (s Settings) FreezesForBackup() bool { return s.Freeze != freezeNever }
+
+// FreezesForReplica reports whether the guest is frozen for a replica's restore point at now, if the previous one was
+// made at last. By default that is the first one of each hour, which is also the one that the replica keeps longest.
+func (s Settings) FreezesForReplica(last, now time.Time) bool {
+	every := cmp.Or(s.FreezeEvery, defaultFreezeEvery)
+	return s.Freeze == freezeAlways || s.Freeze != freezeNever && !last.Truncate(every).Equal(now.Truncate(every))
+}
