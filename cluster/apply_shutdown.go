@@ -61,7 +61,7 @@ func (d *Database) applyShutdown(c *pb.Command) *pb.Result {
 	case *pb.Command_ShutdownAdvance:
 		return d.shutdownAdvance(c, k.ShutdownAdvance)
 	case *pb.Command_ShutdownNodeBack:
-		return d.shutdownNodeBack(k.ShutdownNodeBack)
+		return d.shutdownNodeBack(c, k.ShutdownNodeBack)
 	case *pb.Command_ShutdownCancel:
 		if !shuttingDown(d.s) {
 			return refuse(pb.Code_CODE_REFUSED, "the cluster is not shut down")
@@ -169,13 +169,18 @@ func (d *Database) shutdownAdvance(c *pb.Command, k *pb.ShutdownAdvance) *pb.Res
 	return ok()
 }
 
-func (d *Database) shutdownNodeBack(k *pb.ShutdownNodeBack) *pb.Result {
+// shutdownNodeBack also ends the drain for the node's own shutdown. If all nodes lose their power at once, none gets a new epoch, by
+// which the leader would recognize the restart.
+func (d *Database) shutdownNodeBack(c *pb.Command, k *pb.ShutdownNodeBack) *pb.Result {
 	if res := d.refuseStaleShutdown(k.Id); res != nil {
 		return res
 	}
 	x := shutdownOf(d.s)
 	delete(x.Awaited, k.Node)
 	x.AnyBack = true
+	if d.s.Nodes[k.Node].GetDrain().GetShutdown() {
+		return d.nodeResume(c, &pb.NodeResume{Node: k.Node, Failback: true})
+	}
 	return ok()
 }
 

@@ -14,7 +14,7 @@ const (
 	// assumedSaveRate, in MiB/s, is about what one link of 1 Gbit/s to the SAN carries. It applies until a shutdown was measured.
 	assumedSaveRate = 100
 	// waveOverhead is the time for the commits and the polls of one wave.
-	waveOverhead = time.Second
+	waveOverhead = 500 * time.Millisecond
 	// assumedStopTime is how long a guest takes to shut down, unless its timeout is shorter.
 	assumedStopTime = 30 * time.Second
 )

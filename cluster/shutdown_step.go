@@ -94,20 +94,16 @@ func (m *shutdownMemory) holdWaves(in Input, x *pb.Shutdown, waves []wave) (out 
 // isPoweredOn reports whether the power is back. A node that has stayed up may still be on its battery, so the restart of another
 // node is not enough.
 func (m *shutdownMemory) isPoweredOn(in Input, x *pb.Shutdown) bool {
-	complete := len(x.Awaited) == 0
 	for id, n := range in.State.Nodes {
-		_, awaited := x.Awaited[id]
-		if up := n.State == pb.NodeState_NODE_STATE_UP; up && awaited || !x.AnyBack {
+		if _, awaited := x.Awaited[id]; !x.AnyBack || awaited && n.State == pb.NodeState_NODE_STATE_UP {
 			m.poweredOn = time.Time{}
 			return false
-		} else if n.Drain.GetShutdown() { // its groups would go to other nodes
-			complete = false
 		}
 	}
 	if m.poweredOn.IsZero() {
 		m.poweredOn = in.Now
 	}
-	return complete || in.Now.Sub(m.poweredOn) >= powerOnPatience
+	return len(x.Awaited) == 0 || in.Now.Sub(m.poweredOn) >= powerOnPatience
 }
 
 // anyStarts reports whether a group that may start now has neither started nor failed yet.

@@ -98,7 +98,10 @@ func TestShutdownGoesDownAndReturnsByPriority(t *testing.T) {
 	if acts := reportPowerOn(o.s, Local{Node: 1, Lease: true, KeeperStartedMS: 1}); len(acts) > 0 {
 		t.Fatalf("a node that has not restarted reports %v", acts)
 	}
-	o.restarts(1)
+	o.s.Nodes[1].Drain = &pb.Drain{Shutdown: true, DoneMs: 1}
+	if o.restarts(1); draining(o.s.Nodes[1]) {
+		t.Fatal("a node is still drained for its shutdown after its restart")
+	}
 	o.step(time.Hour, "") // s2 may still be on its battery
 	for id := range o.s.Nodes {
 		o.restarts(id)

@@ -42,7 +42,7 @@ func newFleet(s *stage.Stage) (f *fleet, cleanUp func()) {
 		s.Must(node, "group", "set", name, "--priority", priority)
 		f.names = append(f.names, name)
 	}
-	s.Tell("%s", s.Must("s1", "vm", "start", "--tag", "fleet"))
+	s.Must("s1", "vm", "start", "--tag", "fleet")
 	f.awaitWrites()
 	return f, func() {
 		f.consoles.Close()
