@@ -74,7 +74,7 @@ func (f *fleet) checkWrites(boots func(name string) int) {
 	for _, name := range f.names {
 		var last rig.Record
 		booted := 0
-		for _, r := range slices.Compact(f.reports[name]) {
+		for _, r := range slices.Compact(slices.Clone(f.reports[name])) {
 			if r.Kind == rig.Booted {
 				booted++
 			}
