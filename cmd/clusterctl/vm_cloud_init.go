@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -45,7 +46,12 @@ func (c *cloudInitFlags) request(cards int) (*apipb.CloudInit, error) {
 		if err != nil {
 			return nil, err
 		}
-		c.req.SshKeys = append(append(c.req.SshKeys, text...), '\n')
+		// Each file has its own encoding. The keys are sent in OpenSSH's form, which nodes of every version read.
+		keys, err := cloudinit.ParseKeys(text)
+		if err != nil {
+			return nil, usage("--ssh-key %s: %v", name, err)
+		}
+		c.req.SshKeys = append(c.req.SshKeys, strings.Join(keys, "\n")+"\n"...)
 	}
 	conf := cloudinit.Config{
 		UserData: c.req.UserData, Keys: c.req.SshKeys, Hostname: c.req.Hostname, Address: c.req.Address, Gateway: c.req.Gateway, DNS: c.req.Dns,

@@ -19,7 +19,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v4"
-	"golang.org/x/crypto/ssh"
 
 	"quorate/internal/edited"
 )
@@ -94,7 +93,8 @@ func (c Config) Check(cards int) error {
 // userDataPrefixes are the prefixes of user data that cloud-init recognizes ("User-data formats" in its
 // documentation).
 var userDataPrefixes = []string{
-	"#!", "#include", "#cloud-config-archive", "#cloud-boothook", "#part-handler", "## template: jinja", "Content-Type:", "MIME-Version:",
+	"#!", "#include", "#cloud-config-archive", "#cloud-config-jsonp", "#cloud-boothook", "#part-handler", "## template: jinja",
+	"Content-Type:", "MIME-Version:",
 }
 
 const cloudConfig = "#cloud-config"
@@ -105,14 +105,17 @@ func (c Config) userData() ([]byte, error) {
 		return nil, fmt.Errorf("the cloud-init file has %d bytes; at most %d are allowed", len(c.UserData), MaxUserData)
 	}
 	text := bytes.ReplaceAll(edited.Text(c.UserData), []byte("\r\n"), []byte("\n"))
-	if len(bytes.TrimSpace(text)) == 0 {
+	// cloud-init skips white space before the first line, and ignores its case (type_from_starts_with in handlers/__init__.py).
+	// The kernel does not skip it before the #! of a script.
+	if text = bytes.TrimLeft(text, " \t\r\n"); len(text) == 0 {
 		return []byte(cloudConfig + "\n{}\n"), nil
 	}
 	first, _, _ := strings.Cut(string(text), "\n")
-	if slices.ContainsFunc(userDataPrefixes, func(kind string) bool { return strings.HasPrefix(first, kind) }) {
+	begins := func(kind string) bool { return strings.HasPrefix(strings.ToLower(first), strings.ToLower(kind)) }
+	if slices.ContainsFunc(userDataPrefixes, begins) {
 		return text, nil
 	}
-	if strings.TrimRight(first, " \t") != cloudConfig {
+	if !begins(cloudConfig) {
 		return nil, fmt.Errorf("the cloud-init file begins with %.40q, which cloud-init ignores: the first line of a configuration must be %s",
 			first, cloudConfig)
 	}
@@ -121,31 +124,6 @@ func (c Config) userData() ([]byte, error) {
 		return nil, fmt.Errorf("the cloud-init file is not valid YAML: %w", err)
 	}
 	return text, nil
-}
-
-// keys returns the public keys, without comment lines.
-func (c Config) keys() (out []string, err error) {
-	if len(c.Keys) > MaxKeys {
-		return nil, fmt.Errorf("the files with SSH keys have %d bytes; at most %d are allowed", len(c.Keys), MaxKeys)
-	}
-	text := string(edited.Text(c.Keys))
-	if strings.Contains(text, "PRIVATE KEY-----") {
-		return nil, errors.New("this is a private SSH key, which must not be shared: specify the public key file, which ends with .pub")
-	}
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		if _, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line)); err != nil {
-			return nil, fmt.Errorf("%.40q is not a public SSH key, such as ssh-ed25519 AAAA...: name a file that ends with .pub", line)
-		}
-		out = append(out, line)
-	}
-	if len(out) == 0 && len(c.Keys) > 0 {
-		return nil, errors.New("the file for --ssh-key has no key in it")
-	}
-	return out, nil
 }
 
 // hostname matches a host name according to RFC 1123, 2.1, with or without a domain.
