@@ -63,7 +63,7 @@ var pure = map[string][]string{
 
 	"cluster/notify": {"quorate/cluster", "quorate/cluster/clusterpb", "google.golang.org/protobuf/"},
 
-	"resources/vm/appliance": {"quorate/internal/edited", "golang.org/x/text/encoding/htmlindex"},
+	"resources/vm/appliance": {"quorate/internal/edited", "quorate/internal/charset"},
 
 	"internal/quantity": {"golang.org/x/text/unicode/norm"},
 	"internal/shell":    nil,
@@ -193,6 +193,7 @@ var tools = []string{
 	"internal/tempdir", "internal/trash", "internal/qmp", "internal/mutant", "internal/bounded", "internal/socket", "internal/procfs",
 	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
 	"internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse",
+	"internal/charset",
 	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr",
 }
 

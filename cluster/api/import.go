@@ -19,7 +19,6 @@ import (
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/names/namespb"
-	"quorate/internal/choice"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources"
@@ -35,74 +34,122 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 	}
 	files := importer{agent: m.Agent, root: agent.ByRoot(ctx, false)}
 	defer files.end()
-	was, images, err := files.read(r.Msg.Files)
-	if err != nil {
+	if err := files.read(r.Msg.Files); err != nil {
 		return nil, err
 	}
-	if was.Source == "" && r.Msg.Firmware == "" {
-		if was.UEFI, err = images[0].NeedsUEFI(ctx); err != nil {
-			return nil, agent.Unfit(err)
-		}
+	res := &apipb.VmImportResponse{}
+	if len(files.machines) > 1 {
+		res.ApplianceVms = files.names()
 	}
-	if err := override(&was, r.Msg); err != nil {
+	var s vm.Settings
+	var images []vm.Image
+	if res.ApplianceVms != nil && r.Msg.Vm == "" {
+		res.Needs = []string{fmt.Sprintf("the appliance has the VMs %q: import all with `clusterctl vm import`, or one with --vm", files.names())}
+	} else if s, images, err = planImport(ctx, m, &files, r.Msg, res); err != nil {
+		return nil, err
+	}
+	if len(res.Needs) > 0 && !r.Msg.Check {
+		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(strings.Join(res.Needs, "\n")))
+	}
+	if len(res.Needs) > 0 {
+		return connect.NewResponse(res), nil
+	}
+	if err := s.CheckNew(); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	s, left := vm.Adopt(was)
-	s.MachineType = m.MachineTypeForNew(ctx)
-	on, err := placeFor(m, &s, r.Msg)
+	var sums []checksum
+	if !r.Msg.SkipManifest {
+		if sums, err = files.checksums(res); err != nil {
+			return nil, err
+		}
+	}
+	if r.Msg.Check {
+		return connect.NewResponse(res), verify(ctx, sums, func(int64, int64) {})
+	}
+	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: s.Name, Detail: "to " + res.Volume}
+	return connect.NewResponse(res), m.Claims.Run(ctx, task, func(ctx context.Context) error {
+		copied, over := h.copies.beginTask(ctx, s.Name)
+		defer over()
+		if err := verify(ctx, sums, copied); err != nil {
+			return err
+		}
+		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, res.Volume), m.WithNewDevices(s), images, copied); err != nil {
+			return creationFailed(m, s.Name, res.Volume, err)
+		}
+		return nil
+	})
+}
+
+// planImport returns the settings of the VM and an image for each of its disks, and describes them in res.
+func planImport(ctx context.Context, m *member.Member, files *importer, r *apipb.VmImportRequest, res *apipb.VmImportResponse) (
+	s vm.Settings, images []vm.Image, err error,
+) {
+	was, err := files.choose(r.Vm)
 	if err != nil {
-		return nil, err
+		return s, nil, err
+	}
+	if err := override(&was, r); err != nil {
+		return s, nil, connect.NewError(connect.CodeInvalidArgument, err)
+	}
+	if images, err = files.images(&was); err != nil {
+		return s, nil, err
+	}
+	if err := cmp.Or(chooseBootDisk(ctx, &was, images, r.BootDisk), chooseFirmware(ctx, &was, images)); err != nil {
+		return s, nil, agent.Unfit(err)
+	}
+	s, res.Left = vm.Adopt(was)
+	if err := overrideSettings(m, &s, files, r); err != nil {
+		return s, nil, err
+	}
+	s.MachineType = m.MachineTypeForNew(ctx)
+	if res.Volume, err = placeFor(m, &s, r); err != nil {
+		return s, nil, err
 	}
 	m.DB.View(func(st *pb.State) { err = checkEmulated(st, s.Emulated()) })
 	if err != nil {
-		return nil, err
+		return s, nil, err
 	}
-	res := &apipb.VmImportResponse{
-		Name: s.Name, Volume: on, Folder: m.Folder(on, s.Name), Source: was.Source, MemoryMib: s.MemoryMiB, Cpus: int32(s.CPUs),
-		Os: s.OS, Firmware: cmp.Or(s.Firmware, vm.BIOS), SecureBoot: s.SecureBoot, Tpm: s.TPM, Left: left,
+	describeImport(res, was, s, r)
+	res.Folder = m.Folder(res.Volume, s.Name)
+	for i, img := range images {
+		if img.File != nil {
+			if s.Disks[i].Size, err = img.Measure(ctx); err != nil {
+				return s, nil, agent.Unfit(err)
+			}
+		}
+		d := &apipb.ImportedDisk{File: img.Name, Size: s.Disks[i].Size, Bus: s.Disks[i].Bus, FormerController: was.Disks[i].Controller}
+		if err := m.DiskSizeCheck(res.Volume)(d.Size); err != nil {
+			return s, nil, err
+		}
+		if strings.EqualFold(d.FormerController, d.Bus) {
+			d.FormerController = ""
+		}
+		if stated := was.Disks[i].Size; stated-d.Size >= 1<<20 {
+			res.Left = append(res.Left, fmt.Sprintf("the capacity of %d bytes that the description gives %s: the disk has the %d of its image",
+				stated, img.Name, d.Size))
+		}
+		res.Disks = append(res.Disks, d)
+	}
+	return s, images, connectCards(m, &s, r.Networks, files.machines, res)
+}
+
+// describeImport writes the hardware of an imported VM to res, with what the caller has yet to decide.
+func describeImport(res *apipb.VmImportResponse, was appliance.Machine, s vm.Settings, r *apipb.VmImportRequest) {
+	res.Name, res.Source, res.MemoryMib, res.Cpus, res.Sockets = s.Name, was.Source, s.MemoryMiB, int32(s.CPUs), int32(max(1, s.Sockets))
+	res.Os, res.Firmware, res.SecureBoot, res.Tpm = s.OS, cmp.Or(s.Firmware, vm.BIOS), s.SecureBoot, s.TPM
+	res.Clock, res.Boot = cmp.Or(s.Clock, vm.Clocks[0]), cmp.Or(s.Boot, vm.BootOrders[0])
+	if s.UUID == was.UUID {
+		res.Uuid = s.UUID
 	}
 	if s.MemoryMiB == 0 {
 		res.Needs = append(res.Needs, "the files do not specify the VM's memory: set it with --memory and --cpus, as in --memory 4GiB --cpus 2")
 	}
-	for i, img := range images {
-		if img.File != nil {
-			if s.Disks[i].Size, err = img.Measure(ctx); err != nil {
-				return nil, agent.Unfit(err)
-			}
-		}
-		if err := m.DiskSizeCheck(on)(s.Disks[i].Size); err != nil {
-			return nil, err
-		}
-		res.Disks = append(res.Disks, &apipb.ImportedDisk{File: img.Name, Size: s.Disks[i].Size, Bus: s.Disks[i].Bus})
+	if was.SavedState != "" && r.DiscardState {
+		res.Left = append(res.Left, fmt.Sprintf("the memory of the suspended VM (%q): the guest starts as after a power failure", was.SavedState))
+	} else if was.SavedState != "" {
+		res.Needs = append(res.Needs, fmt.Sprintf("the VM is suspended, so its disks lack what is still in its memory (%q): resume it and "+
+			"shut it down, or add --discard-state to start it as after a power failure", was.SavedState))
 	}
-	if err := connectCards(m, &s, r.Msg.Networks, res); err != nil {
-		return nil, err
-	}
-	switch {
-	case len(res.Needs) > 0 && !r.Msg.Check:
-		return nil, connect.NewError(connect.CodeInvalidArgument, errors.New(strings.Join(res.Needs, "\n")))
-	case len(res.Needs) == 0:
-		if err := s.CheckNew(); err != nil {
-			return nil, connect.NewError(connect.CodeInvalidArgument, err)
-		}
-	}
-	if r.Msg.Check {
-		return connect.NewResponse(res), nil
-	}
-	return connect.NewResponse(res), h.importDisks(ctx, m, on, s, images)
-}
-
-// importDisks creates the directory of an imported VM on a volume.
-func (h *API) importDisks(ctx context.Context, m *member.Member, on string, s vm.Settings, images []vm.Image) error {
-	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: s.Name, Detail: "to " + on}
-	return m.Claims.Run(ctx, task, func(ctx context.Context) error {
-		copied, over := h.copies.beginTask(ctx, s.Name)
-		defer over()
-		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, on), m.WithNewDevices(s), images, copied); err != nil {
-			return creationFailed(m, s.Name, on, err)
-		}
-		return nil
-	})
 }
 
 // creationFailed converts the failure to create a VM into the error for the caller.
@@ -117,36 +164,6 @@ func creationFailed(m *member.Member, name, on string, err error) error {
 		return connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	return agent.Unfit(err)
-}
-
-// override applies the caller's settings, and adds those that bare disks do not specify.
-func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
-	m.MemoryMiB = cmp.Or(r.MemoryMib, m.MemoryMiB)
-	if r.Cpus != 0 {
-		m.CPUs, m.Sockets = int(r.Cpus), 0
-	}
-	if r.Firmware != "" {
-		firmware, err := choice.Of(r.Firmware, vm.Firmwares)
-		if err != nil {
-			return fmt.Errorf("firmware: %w", err)
-		}
-		m.UEFI = firmware == vm.UEFI
-	}
-	if r.Os != "" {
-		if m.System, err = choice.Of(r.Os, vm.Systems); err != nil {
-			return fmt.Errorf("os: %w", err)
-		}
-	}
-	if m.Source != "" {
-		return nil
-	}
-	m.LocalClock = m.System == appliance.Windows
-	for _, c := range r.Networks {
-		if c.From == "" {
-			m.Cards = append(m.Cards, appliance.Card{Network: c.Network})
-		}
-	}
-	return nil
 }
 
 // placeFor determines the volume and the name of an imported VM.
@@ -180,10 +197,16 @@ func placeFor(m *member.Member, s *vm.Settings, r *apipb.VmImportRequest) (on st
 }
 
 // connectCards assigns a cluster network to each NIC: the caller's choice for its former network or for all
-// NICs, or else the network with the same name.
-func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwork, res *apipb.VmImportResponse) error {
+// NICs, or else the network with the same name. The choices are for all VMs of the appliance.
+func connectCards(m *member.Member, s *vm.Settings, chosen []*apipb.ImportNetwork, all []appliance.Machine,
+	res *apipb.VmImportResponse,
+) error {
+	var cards []appliance.Card
+	for _, one := range all {
+		cards = append(cards, one.Cards...)
+	}
 	for _, c := range chosen {
-		if c.From != "" && !slices.ContainsFunc(s.Networks, func(n vm.Network) bool { return resources.SameLabel(n.Name, c.From) }) {
+		if c.From != "" && !slices.ContainsFunc(cards, func(n appliance.Card) bool { return resources.SameLabel(n.Network, c.From) }) {
 			return rpcerr.Invalidf("the VM has no NIC on %q", c.From)
 		}
 	}

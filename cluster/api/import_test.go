@@ -256,7 +256,11 @@ func TestCancelledImportLeavesNothing(t *testing.T) {
 	cancel()
 	f := importer{agent: r.m.Agent, root: true}
 	defer f.end()
-	m, images, err := f.read([]string{filepath.Join(folder, "web disk.vmdk")})
+	if err := f.read([]string{filepath.Join(folder, "web disk.vmdk")}); err != nil {
+		t.Fatal(err)
+	}
+	m := f.machines[0]
+	images, err := f.images(&m)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,10 +15,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/cluster/agent"
+	"quorate/cluster/names"
 	"quorate/internal/image"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
-	"quorate/resources/vm"
+	"quorate/resources"
 	"quorate/resources/vm/appliance"
 )
 
@@ -33,6 +33,15 @@ type importer struct {
 	agent *agent.Agent
 	root  bool // the caller is root on this node
 	close []io.Closer
+	// from is the file with the description, or nil. machines are the VMs that it describes.
+	from     *inputFile
+	machines []appliance.Machine
+	// disks are the other files that the caller named.
+	disks []*inputFile
+	// used are the files of the appliance that the import reads, which its manifest may list.
+	used []usedFile
+	// opened has the files that were found next to others, by path.
+	opened map[string]*inputFile
 }
 
 // inputFile is a file that the caller named.
@@ -43,6 +52,9 @@ type inputFile struct {
 	size    int64
 	kind    image.Kind
 	members []image.Member // of an archive
+	// descriptor is the description within the file.
+	descriptor image.Member
+	siblings   []string // the names in its directory, once they are listed
 }
 
 func (i *importer) end() {
@@ -51,75 +63,64 @@ func (i *importer) end() {
 	}
 }
 
-// read returns the VM that the files describe, with an image for each of its disks. Disks without a
-// description make a VM with no other settings.
-func (i *importer) read(files []string) (m appliance.Machine, images []vm.Image, err error) {
+// read opens the files, and parses the one that describes VMs. Disks without a description make a VM with no other settings.
+func (i *importer) read(files []string) (err error) {
 	if len(files) == 0 || len(files) > maxImportFiles {
-		return m, nil, rpcerr.Invalidf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles)
+		return rpcerr.Invalidf("name the files of one VM: there are %d, and at most %d are allowed", len(files), maxImportFiles)
 	}
-	var from *inputFile
-	var disks []*inputFile
 	for _, name := range files {
 		g, err := i.open(name)
 		if err != nil {
-			return m, nil, err
+			return err
 		}
-		is, err := g.describe(&m)
+		found, err := g.describe()
 		switch {
 		case err != nil:
-			return m, nil, rpcerr.Refusedf("%s: %w", name, err)
-		case is && from != nil:
-			return m, nil, rpcerr.Refusedf("%s and %s both describe a VM: import them one at a time", from.name, name)
-		case is:
-			from = g
+			return rpcerr.Refusedf("%s: %w", name, err)
+		case found != nil && i.from != nil:
+			return rpcerr.Refusedf("%s and %s both describe a VM: import them one at a time", i.from.name, name)
+		case found != nil:
+			i.from, i.machines = g, found
 		default:
-			disks = append(disks, g)
+			i.disks = append(i.disks, g)
 		}
 	}
-	if disks, err = withoutParts(disks); err != nil {
-		return m, nil, err
+	if i.disks, err = i.withoutParts(i.disks); err != nil || i.from != nil {
+		return err
 	}
-	if from == nil {
-		if len(disks) == 0 {
-			return m, nil, rpcerr.Refusedf("%s names itself as its data file: it is damaged", files[0])
-		}
-		for _, g := range disks {
-			m.Disks = append(m.Disks, appliance.Disk{File: g.name})
-			images = append(images, i.image(g))
-		}
-		m.Name = strings.TrimSuffix(filepath.Base(files[0]), filepath.Ext(files[0]))
-		return m, images, nil
+	if len(i.disks) == 0 {
+		return rpcerr.Refusedf("%s names itself as its data file: it is damaged", files[0])
 	}
-	renamed := areRenamed(disks, m.Disks)
-	for _, d := range m.Disks {
-		var img vm.Image
-		if d.File != "" && renamed {
-			img, disks = i.image(disks[0]), disks[1:]
-		} else if d.File != "" {
-			if img, disks, err = i.find(d, from, disks); err != nil {
-				return m, nil, err
-			}
-		}
-		images = append(images, img)
+	first := filepath.Base(i.disks[0].name)
+	m := appliance.Machine{
+		Name:            snapshotNumber.ReplaceAllString(strings.TrimSuffix(first, filepath.Ext(first)), ""),
+		FirmwareAssumed: true, ClockAssumed: true, BootDiskAssumed: len(i.disks) > 1,
 	}
-	if len(disks) > 0 {
-		return m, nil, rpcerr.Refusedf("%s is not a disk of the VM that %s describes: leave it out", disks[0].name, from.name)
+	for _, g := range i.disks {
+		m.Disks = append(m.Disks, appliance.Disk{File: g.name})
 	}
-	return m, images, nil
+	i.machines = []appliance.Machine{m}
+	return nil
 }
 
-// areRenamed reports whether the named disks are all the disks of a VM under other names, for example after a
-// conversion. They are then matched in the order of the description.
-func areRenamed(disks []*inputFile, of []appliance.Disk) bool {
-	of = slices.DeleteFunc(slices.Clone(of), func(d appliance.Disk) bool { return d.File == "" })
-	return len(disks) == len(of) && len(disks) > 0 && !slices.ContainsFunc(disks, func(g *inputFile) bool {
-		return slices.ContainsFunc(of, func(d appliance.Disk) bool { return g.isNamed(d.File) })
-	})
+// names returns the names of the VMs.
+func (i *importer) names() (out []string) {
+	for _, m := range i.machines {
+		out = append(out, m.Name)
+	}
+	return out
 }
 
-// isNamed reports whether a path in a description, from any operating system, refers to this file.
-func (g *inputFile) isNamed(name string) bool {
-	return strings.EqualFold(filepath.Base(g.name), appliance.Base(name))
+// choose returns the VM with this name, or the first for an empty name.
+func (i *importer) choose(name string) (appliance.Machine, error) {
+	at := slices.IndexFunc(i.machines, func(m appliance.Machine) bool { return name == "" || m.Name == name })
+	if at < 0 {
+		at = slices.IndexFunc(i.machines, func(m appliance.Machine) bool { return resources.SameLabel(names.Clean(m.Name), names.Clean(name)) })
+	}
+	if at < 0 {
+		return appliance.Machine{}, rpcerr.Invalidf("the files have no VM %q: choose one of %q with --vm", name, i.names())
+	}
+	return i.machines[at], nil
 }
 
 // open opens a file that the caller names.
@@ -152,106 +153,108 @@ func (i *importer) open(name string) (*inputFile, error) {
 	return g, nil
 }
 
-// describe reads the description of a VM, if the file is or contains one.
-func (g *inputFile) describe(m *appliance.Machine) (is bool, err error) {
-	at, size := int64(0), g.size
-	switch {
+// describe returns the VMs that a file describes, or nil if it is a disk.
+func (g *inputFile) describe() ([]appliance.Machine, error) {
+	g.descriptor = image.Member{Name: filepath.Base(g.path), Size: g.size}
+	switch ext := strings.ToLower(filepath.Ext(g.name)); {
 	case g.kind == "tar":
-		one := slices.IndexFunc(g.members, func(m image.Member) bool { return strings.EqualFold(filepath.Ext(m.Name), ".ovf") })
-		if one < 0 {
-			return false, errors.New("the archive has no OVF descriptor: unpack it, and import the disks in it")
+		// macOS stores the extended attributes of NAME as ._NAME.
+		all := slices.DeleteFunc(slices.Clone(g.members), func(m image.Member) bool {
+			return !strings.EqualFold(filepath.Ext(m.Name), ".ovf") || strings.HasPrefix(filepath.Base(m.Name), "._")
+		})
+		if len(all) == 0 {
+			return nil, errors.New("the archive has no OVF descriptor: unpack it, and import the disks in it")
+		} else if len(all) > 1 {
+			return nil, fmt.Errorf("the archive has several OVF descriptors, such as %q and %q: unpack it, and import one of them",
+				all[0].Name, all[1].Name)
 		}
-		at, size = g.members[one].Offset, g.members[one].Size
+		g.descriptor = all[0]
+	case ext == ".ova" && slices.Contains([]image.Kind{"gzip", "xz", "zstd", "bzip2"}, g.kind):
+		return nil, fmt.Errorf("the whole appliance is compressed: unpack it with `%s -dc < %s > plain.ova`, and import that",
+			g.kind, shell.Quote(g.name))
 	case g.kind != image.Raw:
-		return false, nil
-	}
-	if ext := strings.ToLower(filepath.Ext(g.name)); ext == ".vmcx" {
-		return false, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, " +
+		return nil, nil
+	case slices.Contains([]string{".vmcx", ".vmrs", ".vmgs"}, ext):
+		return nil, errors.New("Hyper-V settings cannot be read: import the VM's disks (VHDX), and specify the rest with --memory, " +
 			"--cpus and --os")
+	case ext == ".vmem", ext == ".vswp":
+		return nil, errors.New("it is the memory of a VMware VM and not a disk: import the VMX file")
+	case strings.HasSuffix(strings.ToLower(g.name), "-ctk.vmdk"):
+		return nil, nil // withoutParts leaves it out
 	}
-	text, err := io.ReadAll(io.NewSectionReader(g.file, at, min(size, appliance.MaxText+1)))
+	size := g.descriptor.Size
+	text, err := io.ReadAll(io.NewSectionReader(g.file, g.descriptor.Offset, min(size, appliance.MaxText+1)))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	// A disk never starts like XML, so an unparsable XML file is a bad description, not a disk.
-	isXML := bytes.HasPrefix(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))), []byte("<"))
-	if !isXML && size > appliance.MaxText {
-		return false, nil
+	mayBeDisk := g.kind != "tar" && !bytes.HasPrefix(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))), []byte("<"))
+	if mayBeDisk && size > appliance.MaxText {
+		return nil, nil
 	}
-	found, err := appliance.Parse(text)
+	found, err := appliance.ParseAll(text)
 	const least = 1 << 20 // minimum size of a disk with an operating system, in bytes
-	if errors.Is(err, appliance.ErrUnknown) && !isXML && size >= least {
-		return false, nil
+	if errors.Is(err, appliance.ErrUnknown) && mayBeDisk && size >= least {
+		return nil, nil
+	}
+	return found, err
+}
+
+// sibling opens a file in the directory of another, or returns fs.ErrNotExist. Windows and macOS ignore the case of a name, so a file
+// that differs only in that is accepted too.
+func (i *importer) sibling(of *inputFile, name string) (*inputFile, error) {
+	key := filepath.Join(filepath.Dir(of.path), name)
+	if g := i.opened[key]; g != nil {
+		return g, nil
+	} else if i.opened == nil {
+		i.opened = map[string]*inputFile{}
+	}
+	open := i.siblingOpener(of.path)
+	named, err := open(name)
+	if errors.Is(err, fs.ErrNotExist) && filepath.Base(name) == name {
+		if same := slices.DeleteFunc(of.siblingNames(), func(n string) bool { return !strings.EqualFold(n, name) }); len(same) == 1 {
+			name = same[0]
+			named, err = open(name)
+		}
 	}
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	*m = found
-	return true, nil
+	defer named.Close()
+	path := filepath.Join(filepath.Dir(of.path), name)
+	g := &inputFile{name: path, path: path}
+	if g.file, err = os.Open(fmt.Sprintf("/proc/self/fd/%d", named.Fd())); err != nil { // named may not be open for reading
+		return nil, err
+	}
+	i.close = append(i.close, g.file)
+	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil {
+		return nil, err
+	}
+	i.opened[key] = g
+	return g, nil
 }
 
-// withoutParts omits the extent files of a split VMware disk if the disk itself is named too, as with *.vmdk.
-func withoutParts(disks []*inputFile) ([]*inputFile, error) {
-	parts := map[string]bool{}
-	for _, g := range disks {
-		all, err := image.Split(g.file, g.size)
-		if err != nil {
-			return nil, agent.Unfit(fmt.Errorf("%s: %w", g.name, err))
+// siblingNames lists the directory of a file, as far as it can be read.
+func (g *inputFile) siblingNames() []string {
+	if g.siblings == nil {
+		const most = 100_000
+		if dir, err := os.OpenFile(filepath.Dir(g.path), os.O_RDONLY|unix.O_DIRECTORY, 0); err == nil {
+			g.siblings, _ = dir.Readdirnames(most)
+			dir.Close()
 		}
-		for _, p := range all {
-			parts[filepath.Join(filepath.Dir(g.path), p.Name)] = true
-		}
+		slices.Sort(g.siblings)
 	}
-	return slices.DeleteFunc(disks, func(g *inputFile) bool { return parts[g.path] }), nil
+	return slices.Clone(g.siblings)
 }
 
-func (i *importer) image(g *inputFile) vm.Image {
-	return vm.Image{Name: g.name, File: g.file, Beside: i.siblingOpener(g.path)}
-}
-
-// find returns the image of a disk: one of the named disks, or a file in the archive or in the description's
-// directory. left holds the named disks that remain unmatched.
-func (i *importer) find(d appliance.Disk, from *inputFile, disks []*inputFile) (img vm.Image, left []*inputFile, err error) {
-	if d.Packed != "" {
-		return img, nil, rpcerr.Refusedf("the disk %s is compressed in %s (%s): export the VM again without compression",
-			d.File, from.name, d.Packed)
+// is reports whether two names refer to the same file.
+func (g *inputFile) is(other *inputFile) bool {
+	if g == nil || other == nil {
+		return false
 	}
-	names := []string{d.File}
-	if plain, err := url.PathUnescape(d.File); err == nil && plain != d.File { // DSP0243, 7.1: it is a URI
-		names = append(names, plain)
-	}
-	for _, name := range names {
-		for at, g := range disks {
-			if g.isNamed(name) {
-				return i.image(g), slices.Delete(disks, at, at+1), nil
-			}
-		}
-		for _, m := range from.members {
-			if strings.TrimPrefix(m.Name, "./") == name {
-				return vm.Image{Name: name + " in " + from.name, File: from.file, Offset: m.Offset, Size: m.Size}, disks, nil
-			}
-		}
-	}
-	if from.members != nil {
-		return img, nil, rpcerr.Refusedf("%s is incomplete: it lacks the disk %s", from.name, d.File)
-	}
-	open := i.siblingOpener(from.path)
-	for _, name := range slices.Concat(names, []string{appliance.Base(d.File)}) {
-		if !filepath.IsLocal(name) {
-			continue // a path on the VM's former host
-		}
-		f, err := open(name)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return img, nil, rpcerr.Refusedf("the disk %s of %s: %w", d.File, from.name, err)
-		}
-		i.close = append(i.close, f)
-		path := filepath.Join(filepath.Dir(from.path), name)
-		return vm.Image{Name: path, File: f, Beside: i.siblingOpener(path)}, disks, nil
-	}
-	return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, "+
-		"as in `clusterctl vm import %s %s`", d.File, from.name, shell.Quote(from.name), shell.Quote(d.File))
+	a, errA := g.file.Stat()
+	b, errB := other.file.Stat()
+	return errA == nil && errB == nil && os.SameFile(a, b)
 }
 
 // siblingOpener returns a function that opens files in the directory of path. Neither names nor symlinks can

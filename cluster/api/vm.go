@@ -51,10 +51,7 @@ func (h *API) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateReq
 func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmCreateRequest]) (*apipb.VmCreateResponse, error) {
 	var on string
 	var err error
-	model := cmp.Or(agent.ModelNamed(r.Msg.CpuModel), vm.ClusterCPU)
-	if model == migration.AutoModel { // only the cluster chooses a model automatically
-		model = vm.ClusterCPU
-	}
+	model := modelForNew(r.Msg.CpuModel)
 	var format uint32
 	m.DB.View(func(s *pb.State) {
 		format = cluster.FormatOf(s)
@@ -103,6 +100,14 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 		return nil, creationFailed(m, r.Msg.Name, on, err)
 	}
 	return &apipb.VmCreateResponse{Folder: m.Folder(on, r.Msg.Name), Volume: on, CloudInit: spec.Seed != nil}, nil
+}
+
+// modelForNew returns the CPU model of a new VM for which the caller named this one.
+func modelForNew(named string) string {
+	if model := agent.ModelNamed(named); model != "" && model != migration.AutoModel { // only the cluster chooses a model automatically
+		return model
+	}
+	return vm.ClusterCPU
 }
 
 // VmAdd implements the service.

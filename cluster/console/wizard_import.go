@@ -18,7 +18,7 @@ var importMachine = wizard{
 	title: "Import a VM",
 	intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
 	fields: func(a viewRequest, _ input) ([]field, error) {
-		files, err := mediaOf(a, "ova", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
+		files, err := mediaOf(a, "ova", "tar", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
 		if err == nil && len(files) == 0 {
 			err = fault("there is nothing to import: copy the files to a volume with `clusterctl media add FILE`")
 		}
@@ -42,7 +42,7 @@ var importMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		r.Check = true
+		r.Check, r.SkipManifest = true, true // reading all disks takes long, and the import does it
 		res, err := a.api.VmImport(a.ctx, connect.NewRequest(r))
 		if err != nil {
 			return plan{}, err

@@ -240,6 +240,7 @@ func TestRequestsSent(t *testing.T) {
 		"vm insert web2 a.iso":                `VmMediumRequest name:"web2" iso:"a.iso"`,
 		"vm create w --image a.qcow2":         `VmCreateRequest name:"w" memory_mib:1024 cpus:1 image:"a.qcow2"`,
 		"vm import a ./b --network x --check": `VmImportRequest files:"a" files:"/b" networks:{network:"x"} check:true`,
+		"vm import a --vm b --tpm --check":    `VmImportRequest files:"a" check:true hardware:{tpm:true} vm:"b"`,
 		"vm set w --tag a --tag b":            `VmChangeRequest name:"w" set:{tags:{all:"a" all:"b"}}`,
 		"vm set w --cpus 2 --cpu-model host":  `VmChangeRequest name:"w" set:{cpus:2 cpu_model:"host"}`,
 		"vm set w --tpm=off --freeze NEVER":   `VmChangeRequest name:"w" set:{hardware:{tpm:false freeze:"never"}}`,

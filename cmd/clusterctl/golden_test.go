@@ -107,6 +107,8 @@ var goldenCommands = map[string]string{
 	"media_list":           "media list",
 	"media_remove":         "media remove server.qcow2",
 	"vm_import":            "vm import web1.ova --network lan",
+	"vm_import_several":    "vm import shop.ova --clock utc",
+	"vm_import_midway":     "vm import full.ova",
 	"vm_import_check":      "vm import sql.vmx --check",
 	"vm_create":            "vm create vWS08-SQL01 --disk-size 40GiB",
 	"vm_add":               "vm add vWS08-SQL01",

@@ -99,6 +99,9 @@ func mediaUse(m *apipb.MediumInfo, file string) string {
 			"`, or put it into a drive with `clusterctl vm insert`."
 	}
 	kind := image.Kind(m.GetKind())
+	if what := image.NotADisk(kind, clean(file)); what != "" {
+		return "VMs cannot use the file, because it is " + what + "."
+	}
 	if image.Unpack(bytes.NewReader(nil), 0, kind, "") != "" {
 		packed := "The file is compressed and VMs cannot use it: "
 		// Data from a pipe cannot be read again, and opening the pipe again would block for ever.

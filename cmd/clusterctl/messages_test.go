@@ -64,7 +64,7 @@ func productTexts(t *testing.T) map[string]string {
 // flagsOfOtherPrograms maps flags of other programs that appear in messages to those programs.
 var flagsOfOtherPrograms = map[string]string{
 	"sparse": "tar", "find": "losetup", "show": "losetup", "read-only": "losetup", "partscan": "losetup",
-	"now": "systemctl", "unit": "journalctl", "keep-alive-tmo": "connect",
+	"now": "systemctl", "unit": "journalctl", "keep-alive-tmo": "connect", "object": "qemu-img", "image-opts": "qemu-img",
 }
 
 // prose matches sentences that begin with the program's name, and name no command.

@@ -341,10 +341,15 @@ func (f *fake) CsvAdd(context.Context, *connect.Request[apipb.CsvAddRequest]) (*
 
 // VmImport implements the service: sql.vmx is on a network that the cluster does not have.
 func (f *fake) VmImport(_ context.Context, r *connect.Request[apipb.VmImportRequest]) (*connect.Response[apipb.VmImportResponse], error) {
+	if file := r.Msg.Files[0]; file == "shop.ova" || file == "full.ova" {
+		return importFromAppliance(r.Msg)
+	}
 	res := &apipb.VmImportResponse{
 		Name: "web1", Volume: "Volume1", Folder: "/ClusterStorage/Volume1/web1", Source: "VMware", MemoryMib: 4096, Cpus: 2, Os: "windows",
-		Firmware: "uefi", SecureBoot: true, Tpm: true,
-		Disks: []*apipb.ImportedDisk{{File: "web1-disk1.vmdk in web1.ova", Size: 40 << 30, Bus: "sata"}, {Size: 1 << 30, Bus: "sata"}},
+		Firmware: "uefi", SecureBoot: true, Tpm: true, Clock: "local", Sockets: 1, Boot: "disk", Uuid: "33221100-5544-7766-8899-aabbccddeeff",
+		Disks: []*apipb.ImportedDisk{
+			{File: "web1-disk1.vmdk in web1.ova", Size: 40 << 30, Bus: "sata", FormerController: "lsilogic"}, {Size: 1 << 30, Bus: "sata"},
+		},
 		Cards: []*apipb.ImportedCard{{From: "VM Network", Network: "lan", Mac: "00:50:56:01:02:03", Model: "e1000e"}},
 		Left:  []string{"the device \"Parallel port\""},
 	}

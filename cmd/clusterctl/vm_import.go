@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -22,6 +25,7 @@ type cmdVMImport struct {
 	memory   size
 	networks []string
 	from     string
+	hardware hardwareFlags
 	// shown maps a path to the name that the user gave.
 	shown func(path string) string
 }
@@ -33,9 +37,13 @@ func (c *cmdVMImport) command() *cobra.Command {
 VMX file, libvirt XML, or bare disks in any format that QEMU reads. The VM's other files must be
 in the same directory as its description, or be named too. They are copied and not changed.
 
-The VM keeps its memory, vCPUs, firmware, disks, NICs and MAC addresses, and gets virtio devices
-only where it had them, so that it boots unmodified. Use --check to see what would be created, and
-what cannot be imported. Power the VM off before you import it.
+The VM keeps its memory, vCPUs, firmware, disks, NICs, MAC addresses and UUID, and gets virtio
+devices only where it had them, so that it boots unmodified. Everything else in its description is
+listed under "Not taken over". The hardware flags override the description. Use --check to see what
+would be created. Power the VM off before you import it.
+
+Of an appliance with several VMs, all are imported, or the one that --vm names. A VMware VM with
+snapshots is imported in its latest state.
 
 For each file, give the name of an uploaded image (see media list) or a path. Root on a node can
 name any file on that node; from other computers only files below /ClusterStorage are allowed.
@@ -44,10 +52,16 @@ only once.`,
 		Example: `  clusterctl vm import web1.ova --check
   clusterctl vm import /srv/sql/sql.vmx --network "VM Network=br0"
   clusterctl vm import --from ssh://root@esxi1/vmfs/volumes/datastore1/sql sql.vmx
+  clusterctl vm import shop.ova --vm database --secure-boot=false
   clusterctl vm import win2022.vhdx --os windows --memory 8GiB --cpus 4 --network br0`,
 		ValidArgsFunction: c.app.mediaNames(cobra.ShellCompDirectiveDefault),
-		RunE:              c.app.long(c.run),
 	}
+	cmd.RunE = c.app.long(func(ctx context.Context, cl *client.Client, args []string) (err error) {
+		if c.req.Hardware, err = c.hardware.request(c.app, cmd); err != nil {
+			return err
+		}
+		return c.run(ctx, cl, args)
+	})
 	c.shown = func(path string) string { return path }
 	f := cmd.Flags()
 	f.BoolVar(&c.req.Check, "check", false, "only show what would be created, and what cannot be imported")
@@ -59,14 +73,27 @@ only once.`,
 		"from", "", "`directory` on another computer that contains the files, as in ssh://root@esxi1/vmfs/volumes/datastore1/sql")
 	f.Var(memorySize{&c.memory}, "memory", "memory, as in 4GiB (default: unchanged)")
 	f.Int32Var(&c.req.Cpus, "cpus", 0, "`number` of vCPUs (default: unchanged)")
-	f.StringVar(&c.req.Firmware, "firmware", "", "`firmware`: bios or uefi (default: unchanged)")
-	f.StringVar(&c.req.Os, "os", "", "operating `system` of the guest: linux, windows or other (default: unchanged)")
+	f.StringVar(&c.req.CpuModel, "cpu-model", "", "CPU `model`: cluster, host, or a QEMU model (default: cluster)")
+	f.StringVar(&c.req.Vm, "vm", "", "`name` of the VM to import from an appliance that has several (default: all)")
+	f.StringVar(&c.req.BootDisk, "boot-disk", "", "`file` of the disk that the VM boots from (default: unchanged)")
+	f.BoolVar(&c.req.DiscardState, "discard-state", false, "import a suspended VM without its memory, as after a power failure")
+	f.BoolVar(&c.req.SkipManifest, "skip-manifest", false, "do not compare the files of an appliance with the checksums in its manifest")
+	c.hardware.add(c.app, cmd)
+	for flag, help := range map[string]string{
+		"os": "operating `system` of the guest: linux, windows or other", "firmware": "`firmware`: bios or uefi",
+		"secure-boot": "with uefi, start only signed systems", "tpm": "give it a TPM 2.0", "disk-bus": "`bus` of all disks: virtio, scsi or sata",
+		"card": "`model` of all NICs: virtio or e1000e", "clock": "`time` of its hardware clock: utc or local",
+		"sockets": "`number` of sockets that the vCPUs are divided among", "boot": "first boot `device`: disk, cd or network",
+	} {
+		f.Lookup(flag).Usage = help + " (default: unchanged)"
+	}
+	for _, flag := range []string{"vm", "cpu-model"} {
+		complete(cmd, flag, cobra.NoFileCompletions)
+	}
 	complete(cmd, "name", cobra.NoFileCompletions)
 	complete(cmd, "from", cobra.NoFileCompletions)
 	complete(cmd, "volume", c.app.names(volumeNames))
 	complete(cmd, "network", c.app.names(vnetNames))
-	complete(cmd, "firmware", cobra.FixedCompletions(wordLists["firmware"].words, cobra.ShellCompDirectiveNoFileComp))
-	complete(cmd, "os", cobra.FixedCompletions(wordLists["os"].words, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -78,6 +105,7 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
 	}
 	c.req.MemoryMib = int64(c.memory) >> 20
+	c.req.Os, c.req.Firmware = c.req.Hardware.GetOs(), c.req.Hardware.GetFirmware() // nodes of an earlier version read only these
 	if err := c.chooseNetworks(); err != nil {
 		return err
 	}
@@ -101,14 +129,7 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 			args[i] = filepath.Join(remote.dir, file)
 		}
 	}
-	if err := c.request(ctx, cl, args); err != nil {
-		var answer *connect.Error
-		if errors.As(err, &answer) {
-			return connect.NewError(answer.Code(), errors.New(remote.restoreURL(answer.Message())))
-		}
-		return err
-	}
-	return nil
+	return withMessage(c.request(ctx, cl, args), remote.restoreURL)
 }
 
 // chooseNetworks reads --network.
@@ -126,7 +147,7 @@ func (c *cmdVMImport) chooseNetworks() error {
 	return nil
 }
 
-// request asks the cluster for the import plan, and then performs the import.
+// request asks the cluster for the plan of each VM, and performs the imports if none of them needs more input.
 func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []string) error {
 	for _, file := range files {
 		path, err := c.app.fileOrMedium(file)
@@ -135,44 +156,143 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 		}
 		c.req.Files = append(c.req.Files, path)
 	}
-	only := c.req.Check
-	c.req.Check = true
-	plan, err := cl.Cluster.VmImport(ctx, connect.NewRequest(&c.req))
+	vms, plans, err := c.plan(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if only || len(plan.Msg.Needs) > 0 {
-		return c.finishCheck(plan.Msg)
+	if c.req.Check || slices.ContainsFunc(plans, func(p *apipb.VmImportResponse) bool { return len(p.Needs) > 0 }) {
+		return c.finishCheck(plans)
 	}
-	if !c.app.asJSON() {
-		c.show(plan.Msg)
-	}
-	c.req.Check, c.req.Name = false, plan.Msg.Name
-	end := c.app.showCopyProgress(ctx, cl, plan.Msg.Name, c.shown(files[0]))
-	res, err := cl.Cluster.VmImport(ctx, connect.NewRequest(&c.req))
-	end()
-	if err != nil {
-		return err
+	for i, plan := range plans {
+		if i > 0 && !c.app.asJSON() {
+			c.app.printf("\n")
+		}
+		c.req.Vm = vms[i]
+		if plans[i], err = c.importOne(ctx, cl, plan, c.shown(files[0])); err != nil && i > 0 {
+			return c.failedMidway(plans[:i], vms[i:], err)
+		} else if err != nil {
+			return err
+		}
 	}
 	if c.app.asJSON() {
-		return c.app.printJSON(c.json(res.Msg))
+		return c.printJSON(plans)
 	}
-	c.app.printf("\n%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
-		clean(res.Msg.Name), clean(res.Msg.Folder), shell.Quote(clean(res.Msg.Name)))
 	return nil
 }
 
-// finishCheck prints the import plan. It returns an error if the plan needs more input from the user.
-func (c *cmdVMImport) finishCheck(plan *apipb.VmImportResponse) error {
-	if c.app.asJSON() {
-		if err := c.app.printJSON(c.json(plan)); err != nil {
-			return err
+// plan returns what would be created. vms has the value of --vm for each plan.
+func (c *cmdVMImport) plan(ctx context.Context, cl *client.Client) (vms []string, plans []*apipb.VmImportResponse, err error) {
+	req := proto.CloneOf(&c.req)
+	req.Check, req.SkipManifest = true, req.SkipManifest || !req.Check // the import itself compares the checksums
+	first, err := cl.Cluster.VmImport(ctx, connect.NewRequest(req))
+	if err != nil {
+		return nil, nil, err
+	}
+	if vms = first.Msg.ApplianceVms; req.Vm != "" || len(vms) == 0 {
+		return []string{req.Vm}, []*apipb.VmImportResponse{first.Msg}, c.checkUnderstood(first.Msg)
+	}
+	if req.Name != "" || req.BootDisk != "" {
+		return nil, nil, usage("--name and --boot-disk are for one VM, but the appliance has %q: choose one with --vm", vms)
+	}
+	for _, req.Vm = range vms {
+		res, err := cl.Cluster.VmImport(ctx, connect.NewRequest(req))
+		if err != nil {
+			return nil, nil, withMessage(err, func(text string) string {
+				return fmt.Sprintf("VM %q: %s. Nothing was imported; --vm imports one VM at a time", req.Vm, text)
+			})
 		}
-	} else {
+		plans = append(plans, res.Msg)
+	}
+	return vms, plans, nil
+}
+
+// checkUnderstood refuses flags that a node of an earlier version has ignored. Its plan has no clock.
+func (c *cmdVMImport) checkUnderstood(plan *apipb.VmImportResponse) error {
+	known := &apipb.VmHardware{Os: c.req.Os, Firmware: c.req.Firmware}
+	if plan.Clock == "" && (c.req.CpuModel+c.req.BootDisk != "" || proto.Size(c.req.Hardware) > proto.Size(known)) {
+		return &statusError{client.ExitRefused, "the node has an earlier version, which knows no hardware flags but --os and --firmware: upgrade it"}
+	}
+	return nil
+}
+
+// withMessage changes the text of an error of the API, and keeps its code.
+func withMessage(err error, change func(string) string) error {
+	var answer *connect.Error
+	if errors.As(err, &answer) {
+		return connect.NewError(answer.Code(), errors.New(change(answer.Message())))
+	}
+	return err
+}
+
+// importOne imports the VM of a plan.
+func (c *cmdVMImport) importOne(ctx context.Context, cl *client.Client, plan *apipb.VmImportResponse, file string) (
+	*apipb.VmImportResponse, error,
+) {
+	if !c.app.asJSON() {
 		c.show(plan)
 	}
-	if len(plan.Needs) > 0 {
-		return &statusError{client.ExitRefused, "nothing was imported: " + strings.Join(each(plan.Needs, clean), "\n")}
+	c.req.Name = plan.Name
+	end := c.app.showCopyProgress(ctx, cl, plan.Name, file)
+	res, err := cl.Cluster.VmImport(ctx, connect.NewRequest(&c.req))
+	end()
+	if err != nil {
+		return nil, err
+	}
+	if !c.app.asJSON() {
+		for _, text := range res.Msg.Left {
+			if !slices.Contains(plan.Left, text) { // the plan has not read the manifest
+				c.app.printf("Not taken over: %s\n", clean(c.shown(text)))
+			}
+		}
+		c.app.printf("\n%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
+			clean(res.Msg.Name), clean(res.Msg.Folder), shell.Quote(clean(res.Msg.Name)))
+	}
+	return res.Msg, nil
+}
+
+// failedMidway reports which VMs of an appliance were imported before one failed.
+func (c *cmdVMImport) failedMidway(done []*apipb.VmImportResponse, rest []string, failure error) error {
+	if c.app.asJSON() {
+		if err := c.app.printJSON(each(done, c.json)); err != nil {
+			return err
+		}
+	}
+	return withMessage(failure, func(text string) string {
+		return fmt.Sprintf("%s. The VMs %q were imported, but not %q: import each of those with --vm", text,
+			each(done, (*apipb.VmImportResponse).GetName), rest)
+	})
+}
+
+// printJSON prints one VM as an object, and all VMs of an appliance as a list.
+func (c *cmdVMImport) printJSON(all []*apipb.VmImportResponse) error {
+	if len(all) == 1 {
+		return c.app.printJSON(c.json(all[0]))
+	}
+	return c.app.printJSON(each(all, c.json))
+}
+
+// finishCheck prints the plans. It returns an error if one needs more input from the user.
+func (c *cmdVMImport) finishCheck(plans []*apipb.VmImportResponse) error {
+	var needs []string
+	for i, plan := range plans {
+		for _, need := range plan.Needs {
+			if need = clean(need); len(plans) > 1 {
+				need = clean(plan.Name) + ": " + need
+			}
+			needs = append(needs, need)
+		}
+		if !c.app.asJSON() {
+			c.app.printf("%s", strings.Repeat("\n", min(i, 1)))
+			c.show(plan)
+		}
+	}
+	if c.app.asJSON() {
+		if err := c.printJSON(plans); err != nil {
+			return err
+		}
+	}
+	if len(needs) > 0 {
+		return &statusError{client.ExitRefused, "nothing was imported: " + strings.Join(needs, "\n")}
 	}
 	return nil
 }
@@ -188,12 +308,16 @@ func (c *cmdVMImport) show(m *apipb.VmImportResponse) {
 	}
 	rows := []table.Row{
 		row("Name", m.Name), row("From", m.Source), row("Volume", m.Volume), row("Memory", memory(uint64(m.MemoryMib))),
-		row("Processors", m.Cpus), row("System", m.Os), row("Firmware", firmware),
+		row("Processors", m.Cpus), row("Sockets", max(1, m.Sockets)), row("System", m.Os), row("Firmware", firmware), row("Clock", m.Clock),
+		row("Boots from", m.Boot), row("UUID", cmp.Or(m.Uuid, "a new one")),
 	}
 	for _, d := range m.Disks {
 		file := c.shown(d.File)
 		if file == "" {
 			file = "empty"
+		}
+		if d.FormerController != "" {
+			file += " (was on " + d.FormerController + ")"
 		}
 		rows = append(rows, row("Disk", formatSize(d.Size)+" on "+d.Bus+": "+file))
 	}
@@ -211,9 +335,9 @@ func (c *cmdVMImport) show(m *apipb.VmImportResponse) {
 	}
 	printPairs(c.app.out, rows...)
 	if len(m.Left) > 0 {
-		c.app.printf("\nNot imported:\n")
+		c.app.printf("\nNot taken over:\n")
 		for _, text := range m.Left {
-			c.app.printf("- %s\n", clean(text))
+			c.app.printf("- %s\n", clean(c.shown(text)))
 		}
 	}
 }

@@ -38,7 +38,7 @@ func externalDependency(f io.ReaderAt, kind Kind) (string, error) {
 	case "vhd": // Virtual Hard Disk Image Format Specification, "Disk Type"
 		const differencing = 4
 		if bytes.HasPrefix(head, []byte(vhdCookie)) && big.Uint32(head[60:]) == differencing {
-			return "its parent disk", nil
+			return "its parent disk (it is a differencing disk or a checkpoint)", nil
 		}
 	case "vdi": // VDICore.h of VirtualBox, VDIIMAGETYPE
 		const undo, diff = 3, 4
@@ -46,7 +46,10 @@ func externalDependency(f io.ReaderAt, kind Kind) (string, error) {
 			return "its parent disk", nil
 		}
 	case "vhdx":
-		return vhdxParent(f)
+		// The HasParent bit of the file parameters ([MS-VHDX], 2.6.2.1).
+		if value, err := vhdxItem(f, vhdxParameters, 8); err != nil || len(value) == 8 && value[4]&2 != 0 {
+			return "its parent disk (it is a differencing disk or a checkpoint)", err
+		}
 	case "vmdk":
 		return vmdkParts(f, head)
 	}
@@ -81,39 +84,6 @@ func readBackingName(f io.ReaderAt, at, size int64) (string, error) {
 	}
 	name, err := read(f, at, int(size))
 	return fmt.Sprintf("%q", name), err
-}
-
-// vhdxParent checks the HasParent bit in a disk's file parameters ([MS-VHDX], 2.2.3, 2.6.1 and 2.6.2.1).
-func vhdxParent(f io.ReaderAt) (string, error) {
-	const (
-		regions  = 192 << 10
-		entry    = 32
-		metadata = "\x06\xa2\x7c\x8b\x90\x47\x9a\x4b\xb8\xfe\x57\x5f\x05\x0f\x88\x6e"
-		params   = "\x37\x67\xa1\xca\x36\xfa\x43\x4d\xb3\xb6\x33\xf0\xaa\x44\xe7\x6b"
-	)
-	little := binary.LittleEndian
-	table, err := read(f, regions, 64<<10)
-	if err != nil {
-		return "", err
-	}
-	found := bytes.Index(table, []byte(metadata))
-	if found < 0 || len(table) < found+entry {
-		return "", nil // the image is damaged, which the conversion will report
-	}
-	at := int64(little.Uint64(table[found+16:]))
-	if at < 0 {
-		return "", nil
-	}
-	items, err := read(f, at, 64<<10)
-	found = bytes.Index(items, []byte(params))
-	if err != nil || found < 0 || len(items) < found+entry {
-		return "", err
-	}
-	value, err := read(f, at+int64(little.Uint32(items[found+16:])), 8)
-	if err == nil && len(value) == 8 && value[4]&2 != 0 {
-		return "its parent disk (it is a checkpoint)", nil
-	}
-	return "", err
 }
 
 var (

@@ -19,6 +19,31 @@ var (
 // NeedsUEFI reports whether the disk that starts with head can boot only with UEFI (UEFI 2.10, 5.3.2 and
 // 5.3.3).
 func NeedsUEFI(head []byte) bool {
+	uefi, bios := bootPartitions(head)
+	return uefi && !bios
+}
+
+// Bootable reports whether the disk that starts with head looks like one with an operating system. Windows writes boot code to every
+// disk, but marks no partition of a data disk as active. GRUB and LILO need no such mark.
+func Bootable(head []byte) bool {
+	const code, table, entry, active = 440, 446, 16, 0x80 // UEFI 2.10, 5.2.1
+	if uefi, bios := bootPartitions(head); uefi || bios {
+		return true
+	}
+	if len(head) < 512 || !partitioned(head[:512]) || len(bytes.Trim(head[:code], "\x00")) == 0 {
+		return false
+	}
+	for at := table; at < 510; at += entry {
+		if head[at] == active {
+			return true
+		}
+	}
+	hasPartitions := len(bytes.Trim(head[table:510], "\x00")) > 0
+	return !hasPartitions || bytes.Contains(head[:code], []byte("GRUB")) || bytes.Contains(head[:code], []byte("LILO"))
+}
+
+// bootPartitions reports whether a disk's GPT has partitions to boot from with UEFI and with a BIOS.
+func bootPartitions(head []byte) (uefi, bios bool) {
 	for _, sector := range []int{512, 4096} {
 		if len(head) < 2*sector || !bytes.HasPrefix(head[sector:], []byte("EFI PART")) {
 			continue
@@ -26,14 +51,13 @@ func NeedsUEFI(head []byte) bool {
 		header := head[sector : 2*sector]
 		first, size := binary.LittleEndian.Uint64(header[72:]), int(binary.LittleEndian.Uint32(header[84:]))
 		if first > uint64(len(head)/sector) || size < 128 || size > len(head) {
-			return false
+			return false, false
 		}
-		var uefi, bios bool
 		for at := int(first) * sector; at+size <= len(head); at += size {
 			uefi = uefi || bytes.HasPrefix(head[at:], systemPartition)
 			bios = bios || bytes.HasPrefix(head[at:], biosPartition)
 		}
-		return uefi && !bios
+		return uefi, bios
 	}
-	return false
+	return false, false
 }

@@ -69,7 +69,7 @@ func TestErrorsSuggestCommand(t *testing.T) {
 	ova, zipped := archives(t)
 	child := join([]byte("KDMV"), with(8, "\x01", 508),
 		[]byte("# Disk DescriptorFile\nparentCID=12345678\nparentFileNameHint=\"base.vmdk\"\n"))
-	child[28] = 1
+	child[28], child[36] = 1, 1
 	for _, c := range []struct {
 		name       string
 		data       []byte
@@ -120,5 +120,8 @@ func FuzzImage(f *testing.F) {
 		r := bytes.NewReader(data)
 		_, _ = DiskDriver(r, int64(len(data)), "x")
 		_ = CheckMedium(r, int64(len(data)), "x")
+		_ = ParentName(r, int64(len(data))) + vhdxParentPath(data)
+		_, head := Preview(data)
+		_ = Bootable(head)
 	})
 }

@@ -22,6 +22,8 @@ const (
 	Empty Kind = "empty"
 	// Raw is any unrecognized file, which is treated as a raw disk.
 	Raw Kind = "raw"
+	// LUKS is an encrypted file. Only its owner knows whether the host or the guest decrypts it.
+	LUKS Kind = "luks"
 )
 
 // signature is the magic string that identifies a kind of file.
@@ -56,14 +58,26 @@ var signatures = []signature{
 	{"bochs", "bochs", 0, "Bochs Virtual HD Image"},       // "Disk image formats" of Bochs' user manual
 	{"cloop", "cloop", 0, "#!/bin/sh\n#V2.0 Format\nmod"}, // block/cloop.c of QEMU
 
-	{"gzip", "", 0, "\x1f\x8b"},         // RFC 1952, 2.3.1
-	{"xz", "", 0, "\xfd7zXZ\x00"},       // The .xz File Format, 2.1.1.1
-	{"zstd", "", 0, "\x28\xb5\x2f\xfd"}, // RFC 8878, 3.1.1
-	{"bzip2", "", 0, "BZh"},             // BZIP2: Format Specification, 2.2.1
-	{"lz4", "", 0, "\x04\x22\x4d\x18"},  // LZ4 Frame Format Description
-	{"zip", "", 0, "PK\x03\x04"},        // APPNOTE.TXT, 4.3.7
-	{"7z", "", 0, "7z\xbc\xaf\x27\x1c"}, // 7zFormat.txt, "SignatureHeader"
-	{"tar", "", 257, "ustar"},           // IEEE 1003.1, pax; OVA files are tar archives
+	{"gzip", "", 0, "\x1f\x8b"},              // RFC 1952, 2.3.1
+	{"xz", "", 0, "\xfd7zXZ\x00"},            // The .xz File Format, 2.1.1.1
+	{"zstd", "", 0, "\x28\xb5\x2f\xfd"},      // RFC 8878, 3.1.1
+	{"bzip2", "", 0, "BZh"},                  // BZIP2: Format Specification, 2.2.1
+	{"lz4", "", 0, "\x04\x22\x4d\x18"},       // LZ4 Frame Format Description
+	{"zip", "", 0, "PK\x03\x04"},             // APPNOTE.TXT, 4.3.7
+	{"7z", "", 0, "7z\xbc\xaf\x27\x1c"},      // 7zFormat.txt, "SignatureHeader"
+	{"tar", "", 257, "ustar"},                // IEEE 1003.1, pax; OVA files are tar archives
+	{"lzop", "", 0, "\x89LZO\x00\r\n\x1a\n"}, // lzop_magic in lzop.c; Proxmox VE compresses backups with it
+
+	// These look like raw disks to anyone who does not know them. notDisks has the advice for each.
+	{"sesparse", "", 0, "\xbe\xba\xfe\xca\x00\x00\x00\x00"}, // SESPARSE_CONST_HEADER_MAGIC in block/vmdk.c of QEMU
+	{"vma", "", 0, "VMA\x00"},                               // vma_spec.txt of Proxmox VE
+	{"wim", "", 0, "MSWIM\x00\x00\x00"},                     // "Windows Imaging File Format", WIMHEADER_V1_PACKED
+	{"ewf", "", 0, "EVF\x09\r\n\xff\x00"},                   // "Expert Witness Compression Format", file header
+	{"rar", "", 0, "Rar!\x1a\x07"},                          // "RAR 5.0 archive format", signature
+	{"state", "", 0, "QEVM\x00\x00\x00"},                    // QEMU_VM_FILE_MAGIC in migration/savevm.h of QEMU
+	{"state", "", 0, "LibvirtQemudSave"},                    // QEMU_SAVE_MAGIC of libvirt
+	{"state", "", 0, "\xd2\xbe\xd2\xbe"},                    // .vmss and .vmsn of VMware
+	{"state", "", 0, "\xd3\xbe\xd3\xbe"},
 }
 
 const (
@@ -105,6 +119,8 @@ func signatureOf(f io.ReaderAt, size int64) (signature, error) {
 		return signature{kind: "vhd", driver: "vpc"}, nil
 	case bytes.HasPrefix(foot, []byte("koly")): // UDIFResourceFile of Apple's DiskImages
 		return signature{kind: "dmg", driver: "dmg"}, nil
+	case bytes.HasPrefix(head, []byte("LUKS\xba\xbe")): // LUKS1 On-Disk Format Specification, "The partition header"
+		return signature{kind: LUKS}, nil
 	}
 	return signature{kind: Raw, driver: "raw"}, nil
 }

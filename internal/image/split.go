@@ -1,14 +1,16 @@
 package image
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"regexp"
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding/htmlindex"
+	"quorate/internal/charset"
 )
 
 // Limits of a disk that VMware has split into files.
@@ -28,80 +30,149 @@ type Part struct {
 	// Least is the minimum size of the file in bytes. It is 0 if the file's own header determines the size.
 	Least   int64
 	sectors int64
-	kind    string // SPARSE, FLAT or ZERO, which has no file
+	kind    string // as in a descriptor; ZERO has no file
 	offset  int64  // in sectors
 }
 
 var (
-	vmdkLine = regexp.MustCompile(
-		`(?m)^[ \t]*(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"\r\n]+)"(?:[ \t]+([0-9]+))?)?[ \t]*\r?$`)
+	vmdkLine     = regexp.MustCompile(`^(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"]+)"(?:[ \t]+([0-9]+))?)?[ \t]*(?:#.*)?$`)
+	vmdkAccess   = regexp.MustCompile(`^(?:RW|RDONLY|NOACCESS)[ \t]`)
 	vmdkEncoding = regexp.MustCompile(`(?m)^encoding[ \t]*=[ \t]*"([^"\r\n]+)"`)
 )
 
-// Split parses the descriptor of a VMware disk whose data is in other files (Virtual Disk Format 5.0, "The
-// Extent Description"). It returns nil for any other file, and for a disk that needs more than its extents.
-// In that case DiskDriver reports what is missing.
-func Split(f io.ReaderAt, size int64) ([]Part, error) {
-	head, err := read(f, 0, 1<<10)
-	if err != nil || !describesVMDK(head) || size > maxDescriptorSize {
-		return nil, err
-	}
-	content, err := read(f, 0, int(size))
-	if err != nil {
-		return nil, err
-	}
-	if cid := vmdkChild.FindSubmatch(content); cid != nil && !strings.EqualFold(string(cid[1]), "ffffffff") {
-		return nil, nil
-	}
-	text := string(content)
-	if label := vmdkEncoding.FindStringSubmatch(text); label != nil {
-		if from, err := htmlindex.Get(label[1]); err == nil {
-			if text, err = from.NewDecoder().String(text); err != nil {
-				return nil, err
-			}
-		}
-	}
-	var out []Part
-	for _, line := range vmdkLine.FindAllStringSubmatch(text, -1) {
-		p := Part{Name: line[3], kind: line[2]}
-		var wrong error
-		if p.sectors, err = strconv.ParseInt(line[1], 10, 48); err != nil {
-			wrong = err
-		}
-		if p.offset, err = strconv.ParseInt(cmp.Or(line[4], "0"), 10, 48); err != nil {
-			wrong = err
-		}
-		switch {
-		case p.kind == "VMFS": // the equivalent of FLAT on ESXi's own file system
-			p.kind = "FLAT"
-			fallthrough
-		case p.kind == "FLAT":
-			p.Least = (p.offset + p.sectors) * sector
-		case p.kind == "ZERO" && p.Name == "":
-		case p.kind != "SPARSE":
-			return nil, nil
-		}
-		if wrong != nil || p.Name == "" && p.kind != "ZERO" || len(out) >= MostParts {
-			return nil, refuse("the disk descriptor is damaged, or has more than %d files: %q", MostParts, line[0])
-		}
-		out = append(out, p)
-	}
-	return out, nil
+// noParent is the parentCID of a disk that is not a snapshot.
+const noParent = "ffffffff"
+
+// VMDK is what the descriptor of a VMware disk says (Virtual Disk Format 5.0, "The Descriptor File").
+type VMDK struct {
+	// Parts have the disk's data.
+	Parts []Part
+	// Embedded is set if the descriptor is within the only part, which then has no name.
+	Embedded bool
+	// ID changes with the disk's contents. A snapshot has the path of its parent on the former host, and the ID that the parent had.
+	ID, Parent, ParentID string
 }
 
-// Joined returns a descriptor for QEMU of a disk with these parts. path returns the path of a part by its
-// index. Nothing else is copied from the original descriptor, because it is untrusted.
-func Joined(parts []Part, path func(i int) string) string {
-	text := "# Disk DescriptorFile\nversion=1\nCID=fffffffe\nparentCID=ffffffff\ncreateType=\"twoGbMaxExtentSparse\"\n\n# Extent description\n"
-	for i, p := range parts {
-		switch p.kind {
-		case "ZERO":
-			text += fmt.Sprintf("RW %d ZERO\n", p.sectors)
-		case "FLAT":
-			text += fmt.Sprintf("RW %d FLAT %q %d\n", p.sectors, path(i), p.offset)
-		default:
-			text += fmt.Sprintf("RW %d %s %q\n", p.sectors, p.kind, path(i))
+// ReadVMDK reads the descriptor of a VMware disk. It returns nil for any other file.
+func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
+	content, sectors, err := readDescriptor(f, size)
+	if err != nil || content == nil {
+		return nil, err
+	}
+	if label := vmdkEncoding.FindSubmatch(content); label != nil {
+		if plain, err := charset.Decode(string(label[1]), content); err == nil { // otherwise the names of the files may still match
+			content = plain
 		}
 	}
-	return text + "\n# The Disk Data Base\n#DDB\n"
+	d := &VMDK{Embedded: sectors > 0}
+	for line := range strings.Lines(string(content)) {
+		line = strings.TrimSpace(line)
+		if vmdkAccess.MatchString(line) && !d.Embedded {
+			p, err := parsePart(line)
+			if d.Parts = append(d.Parts, p); err != nil {
+				return nil, err
+			} else if len(d.Parts) > MostParts {
+				return nil, refuse("the disk has more than %d files", MostParts)
+			}
+			continue
+		}
+		key, value, _ := strings.Cut(line, "=")
+		switch value = strings.Trim(value, " \t\""); strings.ToLower(strings.TrimSpace(key)) {
+		case "cid":
+			d.ID = strings.ToLower(value)
+		case "parentcid":
+			d.ParentID = strings.ToLower(value)
+		case "parentfilenamehint":
+			d.Parent = value
+		case "encryption.keysafe", "encryption.data":
+			return nil, refuse("the disk is encrypted: remove the encryption in VMware first")
+		}
+	}
+	if d.ParentID == "" || d.ParentID == noParent {
+		d.Parent, d.ParentID = "", ""
+	} else if d.Parent == "" {
+		return nil, refuse("the disk is a snapshot, but does not name its parent: delete the VM's snapshots in VMware first")
+	}
+	if d.Embedded {
+		d.Parts = []Part{{sectors: sectors, kind: "SPARSE"}}
+	}
+	return d, nil
+}
+
+// readDescriptor returns the text of a descriptor, or nil. sectors is the size of the disk if the descriptor is embedded in its data
+// ("Hosted Sparse Extents").
+func readDescriptor(f io.ReaderAt, size int64) (text []byte, sectors int64, err error) {
+	head, err := read(f, 0, 1<<10)
+	at := int64(0)
+	switch little := binary.LittleEndian; {
+	case err != nil:
+		return nil, 0, err
+	case len(head) >= sector && bytes.HasPrefix(head, []byte("KDMV")):
+		const most = 1 << 48
+		sectors, at = int64(min(little.Uint64(head[12:]), most)), int64(min(little.Uint64(head[28:]), most))*sector
+		if size = min(int64(min(little.Uint64(head[36:]), most))*sector, maxDescriptorSize); at == 0 {
+			return nil, 0, nil
+		}
+	case !describesVMDK(head) || size > maxDescriptorSize:
+		return nil, 0, nil
+	}
+	text, err = read(f, at, int(size))
+	if text, _, _ = bytes.Cut(text, []byte{0}); len(text) == 0 {
+		return nil, 0, err
+	}
+	return text, sectors, err
+}
+
+// parsePart reads a line of "The Extent Description". A line that is skipped would shift the rest of the disk.
+func parsePart(text string) (Part, error) {
+	damaged := refuse("the disk descriptor is damaged: %.100q", text)
+	line := vmdkLine.FindStringSubmatch(text)
+	if line == nil {
+		return Part{}, damaged
+	}
+	sectors, badSize := strconv.ParseInt(line[1], 10, 48)
+	offset, badOffset := strconv.ParseInt(cmp.Or(line[4], "0"), 10, 48)
+	p := Part{Name: line[3], kind: line[2], sectors: sectors, offset: offset}
+	if badSize != nil || badOffset != nil || (p.Name == "") != (p.kind == "ZERO") {
+		return p, damaged
+	}
+	switch p.kind {
+	case "FLAT", "VMFS": // the latter is the same on ESXi's own file system
+		p.kind, p.Least = "FLAT", (p.offset+p.sectors)*sector
+	case "ZERO", "SPARSE", "VMFSSPARSE", "SESPARSE":
+	case "VMFSRDM", "VMFSRAW", "VMFSPASSTHROUGHRDM":
+		return p, refuse("the disk is a LUN of the former host (raw device mapping): copy it to a virtual disk there, with `vmkfstools -i`")
+	default:
+		return p, refuse("the disk has data of the type %.20s, which QEMU cannot read: export the VM as an OVA file, and import that", p.kind)
+	}
+	return p, nil
+}
+
+// IsParentOf reports whether the disk is in the state in which a snapshot was taken of it.
+func (d *VMDK) IsParentOf(snapshot *VMDK) bool {
+	return snapshot.ParentID != "" && strings.TrimLeft(d.ID, "0") == strings.TrimLeft(snapshot.ParentID, "0")
+}
+
+// Joined returns a descriptor for QEMU of a disk with these parts. path returns the path of a part by its index, and that of a file
+// of zeros for a part without one. parent is the path of another such descriptor, or empty. Nothing else is copied from the original
+// descriptor, because it is untrusted.
+func Joined(parts []Part, path func(i int) string, parent string) string {
+	const id = "fffffffe"
+	var text strings.Builder
+	text.WriteString("# Disk DescriptorFile\nversion=1\nCID=" + id + "\n")
+	if parent == "" {
+		text.WriteString("parentCID=" + noParent + "\n")
+	} else {
+		fmt.Fprintf(&text, "parentCID=%s\nparentFileNameHint=%q\n", id, parent)
+	}
+	text.WriteString("createType=\"twoGbMaxExtentSparse\"\n\n# Extent description\n")
+	for i, p := range parts {
+		// QEMU skips a line of the type ZERO (vmdk_parse_extents in block/vmdk.c), which would shift the rest of the disk.
+		if p.kind == "FLAT" || p.kind == "ZERO" {
+			fmt.Fprintf(&text, "RW %d FLAT %q %d\n", p.sectors, path(i), p.offset)
+		} else {
+			fmt.Fprintf(&text, "RW %d %s %q\n", p.sectors, p.kind, path(i))
+		}
+	}
+	return text.String() + "\n# The Disk Data Base\n#DDB\n"
 }

@@ -38,17 +38,20 @@ func DiskDriver(f io.ReaderAt, size int64, name string) (string, error) {
 	case s.kind == ISO:
 		return "", refuse("%s is an installation medium (ISO) and not a disk: use it with --iso, and set the size of an empty disk with "+
 			"--disk-size", name)
+	case notDisks[s.kind] != "":
+		return "", refuse("%s is %s", name, NotADisk(s.kind, name))
 	case s.driver == "":
 		return "", refuse("%s is compressed (%s): unpack it first with `%s`", name, s.kind, Unpack(f, size, s.kind, name))
+	}
+	if err := checkReadable(f, s.kind, name); err != nil {
+		return "", err
 	}
 	needs, err := externalDependency(f, s.kind)
 	if err != nil {
 		return "", err
 	}
 	if needs != "" {
-		return "", refuse("%s (%s) is incomplete: it needs %s. Combine them where all files are available, "+
-			"with `qemu-img convert -O qcow2 %s %s`, and use the result",
-			name, s.kind, needs, Quote(name), Quote(path.Join(path.Dir(name), stem(name)+"-whole.qcow2")))
+		return "", refuse("%s (%s) is incomplete: it needs %s. %s", name, s.kind, needs, howToMerge(s.kind, name))
 	}
 	if s.kind == "vdi" {
 		if err := checkVDIComplete(f, size, name); err != nil {
@@ -67,6 +70,8 @@ func CheckMedium(f io.ReaderAt, size int64, name string) error {
 	switch {
 	case s.kind == ISO, s.kind == Empty:
 		return nil
+	case notDisks[s.kind] != "":
+		return refuse("%s is not an ISO file, which a CD drive needs, but of the type %s", name, s.kind)
 	case s.kind == Raw:
 		if head, err := read(f, 0, 1<<10); err != nil || !partitioned(head) {
 			return err
@@ -92,7 +97,7 @@ func Unpack(f io.ReaderAt, size int64, kind Kind, name string) string {
 		}
 	case "7z":
 		command = "7z x -so " + Quote(name)
-	case "gzip", "xz", "zstd", "bzip2", "lz4": // these programs take the same options
+	case "gzip", "xz", "zstd", "bzip2", "lz4", "lzop": // these programs take the same options
 		command = string(kind) + " -dc " + Quote(name)
 	default:
 		return ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 
 	"github.com/google/uuid"
@@ -18,12 +19,15 @@ import (
 // drivers. Otherwise disks are on SATA, as far as there are free ports, and NICs are E1000E, for which
 // Windows and Linux have drivers.
 func Adopt(m appliance.Machine) (Settings, []string) {
-	left := m.Left
+	left := slices.Clone(m.Left)
 	s := Settings{
 		Name: m.Name, UUID: m.UUID, MachineType: DefaultMachineType, CPUModel: ClusterCPU,
 		MemoryMiB: m.MemoryMiB, CPUs: max(1, m.CPUs), Sockets: m.Sockets,
 		OS: m.System, HyperV: m.System == appliance.Windows, TPM: m.TPM, SecureBoot: m.UEFI && m.SecureBoot,
-		Description: strings.ToValidUTF8(m.Description[:min(len(m.Description), maxDescription)], ""),
+		Description: strings.ToValidUTF8(m.Description[:min(len(m.Description), maxDescription)], ""), Boot: m.Boot,
+	}
+	if len(m.Description) > maxDescription {
+		left = append(left, fmt.Sprintf("the end of its description: at most %d bytes are kept", maxDescription))
 	}
 	if id, err := uuid.Parse(m.UUID); err != nil || id == uuid.Nil || id.String() != m.UUID {
 		s.UUID = uuid.NewString()
@@ -42,7 +46,9 @@ func Adopt(m appliance.Machine) (Settings, []string) {
 		}
 		mac := readMAC(c.MAC)
 		if address, err := net.ParseMAC(mac); err != nil || len(address) != 6 || address[0]&1 != 0 || used[mac] {
-			mac = "" // Import generates one
+			if mac = ""; c.MAC != "" { // Import generates one
+				left = append(left, fmt.Sprintf("the MAC address %q of NIC %d, which is invalid or used twice: it gets a new one", c.MAC, i+1))
+			}
 		}
 		used[mac] = mac != ""
 		card := Network{Name: c.Network, MAC: mac, Model: E1000E, VLAN: c.VLAN, Slot: s.FreeSlot(VirtIO)}
@@ -56,7 +62,7 @@ func Adopt(m appliance.Machine) (Settings, []string) {
 		disk.Bus = cmp.Or(d.Bus, SATA)
 		if disk.Slot = s.FreeSlot(disk.Bus); disk.Slot == 0 {
 			disk.Bus, disk.Slot = SCSI, s.FreeSlot(SCSI)
-			if d.Bus == "" {
+			if d.Bus != SCSI {
 				left = append(left, fmt.Sprintf("the controller of disk %d: it is on virtio SCSI, for which Windows needs a driver", i+1))
 			}
 		}

@@ -176,6 +176,11 @@ func Import(ctx context.Context, volumeRoot string, s Settings, images []Image, 
 	if err := checkNameUnused(volumeRoot, s.Name); err != nil {
 		return Settings{}, err
 	}
+	images, discard, err := unpackImages(ctx, volumeRoot, s.Name, images, copied)
+	if err != nil {
+		return Settings{}, err
+	}
+	defer discard()
 	for i, img := range images {
 		if img.File == nil {
 			continue

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -54,4 +56,43 @@ func makeDisk(ctx context.Context, path string, size int64, src *qemuimg.Source,
 		return fmt.Errorf("vm: disk of %d bytes: %w", size, err)
 	}
 	return nil
+}
+
+// unpackImages replaces the packed images by plain files in a temporary directory on the volume, because qemu-img must seek in an
+// image. discard removes that directory. After a crash it is removed like an incomplete VM.
+func unpackImages(ctx context.Context, volumeRoot, name string, images []Image, copied func(done, total int64)) (
+	plain []Image, discard func(), err error,
+) {
+	if !slices.ContainsFunc(images, func(img Image) bool { return img.Packed != nil }) {
+		return images, func() {}, nil
+	}
+	sweep(volumeRoot)
+	tmp, end, err := beginCreate(volumeRoot, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	var files []*os.File
+	discard = func() {
+		for _, f := range files {
+			f.Close()
+		}
+		_ = removeIncomplete(tmp) // the next sweep tries again
+		_ = end()
+	}
+	plain = slices.Clone(images)
+	for i, img := range images {
+		if img.Packed == nil {
+			continue
+		}
+		f, err := os.OpenFile(filepath.Join(tmp, fmt.Sprint("image", i)), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+		if err == nil {
+			files = append(files, f)
+			plain[i], err = img.Unpack(ctx, f, copied)
+		}
+		if err != nil {
+			discard()
+			return nil, nil, err
+		}
+	}
+	return plain, discard, nil
 }

@@ -20588,10 +20588,16 @@ type VmImportRequest struct {
 	Networks []*ImportNetwork       `protobuf:"bytes,4,rep,name=networks,proto3" json:"networks,omitempty"`
 	Check    bool                   `protobuf:"varint,5,opt,name=check,proto3" json:"check,omitempty"` // dry run: only describe the VM that would be created
 	// The following fields supply or override values of the imported files; empty: use the files' values.
-	MemoryMib     int64  `protobuf:"varint,6,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	Cpus          int32  `protobuf:"varint,7,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	Firmware      string `protobuf:"bytes,8,opt,name=firmware,proto3" json:"firmware,omitempty"` // bios or uefi
-	Os            string `protobuf:"bytes,9,opt,name=os,proto3" json:"os,omitempty"`             // linux, windows or other
+	MemoryMib     int64       `protobuf:"varint,6,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	Cpus          int32       `protobuf:"varint,7,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	Firmware      string      `protobuf:"bytes,8,opt,name=firmware,proto3" json:"firmware,omitempty"`                                 // bios or uefi
+	Os            string      `protobuf:"bytes,9,opt,name=os,proto3" json:"os,omitempty"`                                             // linux, windows or other
+	Hardware      *VmHardware `protobuf:"bytes,1600,opt,name=hardware,proto3" json:"hardware,omitempty"`                              // its os and firmware take precedence over the two fields above
+	CpuModel      string      `protobuf:"bytes,1601,opt,name=cpu_model,json=cpuModel,proto3" json:"cpu_model,omitempty"`              // empty: cluster
+	Vm            string      `protobuf:"bytes,1602,opt,name=vm,proto3" json:"vm,omitempty"`                                          // which VM of an appliance, by its name there; needed if it has several
+	DiscardState  bool        `protobuf:"varint,1603,opt,name=discard_state,json=discardState,proto3" json:"discard_state,omitempty"` // import a suspended VM without its memory, as after a power failure
+	SkipManifest  bool        `protobuf:"varint,1604,opt,name=skip_manifest,json=skipManifest,proto3" json:"skip_manifest,omitempty"` // do not compare the files of an appliance with its manifest
+	BootDisk      string      `protobuf:"bytes,1605,opt,name=boot_disk,json=bootDisk,proto3" json:"boot_disk,omitempty"`              // the file of the disk that the VM boots from
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20689,6 +20695,48 @@ func (x *VmImportRequest) GetOs() string {
 	return ""
 }
 
+func (x *VmImportRequest) GetHardware() *VmHardware {
+	if x != nil {
+		return x.Hardware
+	}
+	return nil
+}
+
+func (x *VmImportRequest) GetCpuModel() string {
+	if x != nil {
+		return x.CpuModel
+	}
+	return ""
+}
+
+func (x *VmImportRequest) GetVm() string {
+	if x != nil {
+		return x.Vm
+	}
+	return ""
+}
+
+func (x *VmImportRequest) GetDiscardState() bool {
+	if x != nil {
+		return x.DiscardState
+	}
+	return false
+}
+
+func (x *VmImportRequest) GetSkipManifest() bool {
+	if x != nil {
+		return x.SkipManifest
+	}
+	return false
+}
+
+func (x *VmImportRequest) GetBootDisk() string {
+	if x != nil {
+		return x.BootDisk
+	}
+	return ""
+}
+
 // ImportNetwork maps the former network of imported NICs to a new one.
 type ImportNetwork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -20743,21 +20791,27 @@ func (x *ImportNetwork) GetNetwork() string {
 }
 
 type VmImportResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
-	Folder        string                 `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
-	Source        string                 `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"` // the program that described the VM; empty: there were only disks
-	MemoryMib     int64                  `protobuf:"varint,5,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	Cpus          int32                  `protobuf:"varint,6,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	Os            string                 `protobuf:"bytes,7,opt,name=os,proto3" json:"os,omitempty"`
-	Firmware      string                 `protobuf:"bytes,8,opt,name=firmware,proto3" json:"firmware,omitempty"`
-	SecureBoot    bool                   `protobuf:"varint,9,opt,name=secure_boot,json=secureBoot,proto3" json:"secure_boot,omitempty"`
-	Tpm           bool                   `protobuf:"varint,10,opt,name=tpm,proto3" json:"tpm,omitempty"`
-	Disks         []*ImportedDisk        `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`
-	Cards         []*ImportedCard        `protobuf:"bytes,12,rep,name=cards,proto3" json:"cards,omitempty"`
-	Left          []string               `protobuf:"bytes,13,rep,name=left,proto3" json:"left,omitempty"`   // the parts of the VM that cannot be imported
-	Needs         []string               `protobuf:"bytes,14,rep,name=needs,proto3" json:"needs,omitempty"` // the settings that must be given before the import; only with check
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Name       string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Volume     string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
+	Folder     string                 `protobuf:"bytes,3,opt,name=folder,proto3" json:"folder,omitempty"`
+	Source     string                 `protobuf:"bytes,4,opt,name=source,proto3" json:"source,omitempty"` // the program that described the VM; empty: there were only disks
+	MemoryMib  int64                  `protobuf:"varint,5,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	Cpus       int32                  `protobuf:"varint,6,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	Os         string                 `protobuf:"bytes,7,opt,name=os,proto3" json:"os,omitempty"`
+	Firmware   string                 `protobuf:"bytes,8,opt,name=firmware,proto3" json:"firmware,omitempty"`
+	SecureBoot bool                   `protobuf:"varint,9,opt,name=secure_boot,json=secureBoot,proto3" json:"secure_boot,omitempty"`
+	Tpm        bool                   `protobuf:"varint,10,opt,name=tpm,proto3" json:"tpm,omitempty"`
+	Disks      []*ImportedDisk        `protobuf:"bytes,11,rep,name=disks,proto3" json:"disks,omitempty"`
+	Cards      []*ImportedCard        `protobuf:"bytes,12,rep,name=cards,proto3" json:"cards,omitempty"`
+	Left       []string               `protobuf:"bytes,13,rep,name=left,proto3" json:"left,omitempty"`     // the parts of the VM that cannot be imported
+	Needs      []string               `protobuf:"bytes,14,rep,name=needs,proto3" json:"needs,omitempty"`   // the settings that must be given before the import; only with check
+	Uuid       string                 `protobuf:"bytes,1600,opt,name=uuid,proto3" json:"uuid,omitempty"`   // empty: the VM gets a new one
+	Clock      string                 `protobuf:"bytes,1601,opt,name=clock,proto3" json:"clock,omitempty"` // utc or local
+	Sockets    int32                  `protobuf:"varint,1602,opt,name=sockets,proto3" json:"sockets,omitempty"`
+	Boot       string                 `protobuf:"bytes,1603,opt,name=boot,proto3" json:"boot,omitempty"` // disk, cd or network
+	// The VMs of an appliance that has several. If the request chose none, only needs is set besides.
+	ApplianceVms  []string `protobuf:"bytes,1604,rep,name=appliance_vms,json=applianceVms,proto3" json:"appliance_vms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -20890,13 +20944,49 @@ func (x *VmImportResponse) GetNeeds() []string {
 	return nil
 }
 
+func (x *VmImportResponse) GetUuid() string {
+	if x != nil {
+		return x.Uuid
+	}
+	return ""
+}
+
+func (x *VmImportResponse) GetClock() string {
+	if x != nil {
+		return x.Clock
+	}
+	return ""
+}
+
+func (x *VmImportResponse) GetSockets() int32 {
+	if x != nil {
+		return x.Sockets
+	}
+	return 0
+}
+
+func (x *VmImportResponse) GetBoot() string {
+	if x != nil {
+		return x.Boot
+	}
+	return ""
+}
+
+func (x *VmImportResponse) GetApplianceVms() []string {
+	if x != nil {
+		return x.ApplianceVms
+	}
+	return nil
+}
+
 type ImportedDisk struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	File          string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"` // empty for a new disk
-	Size          int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
-	Bus           string                 `protobuf:"bytes,3,opt,name=bus,proto3" json:"bus,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	File             string                 `protobuf:"bytes,1,opt,name=file,proto3" json:"file,omitempty"` // empty for a new disk
+	Size             int64                  `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	Bus              string                 `protobuf:"bytes,3,opt,name=bus,proto3" json:"bus,omitempty"`
+	FormerController string                 `protobuf:"bytes,1600,opt,name=former_controller,json=formerController,proto3" json:"former_controller,omitempty"` // empty if it is unknown, or of the same kind as bus
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ImportedDisk) Reset() {
@@ -20946,6 +21036,13 @@ func (x *ImportedDisk) GetSize() int64 {
 func (x *ImportedDisk) GetBus() string {
 	if x != nil {
 		return x.Bus
+	}
+	return ""
+}
+
+func (x *ImportedDisk) GetFormerController() string {
+	if x != nil {
+		return x.FormerController
 	}
 	return ""
 }
@@ -30461,7 +30558,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x1e\n" +
 	"\n" +
-	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\x8f\x02\n" +
+	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\xe1\x03\n" +
 	"\x0fVmImportRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x14\n" +
@@ -30472,10 +30569,16 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"memory_mib\x18\x06 \x01(\x03R\tmemoryMib\x12\x12\n" +
 	"\x04cpus\x18\a \x01(\x05R\x04cpus\x12\x1a\n" +
 	"\bfirmware\x18\b \x01(\tR\bfirmware\x12\x0e\n" +
-	"\x02os\x18\t \x01(\tR\x02os\"=\n" +
+	"\x02os\x18\t \x01(\tR\x02os\x127\n" +
+	"\bhardware\x18\xc0\f \x01(\v2\x1a.quorate.api.v1.VmHardwareR\bhardware\x12\x1c\n" +
+	"\tcpu_model\x18\xc1\f \x01(\tR\bcpuModel\x12\x0f\n" +
+	"\x02vm\x18\xc2\f \x01(\tR\x02vm\x12$\n" +
+	"\rdiscard_state\x18\xc3\f \x01(\bR\fdiscardState\x12$\n" +
+	"\rskip_manifest\x18\xc4\f \x01(\bR\fskipManifest\x12\x1c\n" +
+	"\tboot_disk\x18\xc5\f \x01(\tR\bbootDisk\"=\n" +
 	"\rImportNetwork\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x18\n" +
-	"\anetwork\x18\x02 \x01(\tR\anetwork\"\x8c\x04\n" +
+	"\anetwork\x18\x02 \x01(\tR\anetwork\"\xb6\x05\n" +
 	"\x10VmImportResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x16\n" +
@@ -30493,11 +30596,17 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x05disks\x18\v \x03(\v2\x1c.quorate.api.v1.ImportedDiskR\x05disks\x122\n" +
 	"\x05cards\x18\f \x03(\v2\x1c.quorate.api.v1.ImportedCardR\x05cards\x12\x12\n" +
 	"\x04left\x18\r \x03(\tR\x04left\x12\x14\n" +
-	"\x05needs\x18\x0e \x03(\tR\x05needs:xҵ\x18tname volume folder source memory_mib cpus os firmware secure_boot tpm disks networks=cards not_taken_over=left needs\"H\n" +
+	"\x05needs\x18\x0e \x03(\tR\x05needs\x12\x13\n" +
+	"\x04uuid\x18\xc0\f \x01(\tR\x04uuid\x12\x15\n" +
+	"\x05clock\x18\xc1\f \x01(\tR\x05clock\x12\x19\n" +
+	"\asockets\x18\xc2\f \x01(\x05R\asockets\x12\x13\n" +
+	"\x04boot\x18\xc3\f \x01(\tR\x04boot\x12$\n" +
+	"\rappliance_vms\x18\xc4\f \x03(\tR\fapplianceVms:\x9f\x01ҵ\x18\x9a\x01name volume folder source memory_mib cpus os firmware secure_boot tpm disks networks=cards not_taken_over=left needs uuid clock sockets boot appliance_vms\"v\n" +
 	"\fImportedDisk\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x10\n" +
-	"\x03bus\x18\x03 \x01(\tR\x03bus\"d\n" +
+	"\x03bus\x18\x03 \x01(\tR\x03bus\x12,\n" +
+	"\x11former_controller\x18\xc0\f \x01(\tR\x10formerController\"d\n" +
 	"\fImportedCard\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x10\n" +
@@ -31980,427 +32089,428 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	312, // 141: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
 	311, // 142: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
 	315, // 143: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	317, // 144: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	318, // 145: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	249, // 146: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	311, // 147: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	249, // 148: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 149: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 150: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 151: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	348, // 152: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	342, // 153: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	352, // 154: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	352, // 155: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	249, // 156: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	358, // 157: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	249, // 158: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 159: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	249, // 160: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	373, // 161: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	377, // 162: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	378, // 163: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	379, // 164: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	380, // 165: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	381, // 166: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	382, // 167: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	383, // 168: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	376, // 169: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	374, // 170: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	385, // 171: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	390, // 172: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	391, // 173: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	388, // 174: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	388, // 175: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	388, // 176: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	249, // 177: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	386, // 178: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	387, // 179: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	385, // 180: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	375, // 181: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	406, // 182: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	409, // 183: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	445, // 184: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	446, // 185: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	412, // 186: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	420, // 187: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	406, // 188: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	406, // 189: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	417, // 190: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	428, // 191: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	428, // 192: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	428, // 193: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	67,  // 194: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	447, // 195: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	447, // 196: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	447, // 197: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 198: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 199: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	6,   // 200: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 201: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 202: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 203: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 204: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 205: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 206: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 207: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 208: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 209: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 210: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	41,  // 211: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	32,  // 212: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	48,  // 213: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	65,  // 214: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	50,  // 215: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	407, // 216: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	410, // 217: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	286, // 218: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	299, // 219: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	301, // 220: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	295, // 221: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	155, // 222: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	107, // 223: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	139, // 224: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	118, // 225: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	227, // 226: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	229, // 227: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	55,  // 228: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	57,  // 229: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	61,  // 230: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	62,  // 231: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	63,  // 232: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	83,  // 233: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	85,  // 234: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	89,  // 235: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	157, // 236: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	92,  // 237: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	94,  // 238: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	95,  // 239: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	153, // 240: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	159, // 241: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	161, // 242: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	164, // 243: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	167, // 244: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	170, // 245: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	176, // 246: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	253, // 247: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	255, // 248: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	257, // 249: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	260, // 250: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	180, // 251: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	182, // 252: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	184, // 253: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	187, // 254: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	263, // 255: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	264, // 256: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	73,  // 257: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	74,  // 258: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	77,  // 259: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	80,  // 260: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	68,  // 261: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	69,  // 262: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	70,  // 263: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	268, // 264: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	172, // 265: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	276, // 266: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	277, // 267: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	280, // 268: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	282, // 269: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	284, // 270: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	286, // 271: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	308, // 272: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	289, // 273: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	297, // 274: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	291, // 275: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	303, // 276: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	293, // 277: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	306, // 278: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	310, // 279: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	314, // 280: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	319, // 281: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	321, // 282: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	323, // 283: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	325, // 284: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	327, // 285: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	329, // 286: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	331, // 287: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	333, // 288: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	338, // 289: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	335, // 290: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	340, // 291: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	366, // 292: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	343, // 293: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	345, // 294: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	346, // 295: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	347, // 296: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	347, // 297: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	349, // 298: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	351, // 299: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	354, // 300: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	351, // 301: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	351, // 302: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	355, // 303: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	356, // 304: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	359, // 305: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	361, // 306: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	362, // 307: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	362, // 308: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	429, // 309: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	431, // 310: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	433, // 311: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	435, // 312: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	364, // 313: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	368, // 314: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	401, // 315: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	370, // 316: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	372, // 317: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	389, // 318: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	393, // 319: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	395, // 320: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	397, // 321: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	399, // 322: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	52,  // 323: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	403, // 324: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	403, // 325: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	405, // 326: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	404, // 327: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	410, // 328: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	413, // 329: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	415, // 330: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	418, // 331: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	130, // 332: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	132, // 333: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	132, // 334: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	99,  // 335: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	101, // 336: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	102, // 337: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	104, // 338: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	112, // 339: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	114, // 340: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	115, // 341: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	116, // 342: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	121, // 343: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	123, // 344: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	124, // 345: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	127, // 346: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	134, // 347: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	135, // 348: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	137, // 349: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	143, // 350: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	146, // 351: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	147, // 352: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	149, // 353: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	150, // 354: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	151, // 355: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	425, // 356: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	421, // 357: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	423, // 358: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	236, // 359: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	192, // 360: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	194, // 361: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	198, // 362: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	200, // 363: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	201, // 364: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	205, // 365: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	207, // 366: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	209, // 367: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	210, // 368: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	211, // 369: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	213, // 370: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	214, // 371: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	216, // 372: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	218, // 373: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	220, // 374: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	222, // 375: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	225, // 376: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	231, // 377: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	235, // 378: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	2,   // 379: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 380: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	7,   // 381: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 382: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 383: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 384: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 385: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 386: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 387: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 388: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 389: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 390: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 391: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	42,  // 392: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	33,  // 393: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	49,  // 394: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	66,  // 395: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	51,  // 396: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	408, // 397: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	411, // 398: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	287, // 399: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	300, // 400: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	302, // 401: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	296, // 402: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	156, // 403: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	108, // 404: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	140, // 405: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	119, // 406: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	228, // 407: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	230, // 408: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	56,  // 409: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	58,  // 410: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	54,  // 411: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	54,  // 412: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	82,  // 413: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	84,  // 414: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	86,  // 415: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	90,  // 416: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	158, // 417: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	93,  // 418: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	91,  // 419: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	96,  // 420: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	154, // 421: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	160, // 422: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	162, // 423: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	165, // 424: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	168, // 425: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	171, // 426: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	179, // 427: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	254, // 428: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	256, // 429: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	259, // 430: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	261, // 431: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	181, // 432: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	183, // 433: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	185, // 434: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	188, // 435: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	265, // 436: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	265, // 437: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	75,  // 438: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	75,  // 439: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	78,  // 440: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	81,  // 441: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	71,  // 442: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 443: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	71,  // 444: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	269, // 445: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	173, // 446: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	279, // 447: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	278, // 448: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	281, // 449: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	283, // 450: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	285, // 451: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	287, // 452: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	309, // 453: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	290, // 454: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	298, // 455: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	292, // 456: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	304, // 457: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	294, // 458: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	307, // 459: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	313, // 460: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	316, // 461: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	320, // 462: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	322, // 463: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	324, // 464: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	326, // 465: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	328, // 466: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	330, // 467: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	332, // 468: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	334, // 469: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	339, // 470: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	336, // 471: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	341, // 472: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	367, // 473: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	344, // 474: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	342, // 475: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	342, // 476: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	342, // 477: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	342, // 478: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	350, // 479: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	353, // 480: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	348, // 481: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	348, // 482: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	348, // 483: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	357, // 484: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	357, // 485: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	360, // 486: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	358, // 487: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	363, // 488: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	427, // 489: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	430, // 490: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	432, // 491: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	434, // 492: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	436, // 493: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	365, // 494: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	369, // 495: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	402, // 496: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	371, // 497: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	384, // 498: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	392, // 499: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	394, // 500: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	396, // 501: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	398, // 502: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	400, // 503: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	53,  // 504: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	403, // 505: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	403, // 506: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	420, // 507: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	420, // 508: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	411, // 509: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	414, // 510: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	416, // 511: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	419, // 512: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	131, // 513: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	133, // 514: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	133, // 515: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	100, // 516: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	98,  // 517: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	103, // 518: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	105, // 519: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	113, // 520: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	109, // 521: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	109, // 522: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	117, // 523: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	122, // 524: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	120, // 525: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	125, // 526: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	128, // 527: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	136, // 528: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	136, // 529: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	138, // 530: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	144, // 531: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	141, // 532: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	148, // 533: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	141, // 534: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	152, // 535: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	152, // 536: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	426, // 537: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	422, // 538: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	424, // 539: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	237, // 540: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	193, // 541: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	195, // 542: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	199, // 543: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	202, // 544: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	202, // 545: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	206, // 546: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	208, // 547: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	54,  // 548: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	54,  // 549: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	212, // 550: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	212, // 551: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	215, // 552: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	217, // 553: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	219, // 554: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	221, // 555: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	223, // 556: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	226, // 557: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	232, // 558: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	54,  // 559: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	379, // [379:560] is the sub-list for method output_type
-	198, // [198:379] is the sub-list for method input_type
-	198, // [198:198] is the sub-list for extension type_name
-	195, // [195:198] is the sub-list for extension extendee
-	0,   // [0:195] is the sub-list for field type_name
+	312, // 144: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	317, // 145: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	318, // 146: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	249, // 147: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	311, // 148: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	249, // 149: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 150: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 151: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 152: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	348, // 153: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	342, // 154: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	352, // 155: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	352, // 156: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	249, // 157: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	358, // 158: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	249, // 159: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 160: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	249, // 161: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	373, // 162: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	377, // 163: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	378, // 164: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	379, // 165: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	380, // 166: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	381, // 167: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	382, // 168: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	383, // 169: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	376, // 170: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	374, // 171: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	385, // 172: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	390, // 173: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	391, // 174: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	388, // 175: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	388, // 176: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	388, // 177: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	249, // 178: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	386, // 179: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	387, // 180: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	385, // 181: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	375, // 182: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	406, // 183: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	409, // 184: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	445, // 185: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	446, // 186: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	412, // 187: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	420, // 188: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	406, // 189: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	406, // 190: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	417, // 191: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	428, // 192: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	428, // 193: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	428, // 194: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	67,  // 195: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	447, // 196: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	447, // 197: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	447, // 198: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 199: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 200: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	6,   // 201: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 202: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 203: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 204: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 205: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 206: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 207: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 208: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 209: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 210: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 211: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	41,  // 212: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	32,  // 213: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	48,  // 214: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	65,  // 215: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	50,  // 216: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	407, // 217: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	410, // 218: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	286, // 219: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	299, // 220: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	301, // 221: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	295, // 222: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	155, // 223: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	107, // 224: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	139, // 225: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	118, // 226: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	227, // 227: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	229, // 228: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	55,  // 229: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	57,  // 230: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	61,  // 231: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	62,  // 232: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	63,  // 233: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	83,  // 234: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	85,  // 235: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	89,  // 236: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	157, // 237: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	92,  // 238: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	94,  // 239: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	95,  // 240: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	153, // 241: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	159, // 242: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	161, // 243: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	164, // 244: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	167, // 245: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	170, // 246: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	176, // 247: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	253, // 248: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	255, // 249: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	257, // 250: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	260, // 251: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	180, // 252: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	182, // 253: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	184, // 254: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	187, // 255: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	263, // 256: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	264, // 257: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	73,  // 258: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	74,  // 259: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	77,  // 260: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	80,  // 261: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	68,  // 262: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	69,  // 263: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	70,  // 264: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	268, // 265: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	172, // 266: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	276, // 267: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	277, // 268: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	280, // 269: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	282, // 270: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	284, // 271: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	286, // 272: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	308, // 273: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	289, // 274: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	297, // 275: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	291, // 276: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	303, // 277: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	293, // 278: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	306, // 279: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	310, // 280: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	314, // 281: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	319, // 282: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	321, // 283: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	323, // 284: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	325, // 285: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	327, // 286: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	329, // 287: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	331, // 288: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	333, // 289: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	338, // 290: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	335, // 291: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	340, // 292: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	366, // 293: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	343, // 294: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	345, // 295: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	346, // 296: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	347, // 297: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	347, // 298: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	349, // 299: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	351, // 300: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	354, // 301: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	351, // 302: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	351, // 303: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	355, // 304: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	356, // 305: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	359, // 306: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	361, // 307: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	362, // 308: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	362, // 309: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	429, // 310: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	431, // 311: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	433, // 312: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	435, // 313: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	364, // 314: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	368, // 315: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	401, // 316: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	370, // 317: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	372, // 318: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	389, // 319: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	393, // 320: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	395, // 321: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	397, // 322: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	399, // 323: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	52,  // 324: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	403, // 325: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	403, // 326: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	405, // 327: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	404, // 328: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	410, // 329: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	413, // 330: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	415, // 331: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	418, // 332: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	130, // 333: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	132, // 334: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	132, // 335: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	99,  // 336: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	101, // 337: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	102, // 338: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	104, // 339: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	112, // 340: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	114, // 341: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	115, // 342: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	116, // 343: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	121, // 344: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	123, // 345: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	124, // 346: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	127, // 347: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	134, // 348: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	135, // 349: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	137, // 350: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	143, // 351: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	146, // 352: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	147, // 353: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	149, // 354: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	150, // 355: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	151, // 356: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	425, // 357: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	421, // 358: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	423, // 359: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	236, // 360: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	192, // 361: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	194, // 362: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	198, // 363: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	200, // 364: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	201, // 365: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	205, // 366: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	207, // 367: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	209, // 368: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	210, // 369: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	211, // 370: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	213, // 371: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	214, // 372: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	216, // 373: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	218, // 374: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	220, // 375: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	222, // 376: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	225, // 377: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	231, // 378: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	235, // 379: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	2,   // 380: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 381: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	7,   // 382: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 383: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 384: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 385: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 386: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 387: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 388: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 389: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 390: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 391: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 392: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	42,  // 393: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	33,  // 394: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	49,  // 395: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	66,  // 396: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	51,  // 397: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	408, // 398: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	411, // 399: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	287, // 400: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	300, // 401: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	302, // 402: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	296, // 403: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	156, // 404: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	108, // 405: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	140, // 406: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	119, // 407: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	228, // 408: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	230, // 409: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	56,  // 410: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	58,  // 411: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	54,  // 412: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	54,  // 413: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	82,  // 414: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	84,  // 415: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	86,  // 416: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	90,  // 417: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	158, // 418: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	93,  // 419: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	91,  // 420: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	96,  // 421: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	154, // 422: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	160, // 423: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	162, // 424: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	165, // 425: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	168, // 426: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	171, // 427: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	179, // 428: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	254, // 429: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	256, // 430: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	259, // 431: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	261, // 432: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	181, // 433: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	183, // 434: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	185, // 435: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	188, // 436: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	265, // 437: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	265, // 438: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	75,  // 439: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	75,  // 440: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	78,  // 441: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	81,  // 442: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	71,  // 443: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 444: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	71,  // 445: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	269, // 446: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	173, // 447: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	279, // 448: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	278, // 449: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	281, // 450: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	283, // 451: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	285, // 452: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	287, // 453: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	309, // 454: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	290, // 455: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	298, // 456: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	292, // 457: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	304, // 458: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	294, // 459: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	307, // 460: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	313, // 461: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	316, // 462: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	320, // 463: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	322, // 464: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	324, // 465: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	326, // 466: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	328, // 467: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	330, // 468: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	332, // 469: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	334, // 470: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	339, // 471: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	336, // 472: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	341, // 473: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	367, // 474: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	344, // 475: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	342, // 476: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	342, // 477: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	342, // 478: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	342, // 479: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	350, // 480: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	353, // 481: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	348, // 482: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 483: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	348, // 484: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	357, // 485: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	357, // 486: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	360, // 487: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	358, // 488: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	363, // 489: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	427, // 490: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	430, // 491: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	432, // 492: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	434, // 493: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	436, // 494: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	365, // 495: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	369, // 496: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	402, // 497: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	371, // 498: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	384, // 499: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	392, // 500: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	394, // 501: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	396, // 502: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	398, // 503: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	400, // 504: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	53,  // 505: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	403, // 506: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	403, // 507: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	420, // 508: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	420, // 509: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	411, // 510: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	414, // 511: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	416, // 512: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	419, // 513: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	131, // 514: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	133, // 515: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	133, // 516: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	100, // 517: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	98,  // 518: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	103, // 519: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	105, // 520: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	113, // 521: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	109, // 522: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	109, // 523: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	117, // 524: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	122, // 525: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	120, // 526: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	125, // 527: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	128, // 528: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	136, // 529: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	136, // 530: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	138, // 531: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	144, // 532: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	141, // 533: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	148, // 534: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	141, // 535: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	152, // 536: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	152, // 537: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	426, // 538: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	422, // 539: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	424, // 540: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	237, // 541: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	193, // 542: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	195, // 543: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	199, // 544: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	202, // 545: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	202, // 546: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	206, // 547: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	208, // 548: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	54,  // 549: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	54,  // 550: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	212, // 551: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	212, // 552: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	215, // 553: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	217, // 554: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	219, // 555: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	221, // 556: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	223, // 557: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	226, // 558: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	232, // 559: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	54,  // 560: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	380, // [380:561] is the sub-list for method output_type
+	199, // [199:380] is the sub-list for method input_type
+	199, // [199:199] is the sub-list for extension type_name
+	196, // [196:199] is the sub-list for extension extendee
+	0,   // [0:196] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }

@@ -4,13 +4,15 @@
 // It does no I/O: the caller passes the text, and decides which of the files that a description names may be
 // opened. Descriptions are untrusted, so their size is limited, and no name in them is used as a path until
 // the caller has validated it.
+//
+// Nothing is dropped silently. The parsers mark what they have read, and whatever remains is named in Machine.Left. The only
+// exceptions are settings that are switched off, and each format's short list of bookkeeping that no guest can notice.
 package appliance
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -20,6 +22,7 @@ const MaxText = 4 << 20
 
 // Limits on the values accepted from a description. This cluster's own limits are lower.
 const (
+	maxVMs   = 100       // of an appliance
 	maxItems = 1000      // devices, files or keys
 	maxMiB   = 1 << 30   // of memory
 	maxWord  = 4096      // bytes of a name or a path
@@ -41,7 +44,7 @@ type Machine struct {
 	// Source is the program or format that described the VM, as people call it.
 	Source string
 	Name   string
-	// UUID is the serial number that the guest sees, as xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx.
+	// UUID is the BIOS UUID as the guest displays it, as xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx.
 	UUID        string
 	Description string
 	MemoryMiB   int64
@@ -58,6 +61,20 @@ type Machine struct {
 	Cards []Card
 	// Left lists what cannot be imported, with the consequence if it is not obvious.
 	Left []string
+	// Boot is cd or network if the VM tries that before its disks.
+	Boot string
+	// FirmwareAssumed, ClockAssumed and BootDiskAssumed are set if the description does not state the firmware, the clock, or the disk
+	// from which the VM boots.
+	FirmwareAssumed, ClockAssumed, BootDiskAssumed bool
+	// SavedState is the file with the memory of a suspended VM.
+	SavedState string
+}
+
+// draft is a Machine that is being parsed.
+type draft struct {
+	Machine
+	// devices and settings collect the names of what is left without a remark. They end up in Left.
+	devices, settings []string
 }
 
 // Disk is a hard disk of a VM.
@@ -71,6 +88,12 @@ type Disk struct {
 	Bus string
 	// Packed is how the image is compressed within an appliance, such as gzip.
 	Packed string
+	// ChunkSize is set if the image is split into files of this many bytes, FileSize if its total length is stated too.
+	ChunkSize, FileSize int64
+	// Controller is what the disk was attached to, if that was not a virtio controller.
+	Controller string
+	// Raw is set if the description states that the image is raw, Encrypted if the host decrypted it for the guest.
+	Raw, Encrypted bool
 }
 
 // Card is a NIC.
@@ -83,30 +106,59 @@ type Card struct {
 	VLAN int
 }
 
-// Parse parses a description in any supported format.
+// Parse parses the description of one VM in any supported format.
 func Parse(text []byte) (Machine, error) {
-	if len(text) > MaxText {
-		return Machine{}, fmt.Errorf("the description has %d bytes; at most %d are read", len(text), MaxText)
-	}
-	text = decode(text)
-	m, err := Machine{}, ErrUnknown
-	switch {
-	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")):
-		m, err = parseXML(text)
-	case isVMX(text):
-		m, err = parseVMX(text)
-	}
+	all, err := ParseAll(text)
 	if err != nil {
 		return Machine{}, err
 	}
-	return m.checked()
+	if len(all) > 1 {
+		return Machine{}, fmt.Errorf("the appliance has several VMs (%d), but one was expected", len(all))
+	}
+	return all[0], nil
+}
+
+// ParseAll parses a description in any supported format. It returns at least one VM, and no two have the same name.
+func ParseAll(text []byte) (out []Machine, err error) {
+	if len(text) > MaxText {
+		return nil, fmt.Errorf("the description has %d bytes; at most %d are read", len(text), MaxText)
+	}
+	text, isUnicode := decode(text)
+	var all []draft
+	switch {
+	case bytes.HasPrefix(bytes.TrimSpace(text), []byte("<")):
+		all, err = parseXML(text, isUnicode)
+	case isVMX(text):
+		all = make([]draft, 1)
+		all[0], err = parseVMX(text, isUnicode)
+	default:
+		err = ErrUnknown
+	}
+	if err != nil {
+		return nil, err
+	}
+	taken := map[string]bool{}
+	out = make([]Machine, len(all))
+	for i, m := range all {
+		if m.Name == "" && len(all) > 1 {
+			m.Name = "vm"
+		}
+		for name, n := m.Name, 2; taken[strings.ToLower(m.Name)]; n++ {
+			m.Name = fmt.Sprintf("%s-%d", name, n)
+		}
+		taken[strings.ToLower(m.Name)] = true
+		if out[i], err = m.checked(); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
 }
 
 // checked rejects impossible values, so that callers can safely calculate with the rest.
-func (m Machine) checked() (Machine, error) {
-	words := []string{m.Name, m.UUID}
+func (m draft) checked() (Machine, error) {
+	words := []string{m.Name, m.UUID, m.SavedState}
 	for _, d := range m.Disks {
-		words = append(words, d.File, d.Packed)
+		words = append(words, d.File, d.Packed, d.Controller)
 		if d.Size < 0 || d.Size > maxSize {
 			return Machine{}, fmt.Errorf("the disk %q has an impossible size of %d bytes", d.File, d.Size)
 		}
@@ -124,43 +176,18 @@ func (m Machine) checked() (Machine, error) {
 			m.MemoryMiB, m.CPUs, len(m.Disks), len(m.Cards))
 	}
 	if m.Sockets > 0 && (m.CPUs == 0 || m.CPUs%m.Sockets != 0) {
+		m.leave("its %d sockets, among which %d vCPUs cannot be divided equally: set them with --sockets", m.Sockets, m.CPUs)
 		m.Sockets = 0
 	}
-	return m, nil
-}
-
-// leave records, once, an item that is not imported.
-func (m *Machine) leave(format string, a ...any) {
-	if text := fmt.Sprintf(format, a...); len(m.Left) < maxItems && !slices.Contains(m.Left, text) {
-		m.Left = append(m.Left, text)
+	if m.SecureBoot && !m.UEFI {
+		m.SecureBoot = false
+		m.leave("Secure Boot, which has no effect with a BIOS")
 	}
-}
-
-// leaveTPM records that the TPM's contents, which belong to the former host, are not imported.
-func (m *Machine) leaveTPM() {
-	m.TPM = true
-	m.leave("the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key")
+	m.listRemaining()
+	return m.Machine, nil
 }
 
 // Base is the last part of a path as Linux or Windows writes it.
 func Base(path string) string {
 	return path[strings.LastIndexAny(path, `/\`)+1:]
-}
-
-// systemOf recognises a guest system by the name that a program has for it.
-func systemOf(name string) string {
-	name = strings.ToLower(name)
-	has := func(parts ...string) bool {
-		return slices.ContainsFunc(parts, func(part string) bool { return strings.Contains(name, part) })
-	}
-	switch {
-	case name == "":
-		return ""
-	case strings.HasPrefix(name, "win"), has("windows", "microsoft", "/win/"):
-		return Windows
-	case has("linux", "ubuntu", "debian", "centos", "rhel", "redhat", "fedora", "suse", "sles", "rocky", "alma", "oracle", "amazon", "photon",
-		"coreos", "arch", "gentoo", "mandr", "astra", "altlinux"):
-		return Linux
-	}
-	return Other
 }

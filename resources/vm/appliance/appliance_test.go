@@ -10,6 +10,7 @@ import (
 	"unicode/utf16"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 	"golang.org/x/text/encoding/charmap"
 )
 
@@ -133,7 +134,10 @@ const domainXML = `<domain type='kvm' id='3'>
   </devices>
 </domain>`
 
-const tpmLost = "the contents of its TPM: the VM gets an empty one. If BitLocker or the like encrypts a disk, it asks for the recovery key"
+// hardwareOnly leaves out what TestDescriptionsFieldByField checks.
+var hardwareOnly = cmp.Options{
+	cmpopts.IgnoreFields(Machine{}, "Left", "FirmwareAssumed", "ClockAssumed", "BootDiskAssumed"), cmpopts.IgnoreFields(Disk{}, "Controller"),
+}
 
 // TestDescriptionsOfOtherPrograms checks that other programs' descriptions are parsed completely.
 func TestDescriptionsOfOtherPrograms(t *testing.T) {
@@ -146,31 +150,29 @@ func TestDescriptionsOfOtherPrograms(t *testing.T) {
 			Source: "VMware", Name: "SQL & reports", Description: "The accounts.", MemoryMiB: 8192, CPUs: 4, Sockets: 2, System: Windows,
 			UEFI: true, SecureBoot: true, LocalClock: true,
 			Disks: []Disk{{File: "sql-disk1.vmdk", Size: 40 << 30}, {File: "sql-disk2.vmdk", Size: 1 << 20}, {Size: 5 << 20}},
-			Cards: []Card{{Network: "VM Network", MAC: "00:50:56:01:02:03"}}, Left: []string{`the device "Parallel port"`},
+			Cards: []Card{{Network: "VM Network", MAC: "00:50:56:01:02:03"}},
 		},
 		virtualBoxOVF: {
 			Source: "VirtualBox", Name: "Debian", MemoryMiB: 2048, CPUs: 2, System: Linux, UEFI: true, TPM: true, LocalClock: true,
 			Disks: []Disk{{File: "Debian-disk001.vmdk", Size: 20 << 30, Bus: "scsi"}},
-			Cards: []Card{{Network: "NAT", MAC: "080027AABBCC"}, {Network: "Bridged", MAC: "080027DDEEFF", VirtIO: true}}, Left: []string{tpmLost},
+			Cards: []Card{{Network: "NAT", MAC: "080027AABBCC"}, {Network: "Bridged", MAC: "080027DDEEFF", VirtIO: true}},
 		},
 		vmxText: {
 			Source: "VMware", Name: `Сервер "один"`, MemoryMiB: 4096, CPUs: 4, Sockets: 1, System: Linux, UEFI: true, TPM: true,
 			Disks: []Disk{{File: "Сервер.vmdk"}, {File: "old.vmdk"}, {File: "data2.vmdk"}, {File: "data10.vmdk"}},
 			Cards: []Card{{Network: "nat", MAC: "00:0c:29:de:b0:10"}, {Network: "VM Network", MAC: "00:50:56:01:02:03"}},
-			Left:  []string{tpmLost, "the device of the host that was passed through as pcipassthru0"},
 		},
 		domainXML: {
-			Source: "libvirt", Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MemoryMiB: 4096, CPUs: 4, Sockets: 2, System: Windows,
+			Source: "libvirt", Name: "web1", UUID: "383dfa46-222f-4ef5-b3d6-e6c78e54d6e4", MemoryMiB: 4096, CPUs: 2, Sockets: 1, System: Windows,
 			UEFI: true, SecureBoot: true, TPM: true, LocalClock: true,
 			Disks: []Disk{{File: "/var/lib/libvirt/images/web 1.qcow2", Bus: "virtio"}, {File: "/srv/data.raw", Bus: "scsi"}, {File: "/dev/vg/old"}},
 			Cards: []Card{{Network: "br0", MAC: "52:54:00:8f:89:c1", VirtIO: true, VLAN: 42}, {Network: "default", MAC: "52:54:00:8f:89:c2"}},
-			Left:  []string{tpmLost, "a device of the host that was passed through (pci)"},
 		},
 	} {
 		got, err := Parse([]byte(text))
 		if err != nil {
 			t.Errorf("Parse(%.60q) = %v, want nil", text, err)
-		} else if d := cmp.Diff(want, got); d != "" {
+		} else if d := cmp.Diff(want, got, hardwareOnly); d != "" {
 			t.Errorf("Parse of %s (-want +got):\n%s", want.Name, d)
 		}
 	}
@@ -187,7 +189,7 @@ func TestVariantsOfAnAppliance(t *testing.T) {
 <Item bound="max"><ResourceType>4</ResourceType><VirtualQuantity>4096</VirtualQuantity></Item>
 </VirtualHardwareSection></VirtualSystem></VirtualSystemCollection></Envelope>`
 	m, err := Parse([]byte(text))
-	if d := cmp.Diff(Machine{Source: "OVF", Name: "web", CPUs: 8, MemoryMiB: 512}, m); err != nil || d != "" {
+	if d := cmp.Diff(Machine{Source: "OVF", Name: "web", CPUs: 8, MemoryMiB: 512}, m, hardwareOnly); err != nil || d != "" {
 		t.Errorf("Parse: %v (-want +got):\n%s", err, d)
 	}
 	if m, err = Parse([]byte(strings.Replace(text, ` default="true"`, "", 1))); err != nil || m.CPUs != 1 {
@@ -236,9 +238,9 @@ func TestInvalidDescriptionsAreRefused(t *testing.T) {
 		strings.Replace(vmwareOVF, `ovf:fileRef="file1"`, `ovf:fileRef="file9"`,
 			1): "without its image",
 		strings.Replace(vmwareOVF, `>8192<`, `>99999999999999999999<`,
-			1): "impossible numbers",
+			1): "not a possible size",
 		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`,
-			`ovf:capacity="5" ovf:capacityAllocationUnits="?"`, 1): "without its image",
+			`ovf:capacity="5" ovf:capacityAllocationUnits="?"`, 1): `in units of "?"`,
 		strings.Replace(vmwareOVF, `ovf:capacity="5" ovf:capacityAllocationUnits="byte * 2^20"`,
 			`ovf:capacity="5" ovf:capacityAllocationUnits="B"`, 1): "",
 		strings.Replace(domainXML,
@@ -248,9 +250,9 @@ func TestInvalidDescriptionsAreRefused(t *testing.T) {
 		"config.version = \"8\"\n" +
 			"encryption.data = \"x\"": "is encrypted",
 		"config.version = \"8\"\n" +
-			".encoding = \"klingon\"": `"klingon"`,
+			".encoding = \"klingon\"\nannotation = \"\xe9\"": `"klingon"`,
 		"config.version = \"8\"\nmemsize " +
-			"= \"-3\"": "impossible numbers",
+			"= \"-3\"": "not a possible size",
 		strings.Repeat(" ", MaxText) +
 			"<domain/>": "at most 4194304",
 		"<domain><name>" + strings.Repeat("a", 5000) +
@@ -346,7 +348,7 @@ func TestDescriptionsRoundTrip(t *testing.T) {
 		for _, text := range []string{asDomain(m), asVMX(m), asOVF(m)} {
 			got, err := Parse([]byte(text))
 			got.Source, got.Sockets = "", 0
-			if d := cmp.Diff(m, got); err != nil || d != "" {
+			if d := cmp.Diff(m, got, hardwareOnly); err != nil || d != "" {
 				t.Fatalf("Parse: %v (-want +got):\n%s\n%s", err, d, text)
 			}
 		}
@@ -355,10 +357,11 @@ func TestDescriptionsRoundTrip(t *testing.T) {
 
 // FuzzParse checks that the parser never panics, and that its results are within the limits.
 func FuzzParse(f *testing.F) {
-	for _, text := range []string{vmwareOVF, virtualBoxOVF, workstationVMX, domainXML} {
+	for _, text := range []string{vmwareOVF, virtualBoxOVF, workstationVMX, domainXML, oVirtOVF, oldOVF} {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
+		_, _ = ParseManifest(text)
 		m, err := Parse(text)
 		if err != nil {
 			return

@@ -3,197 +3,155 @@ package appliance
 import (
 	"cmp"
 	"fmt"
-	"slices"
+	"regexp"
 	"strings"
 )
 
-// domain is libvirt's description of a VM ("Domain XML format" of its documentation).
-type domain struct {
-	Name        string `xml:"name"`
-	UUID        string `xml:"uuid"`
-	Title       string `xml:"title"`
-	Description string `xml:"description"`
-	System      struct {
-		ID string `xml:"id,attr"`
-	} `xml:"metadata>libosinfo>os"`
-	Memory struct {
-		Unit string `xml:"unit,attr"`
-		Size string `xml:",chardata"`
-	} `xml:"memory"`
-	CPUs     string `xml:"vcpu"`
-	Topology struct {
-		Sockets int `xml:"sockets,attr"`
-		Dies    int `xml:"dies,attr"`
-	} `xml:"cpu>topology"`
-	OS struct {
-		Firmware string `xml:"firmware,attr"`
-		Type     struct {
-			Arch string `xml:"arch,attr"`
-			Kind string `xml:",chardata"`
-		} `xml:"type"`
-		Loader struct {
-			Type   string `xml:"type,attr"`
-			Secure string `xml:"secure,attr"`
-			Path   string `xml:",chardata"`
-		} `xml:"loader"`
-		Kernel   string `xml:"kernel"`
-		Features []struct {
-			Enabled string `xml:"enabled,attr"`
-			Name    string `xml:"name,attr"`
-		} `xml:"firmware>feature"`
-	} `xml:"os"`
-	Clock struct {
-		Offset string `xml:"offset,attr"`
-	} `xml:"clock"`
-	Disks       []domainDisk `xml:"devices>disk"`
-	Controllers []controller `xml:"devices>controller"`
-	Cards       []struct {
-		Type string `xml:"type,attr"`
-		MAC  struct {
-			Address string `xml:"address,attr"`
-		} `xml:"mac"`
-		Source struct {
-			Network   string `xml:"network,attr"`
-			Bridge    string `xml:"bridge,attr"`
-			Device    string `xml:"dev,attr"`
-			PortGroup string `xml:"portgroup,attr"`
-		} `xml:"source"`
-		Model struct {
-			Type string `xml:"type,attr"`
-		} `xml:"model"`
-		Tags []struct {
-			ID int `xml:"id,attr"`
-		} `xml:"vlan>tag"`
-	} `xml:"devices>interface"`
-	TPM []struct {
-		Model string `xml:"model,attr"`
-	} `xml:"devices>tpm"`
-	Host []struct {
-		Type string `xml:"type,attr"`
-	} `xml:"devices>hostdev"`
-	Folders []struct {
-		Target struct {
-			Dir string `xml:"dir,attr"`
-		} `xml:"target"`
-	} `xml:"devices>filesystem"`
-}
+// domainBookkeeping matches what libvirt notes about the former host and about the addresses of devices, and the features that every
+// VM has here.
+var domainBookkeeping = regexp.MustCompile(`^(@type|resource(/partition)?|vcpu/@placement|features/(acpi|apic|pae)|cpu/@(check|match)|` +
+	`os/loader/@(readonly|format)|os/nvram/@.*|devices/emulator|devices/\w+/(alias|address)(/@.*)?|devices/disk/driver/@name|` +
+	`devices/disk/source/@(index|pool)|devices/interface/(target(/@dev)?|source/@portid)|` +
+	`devices/controller/(@index|@model|(model|target)(/@.*)?)|devices/(serial|console|channel)/(@tty|(source|target(/model)?)(/@.*)?)|` +
+	`devices/graphics/(@(port|autoport|listen)|listen(/@.*)?)|devices/video/model/@primary|devices/rng/backend(/@model)?|devices/audio/@id)$`)
 
-type controller struct {
-	Type  string `xml:"type,attr"`
-	Model string `xml:"model,attr"`
-}
-
-type domainDisk struct {
-	Type   string `xml:"type,attr"`
-	Device string `xml:"device,attr"`
-	Source struct {
-		File   string `xml:"file,attr"`
-		Device string `xml:"dev,attr"`
-		Volume string `xml:"volume,attr"`
-		Name   string `xml:"name,attr"`
-	} `xml:"source"`
-	Target struct {
-		Name string `xml:"dev,attr"`
-		Bus  string `xml:"bus,attr"`
-	} `xml:"target"`
-	Boot struct {
-		Order int `xml:"order,attr"`
-	} `xml:"boot"`
-}
-
-// parseDomain parses a libvirt domain.
-func parseDomain(text []byte) (Machine, error) {
-	var d domain
-	if err := unmarshal(text, &d); err != nil {
-		return Machine{}, err
+// parseDomain parses libvirt's description of a VM ("Domain XML format" of its documentation).
+func parseDomain(d *element) (draft, error) {
+	m := draft{Machine: Machine{Source: "libvirt", Name: d.value("name")}}
+	if arch := d.child("os", "type").attr("arch"); arch != "" && arch != "x86_64" && arch != "i686" {
+		return m, errArchitecture(arch)
 	}
-	if arch := d.OS.Type.Arch; arch != "" && arch != "x86_64" && arch != "i686" {
-		return Machine{}, fmt.Errorf("the VM has a CPU of the type %q, but VMs of this cluster have x86_64", arch)
+	if kind := d.value("os", "type"); kind != "" && kind != "hvm" {
+		return m, fmt.Errorf("the VM is a container or paravirtualised (%.40q), and only complete virtual machines (hvm) can be imported", kind)
 	}
-	if kind := strings.TrimSpace(d.OS.Type.Kind); kind != "" && kind != "hvm" {
-		return Machine{}, fmt.Errorf("the VM is a container or paravirtualised (%q), and only complete virtual machines (hvm) can be imported",
-			kind)
+	m.Description = strings.TrimSpace(d.value("title") + "\n" + d.value("description"))
+	m.setUUID(cmp.Or(d.value("hwuuid"), d.value("uuid")), false)
+	m.System = systemOf(d.child("metadata", "libosinfo", "os").attr("id"))
+	if m.System == "" && d.child("features", "hyperv") != nil {
+		m.System = Windows
 	}
-	m := Machine{
-		Source: "libvirt", Name: strings.TrimSpace(d.Name), UUID: strings.ToLower(strings.TrimSpace(d.UUID)),
-		Description: strings.TrimSpace(cmp.Or(d.Description, d.Title)), System: systemOf(d.System.ID),
-		MemoryMiB: bytesOf(d.Memory.Size, cmp.Or(d.Memory.Unit, "KiB")) >> 20,
-		CPUs:      int(number(cmp.Or(strings.TrimSpace(d.CPUs), "1"))), Sockets: d.Topology.Sockets * max(1, d.Topology.Dies),
-		LocalClock: d.Clock.Offset == "localtime",
+	if m.System == Windows {
+		d.child("features", "hyperv").settle() // every Windows VM gets the enlightenments
 	}
-	loader := strings.ToLower(d.OS.Loader.Path)
-	m.UEFI = d.OS.Firmware == "efi" || d.OS.Loader.Type == "pflash" || strings.Contains(loader, "ovmf")
-	m.SecureBoot = m.UEFI && d.OS.Loader.Secure == "yes"
-	for _, f := range d.OS.Features {
-		if f.Name == "secure-boot" {
-			m.SecureBoot = m.UEFI && f.Enabled == "yes"
-		}
+	if number(d.attr("id")) > 0 {
+		m.leave("what it had not yet written to its disks, unless it was shut down after `virsh dumpxml`: it was running then")
 	}
-	if d.OS.Kernel != "" {
-		m.leave("the kernel %q, which the host started: the VM boots from its disk", d.OS.Kernel)
+	if err := cmp.Or(addDomainMemory(&m, d), addDomainCPUs(&m, d)); err != nil {
+		return m, err
 	}
-	if len(d.TPM) > 0 {
-		m.leaveTPM()
+	addDomainFirmware(&m, d.child("os"))
+	if m.SecureBoot {
+		d.child("features", "smm").settle() // Secure Boot implies it
 	}
-	d.addDisks(&m)
-	d.addCards(&m)
-	for _, h := range d.Host {
-		m.leave("a device of the host that was passed through (%s)", h.Type)
+	addDomainClock(&m, d.child("clock"))
+	if err := addDomainDevices(&m, d); err != nil {
+		return m, err
 	}
-	for _, f := range d.Folders {
-		m.leave("the host directory that the guest sees as %q", f.Target.Dir)
-	}
+	d.child("features")
+	m.leaveSettings(d.unread("", domainBookkeeping)...)
 	return m, nil
 }
 
-// addDisks adds the hard disks: first those with a boot order, then the others as they are listed.
-func (d *domain) addDisks(m *Machine) {
-	slices.SortStableFunc(d.Disks, func(a, b domainDisk) int {
-		order := func(d domainDisk) uint { return uint(d.Boot.Order - 1) } // disks without a boot order come last
-		return cmp.Compare(order(a), order(b))
-	})
-	scsi := slices.ContainsFunc(d.Controllers, func(c controller) bool { return c.Type == "scsi" && strings.HasPrefix(c.Model, "virtio") })
-	for _, one := range d.Disks {
-		switch one.Device {
-		case "", "disk":
-		case "lun":
-			m.leave("the disk %s, a device of the host that was passed through", one.Target.Name)
-			continue
+func addDomainMemory(m *draft, d *element) (err error) {
+	size := func(e *element) (int64, error) { return mibOf(e.value(), cmp.Or(e.attr("unit"), "KiB")) }
+	if m.MemoryMiB, err = size(d.child("memory")); err != nil {
+		return err
+	}
+	current, err := size(d.child("currentMemory"))
+	if m.MemoryMiB = cmp.Or(m.MemoryMiB, current); current != 0 && current < m.MemoryMiB {
+		m.leave("the balloon that limited its memory to %d MiB: it has all %d MiB", current, m.MemoryMiB)
+	}
+	return err
+}
+
+func addDomainCPUs(m *draft, d *element) error {
+	var bad error
+	count := func(what, text string, otherwise int) int {
+		n, err := countOf(what, text, otherwise)
+		bad = cmp.Or(bad, err)
+		return n
+	}
+	cpu, perSocket, sockets := d.child("cpu"), 0, 1
+	if t := cpu.child("topology"); t != nil {
+		threads := count("threads", t.attr("threads"), 1)
+		perSocket = count("cores", t.attr("cores"), 1) * threads * count("dies", t.attr("dies"), 1)
+		sockets = count("sockets", t.attr("sockets"), 1)
+		m.leaveThreads(int64(threads))
+	}
+	most := count("vcpu", d.value("vcpu"), max(1, min(sockets, maxItems)*min(perSocket, maxItems)))
+	m.setCPUs(count("the current number of vCPUs", d.child("vcpu").attr("current"), most), perSocket)
+	if m.CPUs < most {
+		m.leave("the %d vCPUs that were offline: it has the other %d", most-m.CPUs, m.CPUs)
+	}
+	if model := cmp.Or(cpu.value("model"), cpu.attr("mode")); model != "" {
+		cpu.child("model").settle()
+		m.leave("the CPU model %q: choose one with --cpu-model, or the VM gets the cluster's", model)
+	}
+	return bad
+}
+
+// enrolledKeys matches the names that distributions give to a template of variables with Microsoft's keys.
+var enrolledKeys = regexp.MustCompile(`[._-](ms|secboot|secure)[._-]`)
+
+// addDomainFirmware reads "BIOS bootloader". A firmware enforces Secure Boot only if it supports it and has keys enrolled (libvirt's
+// knowledge base, "Secure Boot").
+func addDomainFirmware(m *draft, os *element) {
+	loader, nvram := os.child("loader"), os.child("nvram")
+	code, template := strings.ToLower(Base(loader.value())), strings.ToLower(Base(nvram.attr("template")))
+	kind, automatic := loader.attr("type"), os.attr("firmware")
+	m.UEFI = automatic == "efi" || kind == "pflash" || strings.Contains(code, "ovmf") || strings.Contains(code, "edk2")
+	if code != "" && !m.UEFI {
+		m.leave("the firmware %q: the VM gets the standard BIOS", code)
+	}
+	supported, keys := loader.attr("secure"), ""
+	for _, f := range os.child("firmware").all("feature") {
+		switch name, enabled := f.attr("name"), f.attr("enabled"); name {
+		case "secure-boot":
+			supported = enabled
+		case "enrolled-keys":
+			keys = enabled
 		default:
-			continue // drives for CDs and floppy disks
+			m.leaveSettings("os/firmware/" + name)
 		}
-		disk := Disk{File: cmp.Or(one.Source.File, one.Source.Device, one.Source.Volume, one.Source.Name)}
-		switch bus := one.Target.Bus; {
-		case bus == "virtio":
-			disk.Bus = "virtio"
-		case bus == "scsi" && scsi:
-			disk.Bus = "scsi"
-		}
-		if disk.File == "" {
-			m.leave("the disk %s, which has no image", one.Target.Name)
-			continue
-		}
-		m.Disks = append(m.Disks, disk)
+	}
+	switch {
+	case !m.UEFI, keys == "no", supported == "no":
+	case keys == "yes":
+		m.SecureBoot = true
+	case template != "":
+		m.SecureBoot = enrolledKeys.MatchString(template)
+	case strings.Contains(code, ".ms."), strings.Contains(code, "-ms-"):
+		m.SecureBoot = true
+	case supported == "yes":
+		m.SecureBoot = true
+		m.leave("whether keys for Secure Boot were enrolled, which the XML does not say: it is on, unless you add --secure-boot=false")
+	case code == "":
+		m.leave("whether Secure Boot was on, which the XML leaves to the host: it is off, unless you add --secure-boot")
+	}
+	if nvram.settle() {
+		m.leaveVariables()
+	}
+	if kernel := os.value("kernel"); kernel != "" {
+		m.leave("the kernel %q, which the host started: the VM boots from its disk", kernel)
+	}
+	if machine := os.child("type").attr("machine"); machine != "" && !strings.Contains(machine, "q35") {
+		m.leave("the machine type %q: the VM has a Q35 chipset, so the guest finds its devices at other addresses", machine)
 	}
 }
 
-func (d *domain) addCards(m *Machine) {
-	for _, c := range d.Cards {
-		if c.Type == "hostdev" {
-			m.leave("the NIC %s, a device of the host that was passed through", c.MAC.Address)
-			continue
+// addDomainClock reads "Time keeping".
+func addDomainClock(m *draft, clock *element) {
+	switch offset := clock.attr("offset"); offset {
+	case "", "utc":
+	case "localtime":
+		m.LocalClock = true
+	case "timezone":
+		m.LocalClock = true
+		m.leave("the time zone %q of its clock: the clock shows the local time of the node", clock.attr("timezone"))
+	default:
+		m.LocalClock = clock.attr("basis") == "localtime"
+		if adjustment := clock.attr("adjustment"); adjustment != "0" {
+			m.leave("the offset of its clock (%.20s %.20s): choose the clock with --clock", offset, adjustment)
 		}
-		card := Card{
-			Network: cmp.Or(c.Source.PortGroup, c.Source.Network, c.Source.Bridge, c.Source.Device, c.Type),
-			MAC:     c.MAC.Address, VirtIO: isVirtIO(c.Model.Type),
-		}
-		switch len(c.Tags) {
-		case 0:
-		case 1:
-			card.VLAN = c.Tags[0].ID
-		default:
-			m.leave("the VLANs of the NIC %s, which has several", c.MAC.Address)
-		}
-		m.Cards = append(m.Cards, card)
 	}
 }

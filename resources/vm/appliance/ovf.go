@@ -3,276 +3,241 @@ package appliance
 import (
 	"cmp"
 	"errors"
+	"fmt"
+	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 )
 
-// envelope is an OVF descriptor (DMTF DSP0243 2.1.1). encoding/xml compares local names alone,
-// which suits the programs that differ in their namespaces.
+// ovfBookkeeping matches the labels for people, the identifiers within the descriptor, and what it says about the format of its files.
+var ovfBookkeeping = regexp.MustCompile(`(?i)(^|/)(Info|Caption|Label|Category|ElementName|Strings|Strings/Msg|` +
+	`@(required|msgid|lang|schemaLocation|buildId)|(\w*Item|Network|Configuration|System)/Description|NetworkSection(/Network(/@name)?)?|` +
+	`System/(InstanceID|VirtualSystemIdentifier)|OperatingSystemSection/@(id|version)|Disk/@(format|populatedSize|uuid|volume-format|` +
+	`volume-type|disk_storage_type)|File/@size)$|^@version$`)
+
+// envelope is an OVF descriptor (DMTF DSP0243 2.1.1), with the parts that its VMs share.
 type envelope struct {
-	Files []struct {
-		ID          string `xml:"id,attr"`
-		Href        string `xml:"href,attr"`
-		Compression string `xml:"compression,attr"`
-	} `xml:"References>File"`
-	Disks []struct {
-		ID       string `xml:"diskId,attr"`
-		File     string `xml:"fileRef,attr"`
-		Parent   string `xml:"parentRef,attr"`
-		Capacity string `xml:"capacity,attr"`
-		Units    string `xml:"capacityAllocationUnits,attr"`
-	} `xml:"DiskSection>Disk"`
-	// Options are variants of the hardware, of which one is chosen when the VM is created.
-	Options []struct {
-		ID      string `xml:"id,attr"`
-		Default string `xml:"default,attr"`
-	} `xml:"DeploymentOptionSection>Configuration"`
-	// The VM is in a collection if VMware exported it as a vApp.
-	Systems   []virtualSystem `xml:"VirtualSystem"`
-	Collected []virtualSystem `xml:"VirtualSystemCollection>VirtualSystem"`
-	Nested    []struct{}      `xml:"VirtualSystemCollection>VirtualSystemCollection"`
+	files, disks map[string]*element // by ID
+	// users counts the VMs that use each file and disk.
+	users map[*element]int
+	// configuration is the variant of the hardware that is imported, and others are the remaining ones (9.8).
+	configuration string
+	others        []string
 }
 
-type virtualSystem struct {
-	ID         string `xml:"id,attr"`
-	Name       string `xml:"Name"`
-	Annotation string `xml:"AnnotationSection>Annotation"`
-	OS         struct {
-		Type        string `xml:"osType,attr"` // a VMware extension
-		Description string `xml:"Description"`
-		VirtualBox  string `xml:"OSType"`
-	} `xml:"OperatingSystemSection"`
-	Hardware struct {
-		Items  []item `xml:"Item"`
-		Disks  []item `xml:"StorageItem"`      // since OVF 2.0
-		Cards  []item `xml:"EthernetPortItem"` // also since OVF 2.0
-		Config []struct {
-			Key   string `xml:"key,attr"`
-			Value string `xml:"value,attr"`
-		} `xml:"Config"` // a VMware extension
-	} `xml:"VirtualHardwareSection"`
-	// VirtualBox has its own settings beside the standard's.
-	VirtualBox *struct {
-		Firmware struct {
-			Type string `xml:"type,attr"`
-		} `xml:"Hardware>Firmware"`
-		TPM struct {
-			Type string `xml:"type,attr"`
-		} `xml:"Hardware>TrustedPlatformModule"`
-		Clock struct {
-			Shows string `xml:"localOrUTC,attr"`
-		} `xml:"Hardware>RTC"`
-		Cards []struct {
-			Enabled string `xml:"enabled,attr"`
-			MAC     string `xml:"MACAddress,attr"`
-			Type    string `xml:"type,attr"`
-		} `xml:"Hardware>Network>Adapter"`
-	} `xml:"Machine"`
+// ovfSystem is a VM with the collections that contain it, the innermost first.
+type ovfSystem struct {
+	*element
+	collections []*element
 }
-
-// item is a device (DSP0243, 8.3: CIM_ResourceAllocationSettingData).
-type item struct {
-	Options  string   `xml:"configuration,attr"` // the variants to which the item applies; empty means all
-	Bound    string   `xml:"bound,attr"`         // min or max if it is only a limit (8.4)
-	ID       string   `xml:"InstanceID"`
-	Name     string   `xml:"ElementName"`
-	Type     int      `xml:"ResourceType"`
-	SubType  string   `xml:"ResourceSubType"`
-	Quantity string   `xml:"VirtualQuantity"`
-	Units    string   `xml:"AllocationUnits"`
-	Parent   string   `xml:"Parent"`
-	Place    string   `xml:"AddressOnParent"`
-	Host     string   `xml:"HostResource"`
-	Address  string   `xml:"Address"`
-	Networks []string `xml:"Connection"`
-	Cores    int      `xml:"CoresPerSocket"` // a VMware extension
-}
-
-// Types of devices (CIM schema, CIM_ResourceAllocationSettingData.ResourceType).
-const (
-	ofProcessor = 3
-	ofMemory    = 4
-	ofIDE       = 5
-	ofSCSI      = 6
-	ofEthernet  = 10
-	ofFloppy    = 14
-	ofCD        = 15
-	ofDVD       = 16
-	ofDisk      = 17
-	ofStorage   = 20
-	ofUSB       = 23
-	ofGraphics  = 24
-)
 
 // parseOVF reads an OVF descriptor.
-func parseOVF(text []byte) (Machine, error) {
-	var e envelope
-	if err := unmarshal(text, &e); err != nil {
-		return Machine{}, err
-	}
-	systems := append(e.Systems, e.Collected...)
-	if len(systems) > 1 || e.Nested != nil {
-		return Machine{}, errors.New("the appliance has several VMs: export each of them separately")
-	}
+func parseOVF(root *element) ([]draft, error) {
+	renameSections(root)
+	systems := findSystems(root, nil)
 	if len(systems) == 0 {
-		return Machine{}, errors.New("the OVF descriptor has no VM (VirtualSystem)")
+		return nil, errors.New("the OVF descriptor has no VM (VirtualSystem)")
 	}
-	s := &systems[0]
-	m := Machine{
-		Source: "OVF", Name: strings.TrimSpace(cmp.Or(s.Name, s.ID)), Description: strings.TrimSpace(s.Annotation),
-		System: systemOf(cmp.Or(s.OS.Type, s.OS.VirtualBox, s.OS.Description)),
+	files, disks := root.child("References").all("File"), root.child("DiskSection").all("Disk")
+	if len(systems) > maxVMs || max(len(files), len(disks)) > maxItems {
+		return nil, fmt.Errorf("the OVF descriptor has more than %d VMs, or more than %d files or disks", maxVMs, maxItems)
 	}
-	m.LocalClock = m.System == Windows // unless VirtualBox's own section overrides this value
-	items := slices.Concat(s.Hardware.Items, s.Hardware.Disks, s.Hardware.Cards)
-	if max(len(items), len(e.Files), len(e.Disks)) > maxItems {
-		return Machine{}, errors.New("the OVF descriptor has too many devices or files")
+	e := envelope{files: map[string]*element{}, disks: map[string]*element{}, users: map[*element]int{}}
+	for _, f := range files {
+		e.files[f.attr("id")] = f
 	}
-	items = slices.DeleteFunc(items, func(i item) bool { return !e.counts(i) })
-	var disks []item
-	for _, i := range items {
-		switch i.Type {
-		case ofProcessor:
-			m.CPUs = int(number(i.Quantity))
-			if i.Cores > 0 {
-				m.Sockets = m.CPUs / i.Cores
-			}
-		case ofMemory:
-			m.MemoryMiB = bytesOf(i.Quantity, cmp.Or(i.Units, "MegaBytes")) >> 20
-		case ofEthernet:
-			m.Cards = append(m.Cards, Card{Network: strings.TrimSpace(strings.Join(i.Networks, "")), MAC: i.Address, VirtIO: isVirtIO(i.SubType)})
-		case ofDisk:
-			disks = append(disks, i)
-		case 0, ofIDE, ofSCSI, ofFloppy, ofCD, ofDVD, ofStorage, ofUSB, ofGraphics: // every VM gets its own such devices
-		default:
-			if i.Type != 1 && i.Type != 35 { // VMCI, which VMware Tools uses, and sound
-				m.leave("the device %q", cmp.Or(i.Name, i.SubType))
-			}
+	for _, d := range disks {
+		e.disks[d.attr("diskId")] = d
+	}
+	e.chooseConfiguration(root.child("DeploymentOptionSection").all("Configuration"))
+	for _, s := range systems {
+		e.countUses(s)
+	}
+	all := make([]draft, len(systems))
+	for i, s := range systems {
+		var err error
+		if all[i], err = e.machine(s); err != nil && len(systems) > 1 {
+			return nil, fmt.Errorf("VM %.80q: %w", all[i].Name, err)
+		} else if err != nil {
+			return nil, err
 		}
 	}
-	if err := e.addDisks(&m, disks, items); err != nil {
-		return Machine{}, err
+	var shared draft
+	e.leaveUnused(&shared, files, disks)
+	unread := root.unread("", ovfBookkeeping)
+	for i := range all {
+		for _, text := range shared.Left {
+			all[i].leave("%s", text)
+		}
+		all[i].leaveSettings(unread...)
 	}
-	s.addConfig(&m)
-	return m, nil
+	return all, nil
 }
 
-// counts reports whether a device belongs to the default configuration (DSP0243, 8.4 and 9.8). If no variant
-// is marked as the default, the first is used.
-func (e *envelope) counts(i item) bool {
-	if i.Bound != "" && i.Bound != "normal" {
-		return false
+// renameSections gives the elements of OVF 0.9, <Section xsi:type="ovf:DiskSection_Type"> and <Content>, the names of later versions.
+func renameSections(e *element) {
+	if e.name == "Section" || e.name == "Content" {
+		kind := e.attr("type")
+		e.name = cmp.Or(strings.TrimSuffix(kind[strings.LastIndex(kind, ":")+1:], "_Type"), e.name)
 	}
-	if i.Options == "" || len(e.Options) == 0 {
-		return true
+	for _, c := range e.children {
+		renameSections(c)
 	}
-	chosen := e.Options[0].ID
-	for _, o := range e.Options {
-		if o.Default == "true" || o.Default == "1" {
-			chosen = o.ID
-		}
-	}
-	return slices.Contains(strings.Fields(i.Options), chosen)
 }
 
-// addDisks adds the disks, ordered by controller and by address on the controller.
-func (e *envelope) addDisks(m *Machine, disks, items []item) error {
-	controller := func(i item) int {
-		return slices.IndexFunc(items, func(c item) bool { return i.Parent != "" && c.ID == i.Parent })
-	}
-	slices.SortStableFunc(disks, func(a, b item) int {
-		return cmp.Or(cmp.Compare(controller(a), controller(b)), cmp.Compare(number(a.Place), number(b.Place)))
-	})
-	for _, i := range disks {
-		var d Disk
-		if at := controller(i); at >= 0 && isVirtIO(items[at].SubType) {
-			d.Bus = "virtio"
-			if items[at].Type == ofSCSI || strings.Contains(strings.ToLower(items[at].SubType), "scsi") {
-				d.Bus = "scsi"
-			}
+// findSystems returns the VMs below an element. VMware exports a vApp as a collection, and collections can be nested (7.2).
+func findSystems(parent *element, collections []*element) (out []ovfSystem) {
+	for _, e := range parent.all("VirtualSystem", "VirtualSystemCollection") {
+		if e.attr("id"); strings.EqualFold(e.name, "VirtualSystem") {
+			out = append(out, ovfSystem{e, collections})
+		} else {
+			e.child("Name")
+			out = append(out, findSystems(e, slices.Concat([]*element{e}, collections))...)
 		}
-		host := strings.TrimPrefix(strings.TrimSpace(i.Host), "ovf:") // 1.0 wrote it without
-		file, direct := strings.CutPrefix(host, "/file/")
-		if id, is := strings.CutPrefix(host, "/disk/"); is {
-			for _, one := range e.Disks {
-				if one.ID != id {
-					continue
+	}
+	return out
+}
+
+// chooseConfiguration chooses the default variant, or the first if none is marked (9.8).
+func (e *envelope) chooseConfiguration(all []*element) {
+	chosen := max(0, slices.IndexFunc(all, func(c *element) bool { return isTrue(c.attr("default")) }))
+	for i, c := range all {
+		if c.attr("default"); i == chosen {
+			e.configuration = c.attr("id")
+		} else {
+			e.others = append(e.others, c.attr("id"))
+		}
+	}
+}
+
+// applies reports whether an item or a value belongs to the chosen variant.
+func (e *envelope) applies(item *element) bool {
+	variants := item.attr("configuration")
+	return variants == "" || e.configuration == "" || slices.Contains(strings.Fields(variants), e.configuration)
+}
+
+// countUses counts a VM among the users of the disks and files that any of its variants has.
+func (e *envelope) countUses(s ovfSystem) {
+	used := map[*element]bool{}
+	for _, item := range itemsOf(s.child("VirtualHardwareSection")) {
+		disk, file := e.backing(item)
+		used[disk], used[file] = true, true
+	}
+	delete(used, nil)
+	for one := range used {
+		e.users[one]++
+	}
+}
+
+// leaveUnused reports the files and disks that no VM has.
+func (e *envelope) leaveUnused(m *draft, files, disks []*element) {
+	for _, d := range disks {
+		if e.users[d] == 0 {
+			d.settle()
+			m.leave("the disk %q, which is attached to no VM", d.attr("diskId"))
+		}
+	}
+	for _, f := range files {
+		if e.users[f] == 0 {
+			f.settle()
+			m.leave("the file %q", f.attr("href"))
+		}
+	}
+}
+
+// machine reads one VM.
+func (e *envelope) machine(s ovfSystem) (draft, error) {
+	m := draft{Machine: Machine{
+		Source: "OVF", Name: cmp.Or(s.value("Name"), s.attr("id")), FirmwareAssumed: true,
+		Description: cmp.Or(s.value("AnnotationSection", "Annotation"), s.value("Description")),
+	}}
+	os, box := s.child("OperatingSystemSection"), s.child("Machine")
+	m.System = systemOf(os.attr("osType"), os.value("OSType"), box.attr("OSType"), os.value("Description"))
+	if byID := systemOfCIM(number(os.attr("id"))); m.System == "" || m.System == Other && os.attr("osType")+os.value("OSType") == "" {
+		m.System = cmp.Or(byID, m.System)
+	}
+	m.assumeClock()
+	if len(e.others) > 0 {
+		m.leave("the other sizes of the appliance (%.200s): the VM has the default, %q", strings.Join(e.others, ", "), e.configuration)
+	}
+	hardware := s.child("VirtualHardwareSection")
+	family := strings.ToLower(hardware.value("System", "VirtualSystemType"))
+	h := ovfHardware{envelope: e, m: &m, properties: e.propertiesOf(s), keys: vmwareKeys{}, virtualBox: box}
+	if err := h.read(hardware, s.all("BootOrderSection")); err != nil {
+		return m, err
+	}
+	if h.addConfig(hardware); len(h.keys) > 0 || strings.HasPrefix(family, "vmx-") {
+		m.Source = "VMware"
+	}
+	version, _, _ := strings.Cut(strings.ReplaceAll(strings.TrimPrefix(family, "vmx-"), ",", " "), " ")
+	h.keys.addPlatform(&m, number(version))
+	h.keys.leaveUnread(&m)
+	var err error
+	switch {
+	case box != nil:
+		err = addVirtualBox(&m, box)
+	case strings.HasPrefix(family, "engine") || s.child("BiosType") != nil:
+		addOVirt(&m, s.element)
+	}
+	h.properties.leaveUnused(&m)
+	if s.child("EulaSection").settle() {
+		m.leave("the licence agreement in the descriptor, which was not shown")
+	}
+	m.leaveSettings(s.unread("", ovfBookkeeping)...)
+	s.settle()
+	return m, err
+}
+
+// ovfProperties are the values with which an appliance is configured when it is deployed, by key (9.5).
+type ovfProperties struct {
+	values map[string]string
+	keys   []string
+	used   map[string]bool
+}
+
+func (e *envelope) propertiesOf(s ovfSystem) ovfProperties {
+	p := ovfProperties{values: map[string]string{}, used: map[string]bool{}}
+	for _, owner := range slices.Concat([]*element{s.element}, s.collections) {
+		for _, product := range owner.all("ProductSection") {
+			class, instance := product.attr("class"), product.attr("instance")
+			for _, property := range product.all("Property") {
+				value := property.attr("value")
+				for _, v := range property.all("Value") {
+					if e.applies(v) {
+						value = v.attr("value")
+					}
 				}
-				if one.Parent != "" {
-					return errors.New("the appliance has a disk that is based on another one: export the VM without snapshots")
+				key := strings.Trim(class+"."+property.attr("key")+"."+instance, ".")
+				for _, name := range []string{key, property.attr("key")} {
+					// A VM's property may refer to the property of its collection that has the same name.
+					if old, has := p.values[name]; !has || old == "${"+name+"}" {
+						p.values[name] = value
+					}
 				}
-				file, direct, d.Size = one.File, one.File != "", bytesOf(one.Capacity, one.Units)
+				p.keys = append(p.keys, key)
+				property.settle()
 			}
 		}
-		for _, f := range e.Files {
-			if direct && f.ID == file {
-				d.File, d.Packed = f.Href, f.Compression
-				d.Size = max(0, d.Size) // the value is read from the disk's image
-			}
-		}
-		if d.File == "" && (direct || d.Size <= 0) {
-			return errors.New("the OVF descriptor has a disk " + strconv.Quote(cmp.Or(i.Name, i.ID)) + " without its image: export the VM again")
-		}
-		if strings.EqualFold(d.Packed, "identity") {
-			d.Packed = ""
-		}
-		m.Disks = append(m.Disks, d)
 	}
-	return nil
+	return p
 }
 
-// addConfig adds the vendor extensions of VMware and VirtualBox.
-func (s *virtualSystem) addConfig(m *Machine) {
-	for _, c := range s.Hardware.Config {
-		switch c.Key {
-		case "firmware":
-			m.Source, m.UEFI = "VMware", strings.EqualFold(c.Value, "efi")
-		case "bootOptions.efiSecureBootEnabled":
-			m.SecureBoot = strings.EqualFold(c.Value, "true")
+// expand replaces a reference such as ${size} by the value of that property (9.1).
+func (p ovfProperties) expand(text string) string {
+	for range maxDepth {
+		key, is := strings.CutPrefix(text, "${")
+		key = strings.TrimSuffix(key, "}")
+		value, has := p.values[key]
+		if !is || !has {
+			break
 		}
+		text, p.used[key] = value, true
 	}
-	v := s.VirtualBox
-	if v == nil {
-		return
-	}
-	m.Source = "VirtualBox"
-	m.UEFI = m.UEFI || strings.HasPrefix(strings.ToUpper(v.Firmware.Type), "EFI")
-	m.LocalClock = strings.EqualFold(v.Clock.Shows, "local")
-	if t := strings.ToLower(v.TPM.Type); t != "" && t != "none" {
-		m.leaveTPM()
-	}
-	at := 0 // the standard's part has only the NICs that are enabled, in the same order
-	for _, c := range v.Cards {
-		if strings.EqualFold(c.Enabled, "true") && at < len(m.Cards) {
-			m.Cards[at].MAC = cmp.Or(m.Cards[at].MAC, c.MAC)
-			m.Cards[at].VirtIO = m.Cards[at].VirtIO || isVirtIO(c.Type)
-			at++
-		}
-	}
+	return text
 }
 
-func isVirtIO(model string) bool { return strings.Contains(strings.ToLower(model), "virtio") }
-
-// number parses an integer, and returns -1, which is never valid, if text is not one.
-func number(text string) int64 {
-	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
-	if err != nil {
-		return -1
+func (p ovfProperties) leaveUnused(m *draft) {
+	for keys := range slices.Chunk(slices.DeleteFunc(p.keys, func(key string) bool { return p.used[key] }), 4*namesPerLine) {
+		m.leave("the properties with which the appliance configures itself (%s): set them in the guest", strings.Join(keys, ", "))
 	}
-	return n
-}
-
-// bytesOf reads a size. Units are bytes, MegaBytes, or "byte * 2^20" (DSP0004 2.7, annex C).
-func bytesOf(text, unit string) int64 {
-	unit = strings.ToLower(strings.Join(strings.Fields(unit), ""))
-	if power, is := strings.CutPrefix(unit, "byte*2^"); is {
-		if n := number(power); n >= 0 && n < 62 {
-			return times(number(text), 1<<n)
-		}
-		return -1
-	}
-	if factor, is := strings.CutPrefix(unit, "byte*"); is {
-		return times(number(text), number(factor))
-	}
-	return times(number(text), units[unit])
 }

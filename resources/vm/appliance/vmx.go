@@ -3,173 +3,207 @@ package appliance
 import (
 	"bytes"
 	"cmp"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
-	"golang.org/x/text/encoding/htmlindex"
+	"quorate/internal/charset"
 )
 
-// vmxLine is a line of a VMX file. VMware writes no specification of it; its programs write each
-// key with its value in quotation marks, and `|22` for a quotation mark within it.
-var vmxLine = regexp.MustCompile(`^\s*([A-Za-z0-9_.:]+)\s*=\s*"(.*)"\s*$`)
+var (
+	// vmxLine is a line of a VMX file, of which VMware publishes no specification. Its programs put each value in quotation marks, and
+	// write `|22` for a quotation mark within it. They also read values without the marks, and comments after a value.
+	vmxLine     = regexp.MustCompile(`^([^\s="#]+)\s*=\s*(?:"([^"]*)"|"(.*)"|[“”']([^"]*)[“”']|([^"#]*?))\s*(?:#.*)?$`)
+	vmxEncoding = regexp.MustCompile(`(?mi)^\s*\.encoding\s*=\s*"?([^"\s]+)`)
+	vmxMark     = regexp.MustCompile(`(?mi)(^|\r)\s*(virtualhw\.version|config\.version|memsize|encryption\.(data|keysafe))\s*=`)
+	vmxEscape   = regexp.MustCompile(`\|[0-9a-fA-F]{2}`)
 
-// vmxDisk is the key of a device on a controller, such as scsi0:1.filename.
-var vmxDisk = regexp.MustCompile(`^((ide|sata|scsi|nvme)([0-9]+)):([0-9]+)\.filename$`)
+	// vmxDrive is the name of a device on a controller, such as scsi0:1.
+	vmxDrive      = regexp.MustCompile(`^((ide|sata|scsi|nvme)([0-9]+)):([0-9]+)$`)
+	vmxController = regexp.MustCompile(`^(ide|sata|scsi|nvme)[0-9]+$`)
+	vmxCard       = regexp.MustCompile(`^ethernet[0-9]+$`)
+)
 
-// isVMX recognises a VMX file by a key that every VMX file has.
-func isVMX(text []byte) bool {
-	lower := bytes.ToLower(text)
-	return bytes.Contains(lower, []byte("virtualhw.version")) || bytes.Contains(lower, []byte("config.version"))
-}
+// busOrder is the order in which disks are tried if a description has no boot order.
+var busOrder = []string{"ide", "scsi", "sata", "nvme"}
 
-// vmx has the keys of a VMX file in lower case.
-type vmx map[string]string
+// isVMX recognises a VMX file by its keys. A small disk may contain one, but has zero bytes too.
+func isVMX(text []byte) bool { return bytes.IndexByte(text, 0) < 0 && vmxMark.Match(text) }
 
-func readVMX(text []byte) (vmx, error) {
-	out := vmx{}
-	for line := range bytes.Lines(text) {
-		if part := vmxLine.FindSubmatch(bytes.TrimRight(line, "\r\n")); part != nil {
-			if out[strings.ToLower(string(part[1]))] = string(part[2]); len(out) > 100*maxItems {
-				return nil, errors.New("the VMX file has too many lines")
-			}
+func readVMX(m *draft, text []byte, isUnicode bool) (_ vmwareKeys, err error) {
+	if name := vmxEncoding.FindSubmatch(text); name != nil && !isUnicode {
+		if text, err = charset.Decode(string(name[1]), text); err != nil {
+			return nil, err
 		}
 	}
-	label := cmp.Or(out[".encoding"], "UTF-8")
-	from, err := htmlindex.Get(label)
-	if err != nil {
-		return nil, fmt.Errorf("the encoding %q of the VMX file is not known: save the file as UTF-8", label)
-	}
-	for key, value := range out {
-		if value, err = from.NewDecoder().String(value); err != nil {
-			return nil, fmt.Errorf("the value of %s in the VMX file is damaged: %w", key, err)
+	v, n := vmwareKeys{}, 0
+	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))) {
+		if n++; n > maxElements {
+			return nil, fmt.Errorf("the VMX file has more than %d lines", maxElements)
 		}
-		out[key] = unescape(value)
+		line = strings.TrimSpace(line)
+		if part := vmxLine.FindStringSubmatch(line); part != nil {
+			v.set(m, part[1], unescape(cmp.Or(part[2:]...)))
+		} else if line != "" && line[0] != '#' {
+			key, _, _ := strings.Cut(line, "=")
+			m.leave("line %d (%.40q), which does not have the form key = \"value\"", n, strings.TrimSpace(key))
+		}
 	}
-	return out, nil
+	return v, nil
 }
 
 // unescape replaces `|` and two hexadecimal digits by the byte that they mean.
 func unescape(text string) string {
-	before, after, found := strings.Cut(text, "|")
-	for found {
-		n, err := strconv.ParseUint(after[:min(2, len(after))], 16, 8)
-		if err != nil || len(after) < 2 {
-			before += "|"
-		} else {
-			before, after = before+string([]byte{byte(n)}), after[2:]
-		}
-		var more string
-		more, after, found = strings.Cut(after, "|")
-		before += more
-	}
-	return before
-}
-
-func (v vmx) is(key string) bool { return strings.EqualFold(v[key], "true") }
-
-// count parses a number, and returns the default for a missing key.
-func (v vmx) count(key string, otherwise int64) int64 {
-	if v[key] == "" {
-		return otherwise
-	}
-	return number(v[key])
+	return strings.ToValidUTF8(vmxEscape.ReplaceAllStringFunc(text, func(code string) string {
+		b, _ := hex.DecodeString(code[1:]) // the pattern matches only valid digits
+		return string(b)
+	}), "\ufffd")
 }
 
 // parseVMX parses the settings of a VMware VM.
-func parseVMX(text []byte) (Machine, error) {
-	v, err := readVMX(text)
+func parseVMX(text []byte, isUnicode bool) (draft, error) {
+	m := draft{Machine: Machine{Source: "VMware"}}
+	v, err := readVMX(&m, text, isUnicode)
 	if err != nil {
-		return Machine{}, err
+		return m, err
 	}
-	if v["encryption.data"] != "" {
-		return Machine{}, errors.New("the VMX file is encrypted: remove the encryption in VMware first (VM, Settings, Options, Access Control)")
+	// A VM with a TPM has these keys too, but its settings are readable.
+	if v.get("encryption.data")+v.get("encryption.keysafe") != "" && v.get("memsize") == "" {
+		return m, errors.New("the VMX file is encrypted: remove the encryption in VMware first (VM, Settings, Options, Access Control)")
 	}
-	m := Machine{
-		Source: "VMware", Name: strings.TrimSpace(v["displayname"]), Description: strings.TrimSpace(v["annotation"]),
-		MemoryMiB: v.count("memsize", 0), CPUs: int(v.count("numvcpus", 1)), System: systemOf(v["guestos"]),
-		UEFI: strings.EqualFold(v["firmware"], "efi"), SecureBoot: v.is("uefi.secureboot.enabled"),
+	m.Name, m.Description, m.System = v.get("displayname"), v.get("annotation"), systemOf(v.get("guestos"))
+	m.SavedState = v.get("checkpoint.vmstate")
+	if isFalse(v.get("cleanshutdown")) && m.SavedState == "" {
+		m.leave("what it had not yet written to its disks: the VM was running or had crashed when the VMX file was saved")
 	}
-	m.LocalClock = m.System == Windows
-	if cores := int(v.count("cpuid.corespersocket", 1)); cores > 0 {
-		m.Sockets = m.CPUs / cores
+	cores, badCores := countOf("cpuid.coresPerSocket", v.get("cpuid.corespersocket"), 1)
+	cpus, badCPUs := countOf("numvcpus", v.get("numvcpus"), 1)
+	m.MemoryMiB, err = mibOf(v.get("memsize"), "MiB")
+	if err := cmp.Or(err, badCores, badCPUs); err != nil {
+		return m, err
 	}
-	if v.is("vtpm.present") {
-		m.leaveTPM()
+	m.setCPUs(cpus, cores)
+	m.assumeClock()
+	v.addPlatform(&m, number(v.get("virtualhw.version")))
+	m.setBootOrder(strings.Split(v.get("bios.bootorder"), ",")...)
+	if err := v.addDevices(&m); err != nil {
+		return m, err
 	}
-	if err := v.addDisks(&m); err != nil {
-		return Machine{}, err
-	}
-	v.addCards(&m)
-	for key := range v {
-		if device, is := strings.CutSuffix(key, ".present"); is && strings.HasPrefix(device, "pcipassthru") && v.is(key) {
-			m.leave("the device of the host that was passed through as %s", device)
-		}
-	}
-	slices.Sort(m.Left)
+	v.leaveUnread(&m)
 	return m, nil
 }
 
-// addDisks adds the hard disks. VMware's firmware tries those first that bios.hddOrder names.
-func (v vmx) addDisks(m *Machine) error {
-	type disk struct {
-		at          string
-		first       int
-		bus         string
-		host, place int64
+// setCPUs sets the number of vCPUs, and the sockets if the number of vCPUs on each is known.
+func (m *draft) setCPUs(cpus, perSocket int) {
+	if m.CPUs = cpus; perSocket > 0 {
+		m.Sockets = (cpus + perSocket - 1) / perSocket
 	}
-	var disks []disk
-	order := strings.Split(strings.ReplaceAll(strings.ToLower(v["bios.hddorder"]), " ", ""), ",")
-	for key := range maps.Keys(v) {
-		part := vmxDisk.FindStringSubmatch(key)
-		if part == nil || strings.EqualFold(v[part[1]+".present"], "false") {
-			continue
-		}
-		d := disk{at: strings.TrimSuffix(key, ".filename"), bus: part[2], host: number(part[3]), place: number(part[4])}
-		kind := strings.ToLower(v[d.at+".devicetype"])
-		if strings.EqualFold(v[d.at+".present"], "false") || v[key] == "" || strings.Contains(kind, "cdrom") {
-			continue
-		}
-		if strings.Contains(kind, "passthru") {
-			m.leave("the device of the host that was passed through as %s", d.at)
-			continue
-		}
-		if d.first = slices.Index(order, d.at); d.first < 0 {
-			d.first = len(order)
-		}
-		disks = append(disks, d)
+}
+
+// vmxDisk is a disk with what determines its place in the boot order.
+type vmxDisk struct {
+	Disk
+	rank []int64
+}
+
+// addDevices goes through the devices, whose keys begin with the device's name and a dot.
+func (v vmwareKeys) addDevices(m *draft) error {
+	keys := map[string][]string{}
+	for key := range v {
+		device, _, _ := strings.Cut(key, ".")
+		keys[device] = append(keys[device], key)
 	}
-	if len(disks) > maxItems {
-		return errors.New("the VMX file has too many disks")
+	// Shorter names come first, so that ethernet10 follows ethernet9.
+	devices := slices.SortedFunc(maps.Keys(keys), func(a, b string) int { return cmp.Or(len(a)-len(b), strings.Compare(a, b)) })
+	order := strings.FieldsFunc(strings.ToLower(v.get("bios.hddorder")), func(r rune) bool { return r == ',' || r == ' ' })
+	order = order[:min(len(order), maxItems)]
+	var disks []vmxDisk
+	for _, device := range devices {
+		present, drive := v.get(device+".present"), vmxDrive.FindStringSubmatch(device)
+		settled := true // nothing is left to say about the device's other keys
+		switch {
+		case isFalse(present), drive != nil && isFalse(v.get(drive[1]+".present")):
+		case drive != nil:
+			var d Disk
+			if d, settled = v.drive(m, device, drive[1], drive[2]); d.File != "" {
+				first := slices.Index(order, device)
+				if first < 0 {
+					first = len(order)
+				}
+				disks = append(disks, vmxDisk{d, []int64{int64(first), int64(slices.Index(busOrder, drive[2])), number(drive[3]), number(drive[4])}})
+			}
+		case present == "", vmxController.MatchString(device), device == "svga", device == "hpet0", strings.HasPrefix(device, "pcibridge"):
+			settled = false
+		case !isTrue(present):
+			m.leave("the device %s: %.20q is neither TRUE nor FALSE", device, present)
+		case vmxCard.MatchString(device):
+			v.addCard(m, device+".")
+			settled = false
+		case strings.HasPrefix(device, "pcipassthru"):
+			m.leave("the device of the host that was passed through as %s", device)
+		case device == "vtpm": // addPlatform has reported it
+		default:
+			m.leaveDevice(device)
+		}
+		for _, key := range keys[device] {
+			v[key].read = v[key].read || settled
+		}
+		if len(disks)+len(m.Cards) > maxItems {
+			return fmt.Errorf("the VMX file has more than %d disks and NICs", maxItems)
+		}
 	}
-	slices.SortFunc(disks, func(a, b disk) int {
-		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(a.bus, b.bus), cmp.Compare(a.host, b.host), cmp.Compare(a.place, b.place))
-	})
+	slices.SortFunc(disks, func(a, b vmxDisk) int { return slices.Compare(a.rank, b.rank) })
 	for _, d := range disks {
-		m.Disks = append(m.Disks, Disk{File: v[d.at+".filename"]})
+		m.Disks = append(m.Disks, d.Disk)
 	}
+	m.BootDiskAssumed = len(disks) > 1 && disks[0].rank[0] == int64(len(order))
 	return nil
 }
 
-// addCards adds the NICs in their order.
-func (v vmx) addCards(m *Machine) {
-	const most = 10 // vSphere's "Configuration Maximums"
-	for i := range most {
-		at := fmt.Sprintf("ethernet%d.", i)
-		if !v.is(at + "present") {
-			continue
+// drive returns the disk that is attached as a device such as scsi0:1. settled is set if it has reported the device instead.
+func (v vmwareKeys) drive(m *draft, device, controller, bus string) (_ Disk, settled bool) {
+	file, kind := v.get(device+".filename"), strings.ToLower(v.get(device+".devicetype"))
+	isISO := strings.HasSuffix(strings.ToLower(file), ".iso")
+	switch {
+	case isISO || kind == "cdrom-image" && file != "" && file != "emptyBackingString":
+		m.leaveMedium(file)
+	case strings.Contains(kind, "cdrom"), strings.EqualFold(file, "auto detect"): // the VM has its own CD drive
+		return Disk{}, false
+	case strings.Contains(kind, "passthru"):
+		m.leave("the device of the host that was passed through as %s", device)
+	case file == "" && v.get(device+".present") != "":
+		m.leave("the disk %s, which has no image", device)
+	case file != "":
+		shared := []string{strings.ToLower(v.get(device + ".sharing")), strings.ToLower(v.get(controller + ".sharedbus"))}
+		if slices.ContainsFunc(shared, func(how string) bool { return how != "" && how != "none" }) {
+			m.leaveSharing(file)
 		}
-		mac := v[at+"generatedaddress"]
-		if strings.EqualFold(v[at+"addresstype"], "static") || mac == "" {
-			mac = v[at+"address"]
+		switch mode := strings.ToLower(v.get(device + ".mode")); {
+		case strings.Contains(mode, "nonpersistent"):
+			m.leaveWriteProtection(file)
+		case mode != "" && mode != "persistent":
+			m.leave("the mode %q of the disk %q: checkpoints and backups include every disk", mode, file)
 		}
-		// vSphere names the network, or its port group on a distributed switch. Workstation has a connection
-		// type instead, which defaults to bridged.
-		network := cmp.Or(v[at+"networkname"], v[at+"dvs.portgroupid"], v[at+"vnet"], v[at+"connectiontype"], "bridged")
-		m.Cards = append(m.Cards, Card{Network: network, MAC: mac})
+		return Disk{File: file, Controller: cmp.Or(v.get(controller+".virtualdev"), bus)}, false
+	default:
+		return Disk{}, false
 	}
+	return Disk{}, true
+}
+
+// addCard adds the NIC whose keys have this prefix.
+func (v vmwareKeys) addCard(m *draft, at string) {
+	mac, static := v.get(at+"generatedaddress"), v.get(at+"address")
+	if strings.EqualFold(v.get(at+"addresstype"), "static") || mac == "" {
+		mac = cmp.Or(static, mac)
+	}
+	// vSphere names the network, or its port group on a distributed switch. Workstation has a connection
+	// type instead, which defaults to bridged.
+	network := cmp.Or(v.get(at+"networkname"), v.get(at+"dvs.portgroupid"), v.get(at+"opaquenetwork.id"), v.get(at+"vnet"),
+		v.get(at+"connectiontype"), "bridged")
+	m.addCard(Card{Network: network, MAC: mac}, v.get(at+"virtualdev"), !isFalse(v.get(at+"startconnected")))
 }

@@ -53,13 +53,14 @@ func (s *Source) options() string {
 // files are the image's files that are visible to qemu-img.
 func (s *Source) files() []File {
 	out := []File{{Name: imageName, File: s.file}}
-	if s.table != "" {
-		out[0] = File{Name: imageName, Text: s.table}
+	if s.tables != nil {
+		out = []File{{Name: zerosName, zeros: maxZeros}}
+	}
+	for i, table := range s.tables {
+		out = append(out, File{Name: tableName(i), Text: table})
 	}
 	for i, f := range s.parts {
-		if f != nil {
-			out = append(out, File{Name: partName(i), File: f})
-		}
+		out = append(out, File{Name: partName(i), File: f})
 	}
 	return out
 }
@@ -89,15 +90,18 @@ func (s *Source) inspect(ctx context.Context) (int64, error) {
 		Files: s.files(), Said: &said,
 	}
 	if err := run.Run(ctx); err != nil {
-		return 0, explainUnsupported(err)
+		return 0, explainUnsupported(s.explain(err))
 	}
 	var info imageInfo
 	if err := json.Unmarshal(said.Text, &info); err != nil {
 		return 0, fmt.Errorf("the output of qemu-img cannot be parsed: %w", err)
 	}
-	other := info.Backing + info.Specific.Data.DataFile
+	other := info.Specific.Data.DataFile
+	if s.tables == nil { // the tables name only one another
+		other += info.Backing
+	}
 	for _, e := range info.Specific.Data.Extents {
-		if e.Filename != "/"+imageName && s.table == "" && !s.isArchive(e.Filename) {
+		if e.Filename != "/"+imageName && s.tables == nil && !s.isArchive(e.Filename) {
 			other += e.Filename
 		}
 	}
@@ -122,11 +126,11 @@ func (s *Source) isArchive(name string) bool {
 
 // checkIntact rejects a damaged image. For most formats, qemu-img treats missing data at the end as zeros,
 // for example after an interrupted transfer.
-func (s *Source) checkIntact(ctx context.Context) error {
-	err := Command{
-		Args:  []string{"check", "--image-opts", s.options()},
+func (s *Source) checkIntact(ctx context.Context, options string) error {
+	err := s.explain(Command{
+		Args:  []string{"check", "--image-opts", options},
 		Files: s.files(), Said: io.Discard,
-	}.Run(ctx)
+	}.Run(ctx))
 	const failed, damaged, leaks, noChecks = 1, 2, 3, 63 // qemu-img(1), "check"
 	var exit *exec.ExitError
 	if !errors.As(err, &exit) {
@@ -147,8 +151,13 @@ func (s *Source) checkIntact(ctx context.Context) error {
 
 // convert writes the disk of an image to a file.
 func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) error {
-	if err := s.checkIntact(ctx); err != nil {
+	if err := s.checkIntact(ctx, s.options()); err != nil {
 		return err
+	}
+	for i := 1; i < len(s.tables); i++ { // qemu-img does not check the parents of an image
+		if err := s.checkIntact(ctx, "driver=vmdk,file.driver=file,file.filename=/"+tableName(i)); err != nil {
+			return err
+		}
 	}
 	// If the disk went through the host's cache, making it durable would delay others.
 	cache := "none"
@@ -157,11 +166,11 @@ func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) e
 	} else if err := direct.Close(); err != nil {
 		return err
 	}
-	return Command{
+	return s.explain(Command{
 		Args:  []string{"convert", "-p", "-t", cache, "-O", "raw", "--image-opts", s.options(), "/disk"},
 		Files: append(s.files(), File{Name: "disk", File: to, Writable: true}),
 		Said:  &percent{size: s.size, copied: copied},
-	}.Run(ctx)
+	}.Run(ctx))
 }
 
 // head returns the beginning of the image's disk.
@@ -183,7 +192,7 @@ func (s *Source) head(ctx context.Context) ([]byte, error) {
 		Files: append(s.files(), File{Name: "disk", File: to, Writable: true}), Said: io.Discard,
 	}.Run(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("image %s: %w", s.name, err)
+		return nil, fmt.Errorf("image %s: %w", s.name, s.explain(err))
 	}
 	return readHead(to, size)
 }

@@ -26,11 +26,19 @@ type Image struct {
 	// Beside opens another file in the image's directory by name, if VMware has split the disk into several
 	// files. If nil, the image must be self-contained.
 	Beside func(name string) (*os.File, error)
+	// Raw is set if the image is known to be a raw disk, whatever the guest has written to its start.
+	Raw bool
+	// Packed is set if an appliance has the image compressed or in chunks. Unpack it before Open.
+	Packed *Packed
 }
 
 // Measure returns the size of the image's disk in bytes, or an error if no disk can be created
 // from it.
 func (i Image) Measure(ctx context.Context) (int64, error) {
+	if i.Packed != nil {
+		size, _, err := i.preview()
+		return size, err
+	}
 	src, err := i.Open(ctx)
 	if err != nil {
 		return 0, err
@@ -41,13 +49,23 @@ func (i Image) Measure(ctx context.Context) (int64, error) {
 
 // NeedsUEFI reports whether the image has an OS that only UEFI can boot.
 func (i Image) NeedsUEFI(ctx context.Context) (bool, error) {
+	head, err := i.Head(ctx)
+	return image.NeedsUEFI(head), err
+}
+
+// Head returns the start of the image's disk, which has the partition table. It returns nil if that is unknown until the image is
+// unpacked.
+func (i Image) Head(ctx context.Context) ([]byte, error) {
+	if i.Packed != nil {
+		_, head, err := i.preview()
+		return head, err
+	}
 	src, err := i.Open(ctx)
 	if err != nil {
-		return false, err
+		return nil, err
 	}
 	defer src.Close()
-	head, err := src.head(ctx)
-	return image.NeedsUEFI(head), err
+	return src.head(ctx)
 }
 
 // Source is an open image.
@@ -58,10 +76,10 @@ type Source struct {
 	size   int64  // size of the disk, in bytes
 	// offset and length are the image's place in an archive; length 0: it is the whole file.
 	offset, length int64
-	// parts have the data of a disk that VMware has split, and table describes them to QEMU. A part
-	// of zeros has no file.
+	// parts have the data of a disk that VMware has split or that has snapshots. tables describe them to QEMU: one for each
+	// snapshot, the newest first.
 	parts  []*os.File
-	table  string
+	tables []string
 	before []os.FileInfo // of all that is read
 }
 
@@ -72,7 +90,7 @@ func (i Image) Open(ctx context.Context) (*Source, error) {
 		return nil, fmt.Errorf("image %s: %w", i.Name, err)
 	}
 	src := &Source{file: f, name: i.Name, offset: i.Offset, length: i.Size}
-	if err := src.detectFormat(ctx, i.Beside); err != nil {
+	if err := src.detectFormat(ctx, i); err != nil {
 		src.Close()
 		return nil, err
 	}
@@ -90,22 +108,14 @@ func (s *Source) Close() {
 func (s *Source) Size() int64 { return s.size }
 
 // read are the files that have the disk's data.
-func (s *Source) read() []*os.File {
-	out := []*os.File{s.file}
-	for _, f := range s.parts {
-		if f != nil {
-			out = append(out, f)
-		}
-	}
-	return out
-}
+func (s *Source) read() []*os.File { return append([]*os.File{s.file}, s.parts...) }
 
 // SamePath returns a path with which any process can reopen an open file, even if the file was renamed or
 // replaced.
 func SamePath(f *os.File) string { return fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), f.Fd()) }
 
 // detectFormat determines the format and size of the image.
-func (s *Source) detectFormat(ctx context.Context, beside func(name string) (*os.File, error)) error {
+func (s *Source) detectFormat(ctx context.Context, i Image) error {
 	size, err := s.file.Seek(0, io.SeekEnd) // also for a device
 	if err == nil {
 		_, err = s.file.Seek(0, io.SeekStart)
@@ -115,17 +125,19 @@ func (s *Source) detectFormat(ctx context.Context, beside func(name string) (*os
 	}
 	if s.length != 0 {
 		if size < s.offset+s.length {
-			return fmt.Errorf("%w: %s is incomplete: transfer it again", image.ErrUnfit, s.file.Name())
+			return fmt.Errorf("%w: %s is incomplete: transfer it again", image.ErrUnfit, s.name)
 		}
 		size = s.length
 	}
-	if beside != nil {
-		if err := s.join(size, beside); err != nil {
+	if i.Beside != nil && !i.Raw {
+		if err := s.join(size, i.Beside); err != nil {
 			return fmt.Errorf("image %s: %w", s.name, err)
 		}
 	}
-	if s.table != "" {
+	if s.tables != nil {
 		s.driver = "vmdk"
+	} else if i.Raw && size > 0 {
+		s.driver = "raw"
 	} else if s.driver, err = image.DiskDriver(s.content(size), size, s.name); err != nil {
 		return err
 	}

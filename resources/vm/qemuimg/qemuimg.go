@@ -38,6 +38,7 @@ type File struct {
 	// Text is the file's contents, if File is nil.
 	Text     string
 	Writable bool
+	zeros    int64 // bytes that follow Text
 }
 
 const (
@@ -149,7 +150,7 @@ func (c Command) enter() error {
 	err = emptyRoot(links)
 	for _, f := range c.Files {
 		if err == nil && f.File == nil {
-			err = os.WriteFile(f.Name, []byte(f.Text), 0o600)
+			err = errors.Join(os.WriteFile(f.Name, []byte(f.Text), 0o600), os.Truncate(f.Name, int64(len(f.Text))+f.zeros))
 		}
 	}
 	for _, t := range trees {
@@ -215,7 +216,7 @@ func emptyRoot(links map[string]string) error {
 		err = unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, "")
 	}
 	if err == nil {
-		err = unix.Mount("tmpfs", "/usr", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "size=64k,mode=755")
+		err = unix.Mount("tmpfs", "/usr", "tmpfs", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, "size=8m,mode=755")
 	}
 	if err == nil {
 		err = unix.Chdir("/usr")

@@ -1,0 +1,327 @@
+package api
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/unicode/norm"
+
+	"quorate/internal/image"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+	"quorate/resources/vm"
+	"quorate/resources/vm/appliance"
+	"quorate/resources/vm/qemuimg"
+)
+
+// maxChunks limits the chunks of one disk. Appliances use chunks of 2 GiB.
+const maxChunks = 4096
+
+// piece is a file of an appliance: a member of its archive, or a file next to its description.
+type piece struct {
+	name         string // in messages
+	in           *inputFile
+	offset, size int64
+}
+
+func (p piece) reader() *io.SectionReader { return io.NewSectionReader(p.in.file, p.offset, p.size) }
+
+// images returns an image for each disk of a VM, and adds to m.Left what is doubtful about them.
+func (i *importer) images(m *appliance.Machine) ([]vm.Image, error) {
+	if len(m.Disks) > maxImportFiles {
+		return nil, rpcerr.Refusedf("%s describes %d disks, which no VM can have", i.from.name, len(m.Disks))
+	}
+	images := make([]vm.Image, len(m.Disks))
+	if i.from == nil {
+		for at, g := range i.disks {
+			images[at] = i.image(g)
+			i.warnOfSnapshots(g, m)
+			if err := i.checkLatest(g, m); err != nil {
+				return nil, err
+			}
+		}
+		return images, nil
+	}
+	named, err := i.match(m.Disks)
+	if err != nil {
+		return nil, err
+	}
+	// A disk whose path is on the former host is looked for by its file name last, so that it cannot take the file of another disk.
+	taken := slices.DeleteFunc(slices.Clone(named), func(g *inputFile) bool { return g == nil })
+	for _, foreign := range []bool{false, true} {
+		for at, d := range m.Disks {
+			g := named[at]
+			if d.File == "" || (g == nil && !i.isHere(d)) != foreign {
+				continue
+			}
+			switch {
+			case g == nil:
+				images[at], g, err = i.find(d, foreign, taken)
+			case g.isNamed(d.File):
+				images[at], g, err = i.use(d, d.File, []piece{{name: g.name, in: g, size: g.size}})
+			default: // the caller has converted it
+				images[at] = i.image(g)
+			}
+			if err != nil {
+				return nil, err
+			}
+			if g != nil {
+				taken = slices.Concat(taken, []*inputFile{g}, i.parentsOf(g))
+			}
+			if err := i.checkFormat(&images[at], d, g, m); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return images, nil
+}
+
+func (i *importer) image(g *inputFile) vm.Image {
+	return vm.Image{Name: g.name, File: g.file, Beside: i.siblingOpener(g.path)}
+}
+
+// checkFormat compares an image with what the description says about it. g is its file, or nil if it is packed or in an archive.
+func (i *importer) checkFormat(img *vm.Image, d appliance.Disk, g *inputFile, m *appliance.Machine) error {
+	if g == nil {
+		return nil
+	}
+	kind, err := image.Of(g.file, g.size)
+	switch {
+	case err != nil:
+		return err
+	case !g.isNamed(d.File): // the caller has converted it
+	case d.Encrypted && kind == image.Raw:
+		m.Left = append(m.Left, fmt.Sprintf("the encryption of the disk %q: %s has no LUKS header, and is copied as it is", d.File, g.name))
+	case d.Raw && !d.Encrypted && !slices.Contains(formatsByExtension, "."+string(kind)):
+		img.Raw = true // whatever else its start looks like, the guest has written that
+		return nil
+	case d.Raw && !d.Encrypted:
+		m.Left = append(m.Left, fmt.Sprintf("that the disk %q is raw: %s is a %s image, and is converted", d.File, g.name, kind))
+	}
+	if strings.EqualFold(filepath.Ext(g.name), ".vmdk") { // the description says which snapshot is the current one
+		warnOfRaw(g, m)
+		i.warnOfSnapshots(g, m)
+		return nil
+	}
+	return i.checkLatest(g, m)
+}
+
+// spellings returns the relative paths that a path in a description may mean. An OVF descriptor has URIs (DSP0243, 7.1).
+func spellings(file string) []string {
+	all := []string{file, strings.ReplaceAll(file, `\`, "/")}
+	if plain, err := url.PathUnescape(file); err == nil {
+		all = append(all, plain)
+	}
+	return slices.Compact(all)
+}
+
+// isNamed reports whether a path in a description, from any operating system, ends with the name of this file.
+func (g *inputFile) isNamed(file string) bool {
+	return slices.ContainsFunc(spellings(file), func(name string) bool { return strings.EqualFold(filepath.Base(g.name), appliance.Base(name)) })
+}
+
+// lookUp finds a file by a path relative to the description. It returns fs.ErrNotExist for a path on the former host.
+func (i *importer) lookUp(file string) (piece, error) {
+	for _, name := range spellings(file) {
+		if !filepath.IsLocal(name) {
+			continue
+		}
+		if i.from.members == nil {
+			g, err := i.sibling(i.from, name)
+			if errors.Is(err, fs.ErrNotExist) {
+				continue
+			} else if err != nil {
+				return piece{}, err
+			}
+			return piece{name: g.name, in: g, size: g.size}, nil
+		}
+		// macOS decomposes the accents in file names. If an archive has a name twice, tar extracts the last.
+		want := norm.NFC.String(path.Join(path.Dir(i.from.descriptor.Name), name))
+		for _, m := range slices.Backward(i.from.members) {
+			if norm.NFC.String(path.Clean(m.Name)) == want {
+				return piece{name + " in " + i.from.name, i.from, m.Offset, m.Size}, nil
+			}
+		}
+	}
+	return piece{}, fs.ErrNotExist
+}
+
+// isHere reports whether a disk's path leads to a file from the description's directory, or to one that cannot be opened.
+func (i *importer) isHere(d appliance.Disk) bool {
+	_, err := i.lookUp(d.File)
+	if errors.Is(err, fs.ErrNotExist) && d.ChunkSize > 0 {
+		_, err = i.lookUp(chunkName(d.File, 0))
+	}
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// chunkName is the name of a chunk of a file (DSP0243, 7.1).
+func chunkName(file string, n int) string { return fmt.Sprintf("%s.%09d", file, n) }
+
+// find returns the image of a disk in the archive or in the description's directory, and its file if it is a plain one. Of a foreign
+// path only the file name is used, and not if that file is among those that other disks have taken.
+func (i *importer) find(d appliance.Disk, foreign bool, taken []*inputFile) (img vm.Image, g *inputFile, err error) {
+	name := d.File
+	if foreign {
+		name = appliance.Base(name)
+	}
+	pieces, err := i.piecesOf(name, d)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && i.from.members != nil:
+		return img, nil, rpcerr.Refusedf("%s is incomplete: it lacks the disk %s", i.from.name, d.File)
+	case errors.Is(err, fs.ErrNotExist):
+		return img, nil, rpcerr.Refusedf("the disk %s is not in the directory of %s: copy it there, or name it too, "+
+			"as in `clusterctl vm import %s %s`", d.File, i.from.name, shell.Quote(i.from.name), shell.Quote(d.File))
+	case err != nil:
+		return img, nil, rpcerr.Refusedf("the disk %s of %s: %w", d.File, i.from.name, err)
+	}
+	first := pieces[0]
+	if slices.ContainsFunc(taken, first.in.is) || slices.ContainsFunc(i.used, func(u usedFile) bool { return u.name == name }) {
+		return img, nil, rpcerr.Refusedf("the disk %s is missing: %s is another disk of the VM. Name the disks that are in other "+
+			"directories too, as in `clusterctl vm import %s %s`", d.File, first.name, shell.Quote(i.from.name), shell.Quote(d.File))
+	}
+	return i.use(d, name, pieces)
+}
+
+// use returns the image that the pieces make, and its file if it is a plain one. name is what the manifest calls it.
+func (i *importer) use(d appliance.Disk, name string, pieces []piece) (img vm.Image, _ *inputFile, _ error) {
+	first := pieces[0]
+	i.used = append(i.used, usedFile{name, pieces})
+	// Some programs state a compression for files that they have not compressed, and others omit it.
+	kind, err := image.Of(first.reader(), first.size)
+	gzipped := kind == "gzip" && !d.Raw
+	switch {
+	case err != nil:
+		return img, nil, err
+	case gzipped || len(pieces) > 1:
+		img = vm.Image{Name: strings.Replace(first.name, chunkName("", 0), "", 1), File: first.in.file}
+		img.Packed = &qemuimg.Packed{Gzip: gzipped, Capacity: d.Size}
+		for _, p := range pieces {
+			img.Packed.Chunks = append(img.Packed.Chunks, p.reader())
+		}
+		return img, nil, nil
+	case d.Packed != "" && d.Packed != "gzip" && !slices.Contains(formatsByExtension, "."+string(kind)):
+		return img, nil, rpcerr.Refusedf("the disk %s of %s is compressed with %s, but appliances may use only gzip: unpack the disk, "+
+			"and name it too", d.File, i.from.name, d.Packed)
+	case first.size == 0:
+		return img, nil, rpcerr.Refusedf("%s is empty: export the VM again", first.name)
+	case first.in == i.from:
+		return vm.Image{Name: first.name, File: first.in.file, Offset: first.offset, Size: first.size}, nil, nil
+	}
+	return i.image(first.in), first.in, nil
+}
+
+// piecesOf returns the file of a disk, or its chunks.
+func (i *importer) piecesOf(name string, d appliance.Disk) (pieces []piece, err error) {
+	whole, err := i.lookUp(name)
+	if d.ChunkSize == 0 || !errors.Is(err, fs.ErrNotExist) {
+		return []piece{whole}, err
+	}
+	var size int64
+	for n := 0; ; n++ {
+		p, err := i.lookUp(chunkName(name, n))
+		if errors.Is(err, fs.ErrNotExist) && n > 0 {
+			if _, gap := i.lookUp(chunkName(name, n+1)); gap == nil || size < d.FileSize {
+				return nil, fmt.Errorf("it is incomplete: its chunks have %d bytes, and %s is missing. Transfer it again", size, chunkName(name, n))
+			}
+			return pieces, nil
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case n >= maxChunks:
+			return nil, fmt.Errorf("it has more than %d chunks: join them with cat, and name the result too", maxChunks)
+		case n > 0 && pieces[n-1].size != d.ChunkSize:
+			return nil, fmt.Errorf("%s has %d bytes instead of %d: transfer it again", pieces[n-1].name, pieces[n-1].size, d.ChunkSize)
+		}
+		pieces, size = append(pieces, p), size+p.size
+	}
+}
+
+// match returns, for each disk of a description, the file that the caller named for it, or nil.
+func (i *importer) match(disks []appliance.Disk) ([]*inputFile, error) {
+	named := make([]*inputFile, len(disks))
+	open := func(fits func(d appliance.Disk) bool) (out []int) {
+		for at, d := range disks {
+			if named[at] == nil && d.File != "" && fits(d) {
+				out = append(out, at)
+			}
+		}
+		return out
+	}
+	assign := func(files []*inputFile, to []int) {
+		for n, at := range to {
+			named[at] = files[n]
+		}
+	}
+	isKnown := func(g *inputFile) bool {
+		return slices.ContainsFunc(i.machines, func(m appliance.Machine) bool {
+			return slices.ContainsFunc(m.Disks, func(d appliance.Disk) bool { return g.isNamed(d.File) })
+		})
+	}
+	// Disks that all have other names, for example after a conversion, are matched in the order of the description.
+	if all := open(func(appliance.Disk) bool { return true }); len(all) == len(i.disks) && !slices.ContainsFunc(i.disks, isKnown) {
+		assign(i.disks, all)
+		return named, nil
+	}
+	var rest []*inputFile
+	for _, g := range i.disks {
+		if at := i.closest(g, disks); at >= 0 && named[at] == nil {
+			named[at] = g
+		} else {
+			rest = append(rest, g)
+		}
+	}
+	for len(rest) > 0 {
+		g := rest[0]
+		differs := func(other *inputFile) bool { return !other.isNamed(filepath.Base(g.name)) }
+		alike := slices.DeleteFunc(slices.Clone(rest), differs)
+		rest = slices.DeleteFunc(rest, func(other *inputFile) bool { return !differs(other) })
+		all := open(func(d appliance.Disk) bool { return g.isNamed(d.File) })
+		missing := open(func(d appliance.Disk) bool { return g.isNamed(d.File) && !i.isHere(d) })
+		switch {
+		case len(alike) == len(all):
+			assign(alike, all)
+		case len(alike) == len(missing):
+			assign(alike, missing)
+		case len(alike) < len(all):
+			return nil, rpcerr.Refusedf("%d disks of %s have the name of %s: name all of them, in their order", len(all), i.from.name, g.name)
+		case len(all) > 0 || len(i.machines) == 1 || !isKnown(g): // otherwise it belongs to another VM of the appliance
+			return nil, rpcerr.Refusedf("%s is not a disk of the VM that %s describes: leave it out, or if the disks have new names, name "+
+				"all of them in their order", alike[len(alike)-1].name, i.from.name)
+		}
+	}
+	return named, nil
+}
+
+// closest returns the disk that a named file certainly is, or -1: the one whose path leads to it, or else the only one whose path has
+// the longest end in common with the file's.
+func (i *importer) closest(g *inputFile, disks []appliance.Disk) int {
+	best, most := -1, 0
+	own := strings.Split(g.path, "/")
+	for at, d := range disks {
+		if !g.isNamed(d.File) {
+			continue
+		}
+		if p, err := i.lookUp(d.File); err == nil && g.is(p.in) {
+			return at
+		}
+		theirs, same := strings.Split(strings.ReplaceAll(d.File, `\`, "/"), "/"), 1
+		for same < min(len(own), len(theirs)) && own[len(own)-1-same] == theirs[len(theirs)-1-same] {
+			same++
+		}
+		if same == most {
+			best = -1
+		} else if same > most {
+			best, most = at, same
+		}
+	}
+	return best
+}

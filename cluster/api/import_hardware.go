@@ -1,0 +1,174 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/internal/choice"
+	"quorate/internal/image"
+	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
+	"quorate/resources/vm/appliance"
+)
+
+// override applies the caller's hardware to a description, and adds the NICs that bare disks do not specify.
+func override(m *appliance.Machine, r *apipb.VmImportRequest) (err error) {
+	h := cmp.Or(r.Hardware, &apipb.VmHardware{})
+	word := func(key, text string, known []string) string {
+		if text == "" || err != nil {
+			return ""
+		}
+		if text, err = choice.Of(text, known); err != nil {
+			err = fmt.Errorf("%s: %w", key, err)
+		}
+		return text
+	}
+	m.MemoryMiB = cmp.Or(r.MemoryMib, m.MemoryMiB)
+	if r.Cpus != 0 && int(r.Cpus) != m.CPUs {
+		m.CPUs, m.Sockets = int(r.Cpus), 0
+	}
+	m.Sockets, m.Description = cmp.Or(int(h.Sockets), m.Sockets), cmp.Or(h.Description, m.Description)
+	m.Boot = cmp.Or(word("boot", h.Boot, vm.BootOrders), m.Boot)
+	m.System = cmp.Or(word("os", cmp.Or(h.Os, r.Os), vm.Systems), m.System)
+	if clock := word("clock", h.Clock, vm.Clocks); clock != "" {
+		m.LocalClock = clock == vm.LocalClock
+	} else if m.ClockAssumed {
+		m.LocalClock = m.System == appliance.Windows
+	}
+	if firmware := word("firmware", cmp.Or(h.Firmware, r.Firmware), vm.Firmwares); firmware != "" {
+		m.UEFI, m.FirmwareAssumed = firmware == vm.UEFI, false
+	}
+	if h.SecureBoot != nil {
+		m.SecureBoot = *h.SecureBoot
+	}
+	if h.Tpm != nil {
+		m.TPM = *h.Tpm
+	}
+	// These remarks say what the VM gets by default, which the caller has now decided otherwise.
+	m.Left = slices.DeleteFunc(slices.Clone(m.Left), func(text string) bool {
+		return h.SecureBoot != nil && strings.Contains(text, "unless you add --secure-boot") || !m.TPM && strings.Contains(text, " of its TPM: ")
+	})
+	for _, c := range r.Networks {
+		if m.Source == "" && c.From == "" {
+			m.Cards = append(m.Cards, appliance.Card{Network: c.Network})
+		}
+	}
+	if bus := word("disk bus", h.DiskBus, vm.DiskBuses); bus != "" {
+		for i := range m.Disks {
+			m.Disks[i].Bus = bus
+		}
+	}
+	if model := word("card", h.CardModel, vm.CardModels); model != "" {
+		for i := range m.Cards {
+			m.Cards[i].VirtIO = model == vm.VirtIO
+		}
+	}
+	return err
+}
+
+// overrideSettings applies the caller's settings of which no description says anything.
+func overrideSettings(m *member.Member, s *vm.Settings, files *importer, r *apipb.VmImportRequest) (err error) {
+	h := r.Hardware
+	var checked vm.Hardware
+	if m.DB.View(func(st *pb.State) { checked, err = hardwareOf(h, st) }); err != nil {
+		return err
+	}
+	if h.GetSecureBoot() && s.Firmware != vm.UEFI {
+		return rpcerr.Invalidf("--secure-boot needs UEFI, but the VM has a BIOS: add --firmware uefi if its disk can boot that way")
+	}
+	if len(s.Disks) == 0 {
+		return rpcerr.Invalidf("nothing to boot from: %s describes no disk that can be imported. Create the VM with `clusterctl vm create`",
+			files.from.name)
+	}
+	s.CPUModel, s.Tags, s.MaxMemoryMiB, s.MaxCPUs = modelForNew(r.CpuModel), checked.Tags, checked.MaxMemoryMiB, checked.MaxCPUs
+	if h.GetOnShutdown() != "" {
+		if s.OnShutdown, err = choice.Of(h.GetOnShutdown(), vm.ShutdownActs); err != nil {
+			return rpcerr.Invalidf("on shutdown: %w", err)
+		}
+	}
+	if h.GetDrivers() != "" {
+		s.Drivers, err = files.agent.MediumFor(h.GetDrivers(), files.root)
+	}
+	return err
+}
+
+// chooseBootDisk moves the disk from which the VM boots to the front, because a BIOS tries no other. That is the one with the file that
+// the caller names. If the description has no boot order either, it is the first disk with a boot loader.
+func chooseBootDisk(ctx context.Context, m *appliance.Machine, images []vm.Image, named string) error {
+	at := 0
+	switch {
+	case named != "":
+		var err error
+		if at, err = findDisk(m.Disks, images, named); err != nil {
+			return err
+		}
+	case m.BootDiskAssumed:
+		for i, img := range images {
+			if img.File == nil {
+				continue
+			}
+			head, err := img.Head(ctx)
+			if err != nil {
+				return err
+			}
+			if head == nil && i == 0 {
+				break // nothing is known against the first disk
+			}
+			if image.Bootable(head) {
+				at = i
+				break
+			}
+		}
+		differs := func(d appliance.Disk) bool { return d.Bus != m.Disks[0].Bus || d.Controller != m.Disks[0].Controller }
+		if at > 0 || slices.ContainsFunc(m.Disks, differs) {
+			m.Left = append(m.Left, fmt.Sprintf("the boot order, which the files do not state: the VM boots from %s, unless --boot-disk names "+
+				"another disk", cmp.Or(images[at].Name, "its first disk")))
+		}
+	}
+	if at > 0 {
+		moveToFront(m.Disks, at)
+		moveToFront(images, at)
+	}
+	return nil
+}
+
+func moveToFront[T any](list []T, at int) {
+	first := list[at]
+	copy(list[1:], list[:at])
+	list[0] = first
+}
+
+// findDisk returns the index of the only disk whose path, now or in the description, ends with name.
+func findDisk(disks []appliance.Disk, images []vm.Image, name string) (int, error) {
+	var found []int
+	var files []string
+	for i, d := range disks {
+		if strings.HasSuffix("/"+d.File, "/"+strings.TrimPrefix(name, "/")) || strings.HasSuffix("/"+images[i].Name, "/"+strings.TrimPrefix(name, "/")) {
+			found = append(found, i)
+		}
+		files = append(files, d.File)
+	}
+	if len(found) != 1 {
+		return 0, rpcerr.Invalidf("--boot-disk %q matches %d disks: name one of %q", name, len(found), files)
+	}
+	return found[0], nil
+}
+
+// chooseFirmware gives UEFI to a VM whose firmware is not stated, if its boot disk cannot start with a BIOS.
+func chooseFirmware(ctx context.Context, m *appliance.Machine, images []vm.Image) error {
+	if !m.FirmwareAssumed || len(images) == 0 || images[0].File == nil {
+		return nil
+	}
+	head, err := images[0].Head(ctx)
+	if m.UEFI = image.NeedsUEFI(head); head == nil {
+		m.Left = append(m.Left, "the firmware, which neither the description nor the packed disk tells: the VM has a BIOS, unless you add "+
+			"--firmware uefi")
+	}
+	return err
+}
