@@ -22,7 +22,7 @@ const (
 func startsAfter(s *pb.State, g *pb.Group) string {
 	for _, name := range g.Policy.GetAfter() {
 		if o := s.Groups[name]; o.GetDesire() == pb.Desire_DESIRE_STARTED && o.Restarts <= maxRestarts && !runs(s, o) &&
-			!LostToAll(s, s.Volumes[o.Volume]) {
+			!onLostLUN(s, o) {
 			return fmt.Sprintf("it starts after %s, which is not running yet", name)
 		}
 	}

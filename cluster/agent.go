@@ -603,7 +603,7 @@ func actionsWhenOff(s *pb.State, l Local, g *pb.Group) []Action {
 	if !inRestartDelay(l, g) && (placing{s: s, wallMS: l.WallMS}).startsWithKVMElsewhere(g) {
 		return append(out, report(l, g, pb.GroupState_GROUP_STATE_OFFLINE, "it starts on a node with KVM")...)
 	}
-	if !l.Lease || !Usable(l, g.Volume) || inRestartDelay(l, g) || inStartDelay(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
+	if !l.Lease || !volumesUsable(l, g) || inRestartDelay(l, g) || inStartDelay(s, l, g) || StartHeld(s, g) != "" || retryWaitsForBackup(g) {
 		return out
 	}
 	return append(out, StartMachine{Group: g.Name, Epoch: g.Epoch, NodeEpoch: l.KeeperEpoch, Saved: g.Saved.GetId()})
@@ -645,11 +645,11 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	switch {
 	case m.Hung:
 		return append(report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "QEMU does not answer"), moves.watched(g, m)...)
-	case !m.Running && m.Paused == "io-error" && s.Volumes[g.Volume].GetFull():
-		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, g.Volume+" is full") // the VM resumes when there is free space
+	case !m.Running && m.Paused == "io-error" && fullVolume(s, g) != "":
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fullVolume(s, g)+" is full") // the VM resumes when there is free space
 	case !m.Running && m.Paused == "io-error":
 		out := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "its disk failed")
-		if Usable(l, g.Volume) {
+		if volumesUsable(l, g) {
 			out = append(out, ResumeMachine{Group: g.Name})
 		}
 		return append(out, moves.watched(g, m)...)
@@ -658,7 +658,7 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}
 	}
-	if v := s.Volumes[g.Volume]; NobodyReaches(s, v) {
+	if v := s.Volumes[volumeWhere(g, func(name string) bool { return NobodyReaches(s, s.Volumes[name]) })]; v != nil {
 		// The vCPUs run until the guest needs its disk. The VM continues when the LUN is back.
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED,
 			fmt.Sprintf("it waits for %s: no node reaches the LUN%s", v.Name, withReason(v.Status[l.Node].GetReason())))

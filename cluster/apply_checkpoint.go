@@ -74,11 +74,8 @@ func (d *Database) refuseRequest(c *pb.Command, g *pb.Group, op pb.Operation) *p
 		return busy
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s, which owns %s, is down", d.nodeName(g.Owner), g.Name)
-	case d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
-		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`",
-			g.Name, g.Volume, shell.Quote(g.Volume))
 	}
-	return nil
+	return d.refuseClosed(g)
 }
 
 // isOnline reports whether a VM is running and is meant to run.

@@ -31,6 +31,8 @@ func (d *Database) groupAdd(c *pb.Command, k *pb.GroupAdd) *pb.Result {
 		return notFound("volume", g.Volume)
 	case d.s.Volumes[g.Volume].GetRemoving():
 		return refuse(pb.Code_CODE_REFUSED, "%s is being removed", g.Volume)
+	case d.refuseDiskVolumes(g.DiskVolumes) != nil:
+		return d.refuseDiskVolumes(g.DiskVolumes)
 	case !d.up(g.Owner):
 		return refuse(pb.Code_CODE_REFUSED, "%s is not up and cannot own %s", d.nodeName(g.Owner), g.Name)
 	}
@@ -103,9 +105,8 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 		return refuse(pb.Code_CODE_INVALID, "the command for %s says neither start nor stop", k.Name)
 	case k.Desire == pb.Desire_DESIRE_STARTED && g.Type == TypeRole && len(g.Resources) == 0:
 		return refuse(pb.Code_CODE_REFUSED, "%s has no resources yet: add some with `clusterctl resource add %s`", g.Name, shell.Quote(g.Name))
-	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Volumes[g.Volume] != nil && wantsClosed(d.s.Volumes[g.Volume]):
-		return refuse(pb.Code_CODE_REFUSED, "%s is on %s, which is in maintenance: end that first with `clusterctl csv maintenance off %s`",
-			g.Name, g.Volume, shell.Quote(g.Volume))
+	case k.Desire == pb.Desire_DESIRE_STARTED && ClosedVolume(d.s, g) != "":
+		return d.refuseClosed(g)
 	case k.Desire == pb.Desire_DESIRE_STARTED && d.s.Replicas[g.Name].GetRole() != primary && replicaHolds(d.s, g.Name) != "":
 		return refuse(pb.Code_CODE_REFUSED, "%s cannot start: %s", g.Name, replicaHolds(d.s, g.Name))
 	case k.Desire == pb.Desire_DESIRE_STARTED && drained(d.s.Nodes[g.Owner]):
@@ -173,9 +174,14 @@ func (d *Database) refuseTakeover(g *pb.Group) *pb.Result {
 }
 
 // ownerStopped reports whether a group's owner, which is down or was removed, can no longer run it: its lease
-// has expired, and it cannot write to the group's volume. For an address the expired lease is enough.
+// has expired, and it cannot write to any of the group's volumes. For an address the expired lease is enough.
 func ownerStopped(s *pb.State, g *pb.Group) bool {
-	old, v := s.Nodes[g.Owner], s.Volumes[g.Volume]
+	return !slices.ContainsFunc(VolumesOf(g), func(name string) bool { return !ownerStoppedOn(s, g, s.Volumes[name]) })
+}
+
+// ownerStoppedOn is ownerStopped for one volume, which is nil for a group without any.
+func ownerStoppedOn(s *pb.State, g *pb.Group, v *pb.Volume) bool {
+	old := s.Nodes[g.Owner]
 	switch {
 	case leftKey(v, g.Owner):
 		return false

@@ -39,8 +39,8 @@ func (d *Database) migrationStart(c *pb.Command, k *pb.MigrationStart) *pb.Resul
 	if res := d.refuseQuarantined(k.To, g.Owner); res != nil && !k.Drain && k.Follow == "" {
 		return res
 	}
-	if !mounted(d.s, g, k.To) {
-		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(k.To), g.Volume, g.Name)
+	if volume := unmountedVolume(d.s, g, k.To); volume != "" {
+		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(k.To), volume, g.Name)
 	}
 	if why := unreachedLUN(d.s, g, k.To); why != "" {
 		return refuse(pb.Code_CODE_REFUSED, "%s cannot run on %s: %s", g.Name, d.nodeName(k.To), why)

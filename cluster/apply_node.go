@@ -76,7 +76,8 @@ func (d *Database) nodeRemove(c *pb.Command, k *pb.NodeRemove) *pb.Result {
 func (d *Database) somethingOwned(id uint64) string {
 	for _, name := range slices.Sorted(maps.Keys(d.s.Groups)) {
 		// The cluster group gets another owner after this node has left.
-		if g := d.s.Groups[name]; g.Type != TypeCluster && (g.Owner == id || g.Migration.GetTo() == id) && !d.lunLost(id, g.Volume) {
+		if g := d.s.Groups[name]; g.Type != TypeCluster && (g.Owner == id || g.Migration.GetTo() == id) &&
+			volumeWhere(g, func(volume string) bool { return d.lunLost(id, volume) }) == "" {
 			return name
 		}
 	}

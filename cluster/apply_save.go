@@ -65,7 +65,7 @@ func (d *Database) refuseTarget(g *pb.Group, to uint64) *pb.Result {
 	case to == g.Owner:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, d.nodeName(to))
 	case !mounted(d.s, g, to):
-		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(to), g.Volume, g.Name)
+		return refuse(pb.Code_CODE_REFUSED, "%s does not reach %s, the volume of %s", d.nodeName(to), unmountedVolume(d.s, g, to), g.Name)
 	}
 	if res := cmp.Or(d.refuseDraining(to), d.refuseQuarantined(to, g.Owner)); res != nil {
 		return res

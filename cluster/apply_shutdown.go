@@ -191,7 +191,7 @@ func (d *Database) restartAfterShutdown(c *pb.Command, why string) {
 	for _, g := range d.groupsMatching(func(g *pb.Group) bool { return g.HeldByShutdown }) {
 		g.HeldByShutdown = false
 		d.cancelSave(c, g, why)
-		if v := d.s.Volumes[g.Volume]; v != nil && wantsClosed(v) {
+		if v := d.s.Volumes[ClosedVolume(d.s, g)]; v != nil {
 			d.event(c, Warning, "group-not-started", g.Name, "%s stays off after the shutdown: %s is in maintenance", g.Name, v.Name)
 			continue
 		}

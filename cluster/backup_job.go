@@ -62,7 +62,7 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is being moved to another volume"
 	case checkpointsBusy(g), CheckpointsUnsettled(g) && !deletionWaitsForMove(g):
 		return "its checkpoints are being changed"
-	case v == nil || wantsClosed(v):
+	case v == nil || ClosedVolume(s, g) != "":
 		return "its volume is in maintenance"
 	case staysOff(s, g):
 		return ""
@@ -141,7 +141,7 @@ func backupActions(s *pb.State, l Local, groups []*pb.Group) (out []Action) {
 		case l.Moving[g.Name] || m.Hung || m.Ending:
 		case a != nil:
 			out = append(out, CleanBackup{Group: g.Name, Attempt: a.Id, Epoch: g.Epoch, Off: a.Off})
-		case l.Lease && Usable(l, g.Volume) && BackupWaits(s, g) == "" && here != staysOff(s, g) && here == m.Running:
+		case l.Lease && volumesUsable(l, g) && BackupWaits(s, g) == "" && here != staysOff(s, g) && here == m.Running:
 			for _, j := range g.Backups.Jobs {
 				if firstFor(g, j.Target) == j && !BackupDelayed(j, l.WallMS) && BackupWaitsForPeer(s, g, j) == "" {
 					line = append(line, ready{g, j})

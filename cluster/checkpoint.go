@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -45,7 +46,7 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 		others = slices.DeleteFunc(others, waitsForCheckpoints)
 	}
 	m, here := l.Machines[g.Name]
-	usable := l.Lease && Usable(l, g.Volume)
+	usable := l.Lease && volumesUsable(l, g)
 	if len(cp.List) > 0 && usable {
 		others = append(others, WatchCheckpoints{Group: g.Name})
 	}
@@ -53,7 +54,7 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 	case m.Hung:
 		return others
 	case !usable && checkpointsBusy(g) && (!here || cp.Work == 0):
-		return append(others, endCheckpoints(g, "its node does not reach "+g.Volume))
+		return append(others, endCheckpoints(g, "its node does not reach "+cmp.Or(UnusableVolume(l, g), g.Volume)))
 	case cp.Work != 0:
 	case cp.Request != nil && !reverting(g) && g.Status.GetState() == pb.GroupState_GROUP_STATE_PAUSED:
 		return append(others, endCheckpoints(g, "the VM is paused"+withReason(g.Status.Detail)))
@@ -105,7 +106,7 @@ func mergeHeldUp(s *pb.State, g *pb.Group, running bool) bool {
 	v := s.Volumes[g.Volume]
 	_, claimed := blockingClaim(s, g.Name, opMerge)
 	return claimed || g.Checkpoints.GetRequest() != nil || !mayBeginWork(g) || isOnline(g) != running ||
-		v == nil || wantsClosed(v) || !running && draining(s.Nodes[g.Owner]) && !drained(s.Nodes[g.Owner])
+		v == nil || ClosedVolume(s, g) != "" || !running && draining(s.Nodes[g.Owner]) && !drained(s.Nodes[g.Owner])
 }
 
 // endCheckpoints returns the action that fails a VM's checkpoint operation and request before its QEMU

@@ -237,7 +237,13 @@ type withoutPath struct {
 func (c *Controller) lostPath(in Input, n *pb.Node) string {
 	var lost []string
 	for name, v := range in.State.Volumes {
-		if v.Status[n.Id].GetState() == PathLost && (v.Coordinator == n.Id || in.Holdings.of(n.Id).volumes[name] > 0) {
+		if v.Status[n.Id].GetState() != PathLost {
+			continue
+		}
+		hasDisk := func(g *pb.Group) bool {
+			return g.Owner == n.Id && g.Desire == pb.Desire_DESIRE_STARTED && slices.Contains(g.DiskVolumes, name)
+		}
+		if held := in.Holdings.of(n.Id); v.Coordinator == n.Id || held.volumes[name] > 0 || slices.ContainsFunc(held.groups, hasDisk) {
 			lost = append(lost, name)
 		}
 	}

@@ -219,8 +219,8 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) string {
 	if node == g.Owner && how != leaveAgain {
 		return "the VM is leaving it"
 	}
-	if !mounted(p.s, g, node) {
-		return "it does not reach " + g.Volume
+	if volume := unmountedVolume(p.s, g, node); volume != "" {
+		return "it does not reach " + volume
 	}
 	if why := roleLacks(p.s, g, node); why != "" {
 		return why
@@ -247,9 +247,9 @@ func (p *planner) unfit(g *pb.Group, node uint64, how string) string {
 	return ""
 }
 
-// mounted reports whether a node has the volume of a group mounted, if the group has one.
+// mounted reports whether a node has all volumes of a group mounted.
 func mounted(s *pb.State, g *pb.Group, node uint64) bool {
-	return g.Volume == "" || s.Volumes[g.Volume].GetStatus()[node].GetState() == "direct"
+	return unmountedVolume(s, g, node) == ""
 }
 
 func leaveVolume(s *pb.State, v *pb.Volume, have map[uint64]int) Leave {

@@ -221,7 +221,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_TaskCommit, *pb.Command_TaskEnd, *pb.Command_TaskProgress, *pb.Command_ReplicaYield, *pb.Command_LeftoverRemoved:
 		return nil, false
-	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_TrashSet, *pb.Command_DirectorySeen:
+	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_GroupVolumes, *pb.Command_TrashSet, *pb.Command_DirectorySeen:
 		return nil, false
 	case *pb.Command_GroupTags, *pb.Command_GroupGuest:
 		return nil, false

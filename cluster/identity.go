@@ -19,6 +19,8 @@ func (d *Database) applyIdentity(c *pb.Command) *pb.Result {
 		return d.groupIdentify(k.GroupIdentify)
 	case *pb.Command_GroupFiles:
 		return d.groupFiles(c, k.GroupFiles)
+	case *pb.Command_GroupVolumes:
+		return d.groupVolumes(k.GroupVolumes)
 	}
 	return nil
 }

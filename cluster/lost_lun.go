@@ -183,10 +183,14 @@ func (d *Database) lunLost(node uint64, volume string) bool {
 }
 
 // lostForGood reports whether a VM ended with its node and no other node can take it over and
-// report it off, because no node reaches its LUN.
+// report it off, because no node reaches one of its LUNs. On its other LUNs the node must be fenced.
 func lostForGood(s *pb.State, g *pb.Group) bool {
 	n := s.Nodes[g.Owner]
-	return n.GetState() != pb.NodeState_NODE_STATE_UP && (n == nil || DoesNotAnswer(n.Fence)) && LostToAll(s, s.Volumes[g.Volume])
+	mayWrite := func(name string) bool {
+		return !LostToAll(s, s.Volumes[name]) && !ownerStoppedOn(s, g, s.Volumes[name])
+	}
+	return n.GetState() != pb.NodeState_NODE_STATE_UP && (n == nil || DoesNotAnswer(n.Fence)) && onLostLUN(s, g) &&
+		volumeWhere(g, mayWrite) == ""
 }
 
 // reportUnreached reports that a volume is not open on this node because its LUN does not respond.

@@ -205,6 +205,7 @@ func Barred(s *pb.State, g *pb.Group, node uint64) string { return placing{s: s}
 // applyPolicy annotates the candidates for a group with the constraints and preferences of its policy and
 // rules. It changes set.
 func (p placing) applyPolicy(g *pb.Group, set []resources.Candidate) {
+	excludeWithoutDiskVolumes(g, set)
 	p.preferKVM(g, set)
 	if len(g.Resources) > 0 {
 		for i := range set {

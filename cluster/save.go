@@ -19,7 +19,7 @@ func saveActions(s *pb.State, l Local, g *pb.Group, m LocalMachine) (out []Actio
 		return nil, false
 	case !m.Running:
 		return []Action{RecoverMachine{Group: g.Name, Incoming: m.Incoming}}, true
-	case !l.Lease || !Usable(l, g.Volume) || heldUp(s, g, opSave):
+	case !l.Lease || !volumesUsable(l, g) || heldUp(s, g, opSave):
 		return nil, true // the VM is running, and the save waits for its volume or another operation
 	}
 	return []Action{

@@ -136,8 +136,11 @@ func (p placing) cannotFollow(g *pb.Group, node uint64) string {
 			return why
 		}
 	}
-	if st := p.s.Volumes[g.Volume].GetStatus()[node].GetState(); g.Volume != "" && st != "direct" && st != "redirected" && st != "paused" {
-		return "it does not reach " + g.Volume
+	if volume := volumeWhere(g, func(name string) bool {
+		st := p.s.Volumes[name].GetStatus()[node].GetState()
+		return st != "direct" && st != "redirected" && st != "paused"
+	}); volume != "" {
+		return "it does not reach " + volume
 	}
 	if why := unreachedLUN(p.s, g, node); why != "" {
 		return why

@@ -77,7 +77,7 @@ func IsClosed(s *pb.State, v *pb.Volume) bool {
 func machinesOn(s *pb.State, volume string, fit func(*pb.Group) bool) []string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
-		if g := s.Groups[name]; g.Type != TypeCluster && g.Volume == volume && fit(g) {
+		if g := s.Groups[name]; g.Type != TypeCluster && storedOn(g, volume) && fit(g) {
 			out = append(out, name)
 		}
 	}
@@ -175,6 +175,17 @@ func (d *Database) volumeOpened(c *pb.Command, v *pb.Volume) *pb.Result {
 	}
 	d.reopen(v)
 	v.Maintenance, v.Removing = false, false
+	v.Held = slices.DeleteFunc(v.Held, func(name string) bool { // a VM starts when the last of its volumes is back
+		g := d.s.Groups[name]
+		if len(g.GetDiskVolumes()) == 0 {
+			return false
+		}
+		other := d.s.Volumes[ClosedVolume(d.s, g)]
+		if other != nil && !slices.Contains(other.Held, name) {
+			other.Held = append(other.Held, name)
+		}
+		return other != nil
+	})
 	for _, name := range v.Held {
 		if g := d.s.Groups[name]; g != nil {
 			d.cancelSave(c, g, "the maintenance of its volume was ended")

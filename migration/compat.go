@@ -32,6 +32,8 @@ type Needs struct {
 	CPUModel    string // the CPU model that the VM was started with
 	MachineType string
 	Volume      string
+	// DiskVolumes are the volumes of the disks outside the VM's directory.
+	DiskVolumes []string
 	Networks    []string
 	// Files are the files outside the VM's directory that QEMU opens, such as an ISO image.
 	Files []string
@@ -86,6 +88,11 @@ func Check(m Needs, from, to NodeFacts) []Finding {
 	}
 	if m.Volume != "" && !slices.Contains(to.Volumes, m.Volume) {
 		add(Fault, "volume", "%s is on %s, which is not mounted on %s", m.Name, m.Volume, to.Name)
+	}
+	for _, volume := range m.DiskVolumes {
+		if volume != m.Volume && !slices.Contains(to.Volumes, volume) {
+			add(Fault, "volume", "%s has a disk on %s, which is not mounted on %s", m.Name, volume, to.Name)
+		}
 	}
 	for _, n := range m.Networks {
 		why := to.NetworkNotes[n]

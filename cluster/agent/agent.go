@@ -388,9 +388,9 @@ func (a *Agent) poll(ctx context.Context) cluster.Local {
 	return l
 }
 
-// reachesVolume reports whether a VM's volume is usable on this node.
+// reachesVolume reports whether a VM's volumes are usable on this node.
 func (a *Agent) reachesVolume(l cluster.Local, group string) (reached bool) {
-	a.DB.View(func(s *pb.State) { reached = cluster.Usable(l, s.Groups[group].GetVolume()) })
+	a.DB.View(func(s *pb.State) { reached = cluster.UnusableVolume(l, s.Groups[group]) == "" })
 	return reached
 }
 

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 
@@ -17,6 +16,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
 )
 
 // hostFiles decides which files of this node a VM may use. A VM may use files on the shared volumes and in
@@ -230,15 +230,5 @@ func writableOnlyByRoot(folder string) bool { return writableOnlyBy(folder, os.G
 
 // writableOnlyBy reports whether only the given users can write a VM's settings and directory.
 func writableOnlyBy(folder string, users ...int) bool {
-	for _, path := range []string{folder, vm.SettingsPath(folder)} {
-		info, err := os.Lstat(path)
-		if err != nil || info.Mode()&fs.ModeSymlink != 0 {
-			return false
-		}
-		st := info.Sys().(*syscall.Stat_t)
-		if !slices.Contains(users, int(st.Uid)) || info.Mode()&0o002 != 0 || info.Mode()&0o020 != 0 && int(st.Gid) != os.Getegid() {
-			return false
-		}
-	}
-	return true
+	return hostfile.WritableOnlyBy(folder, users...) && hostfile.WritableOnlyBy(vm.SettingsPath(folder), users...)
 }

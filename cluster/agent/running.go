@@ -118,6 +118,9 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 			return err
 		}
 		a.recordResult("guest/"+g.Name, a.refreshGuestInfo(g.Name, g.Epoch, mc, au))
+		if err := a.ClaimVolumes(a.Ctx, g.Name, mc.Settings()); err != nil { // an older version may have started the process
+			return err
+		}
 		folder := a.Folder(g.Volume, g.Folder)
 		now := au.lostFiles(mc.PID(), mc.Settings(), folder)
 		if len(now) > 0 { // the recorded settings may list a disk that QEMU has released or not opened yet
@@ -139,16 +142,19 @@ func (a *Agent) auditMachine(g *pb.Group, au *audit) error {
 	return err
 }
 
-// runsUndisturbed reports whether a VM runs on a responsive volume and no action is changing its files.
+// runsUndisturbed reports whether a VM runs on responsive volumes and no action is changing its files.
 func (a *Agent) runsUndisturbed(name string) (is bool) {
 	if a.Busy.Has(cluster.StartMachine{Group: name}.Lane()) || a.Busy.Has(cluster.TendCheckpoints{Group: name}.Lane()) {
 		return false
 	}
 	a.DB.View(func(s *pb.State) {
 		g := s.Groups[name]
-		state, access := g.GetStatus().GetState(), s.Volumes[g.GetVolume()].GetStatus()[a.ID.NodeID].GetState()
-		is = (state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED) &&
-			(access == "direct" || access == "redirected")
+		state := g.GetStatus().GetState()
+		is = state == pb.GroupState_GROUP_STATE_ONLINE || state == pb.GroupState_GROUP_STATE_PAUSED
+		for _, volume := range cluster.VolumesOf(g) {
+			access := s.Volumes[volume].GetStatus()[a.ID.NodeID].GetState()
+			is = is && (access == "direct" || access == "redirected")
+		}
 	})
 	return is
 }

@@ -171,8 +171,12 @@ func factsOf(f *apipb.MigrationFactsResponse) migration.NodeFacts {
 func (a *Agent) Suits(ctx context.Context, s vm.Settings, volume string, to uint64) ([]migration.Finding, error) {
 	needs := migration.Needs{
 		Name: s.Name, MemoryMiB: s.MemoryMiB, CPUModel: s.CPUModel, MachineType: s.MachineType, Volume: volume, Networks: NetworksOf(s),
-		Files: s.FilesBeside(), Medium: s.ISO,
+		Files: s.FilesBeside(), Medium: s.ISO, DiskVolumes: a.DiskVolumes(s),
 	}
+	needs.Files = slices.DeleteFunc(needs.Files, func(path string) bool { // a disk may grow while the nodes compare its size
+		isDisk := slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return d.Path == path })
+		return isDisk && slices.Contains(needs.DiskVolumes, vm.VolumeOf(a.Server.Opt.StorageDir, path))
+	})
 	ask := &apipb.MigrationFactsRequest{Networks: needs.Networks, CpuModel: needs.CPUModel, Files: needs.Files}
 	r, done, err := a.RemoteTo(to)
 	if err != nil {

@@ -90,10 +90,22 @@ func (m machines) Start(ctx context.Context, folder string) (Machine, error) {
 	if err == nil {
 		err = m.a.ClaimIdentity(ctx, settings.Name, settings)
 	}
+	if err == nil {
+		err = m.claimVolumesForBoot(ctx, settings)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return orNone(m.a.Host.Start(ctx, m.a.effectiveSettings(ctx, m.a.withoutUnreachableISO(settings, folder)), folder))
+}
+
+// claimVolumesForBoot commits the volumes of a VM that is about to boot. An interrupted start may have left a process with other disks.
+func (m machines) claimVolumesForBoot(ctx context.Context, s vm.Settings) error {
+	all := []vm.Settings{s}
+	if mc := m.a.Machine(s.Name); mc != nil && !mc.Gone() {
+		all = append(all, mc.Settings())
+	}
+	return m.a.SetVolumes(ctx, s.Name, all...)
 }
 
 // StartIncoming implements Machines.
@@ -106,6 +118,9 @@ func (m machines) Restore(ctx context.Context, folder, path string, want vm.Stat
 	if then, err := vm.StateSettings(path); err == nil { // otherwise Restore reports the problem with the file
 		if err := m.a.ClaimIdentity(ctx, filepath.Base(folder), then); err != nil {
 			return nil, fmt.Errorf("%w: %w", vm.ErrState, err)
+		}
+		if err := m.a.ClaimVolumes(ctx, filepath.Base(folder), then); err != nil {
+			return nil, err
 		}
 	}
 	return orNone(m.a.Host.Restore(ctx, folder, path, want))

@@ -55,7 +55,10 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 	if err != nil {
 		return nil, err
 	}
-	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next)}
+	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next), Keeps: m.TakesDisks}
+	if err := m.ReachesDisks(vm.Place{Settings: settings, Folder: c.From}); err != nil {
+		return nil, err
+	}
 	if c.Seed, err = seed.OfClone(r.Msg, settings, format); err != nil {
 		return nil, err
 	}

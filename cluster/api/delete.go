@@ -84,8 +84,12 @@ func (h *API) deleteVM(ctx context.Context, m *member.Member, r *connect.Request
 			return nil, err
 		}
 	}
+	old := member.PlaceOf(folder)
 	if res.Trash, err = m.DeleteMachine(folder, entry); err != nil {
 		return nil, err
+	}
+	if err := m.DiscardAnnexed(old); err != nil {
+		return nil, fmt.Errorf("%s was deleted, but not all its disks on other volumes: %s", name, err.Error())
 	}
 	m.Log.Info("VM deleted", zap.String("machine", name), zap.String("folder", folder))
 	return res, nil

@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"path/filepath"
 	"time"
 
 	"quorate/cluster/agent"
@@ -26,8 +27,13 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 		if d.Bus == vm.Flash {
 			continue // the firmware's variable store
 		}
+		path := d.Path
+		if !filepath.IsAbs(path) {
+			path = filepath.Join(res.Folder, path)
+		}
 		res.Disks = append(res.Disks, &apipb.VmDiskInfo{
 			Path: d.Path, Format: d.Format, Size: d.Size, Bus: cmp.Or(d.Bus, vm.VirtIO), MaxIops: d.MaxIOPS, MaxThroughput: d.MaxThroughput,
+			Volume: m.VolumeOf(path),
 		})
 	}
 	for _, n := range next.Networks {

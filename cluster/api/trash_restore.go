@@ -151,8 +151,19 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 // addDisk moves a disk's file back and adds the disk to its VM. A crash in between leaves the file in the
 // VM's directory.
 func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
-	file := freeDiskName(place, t.entry.Disk.Path)
-	to, bin := filepath.Join(place.Folder, file), t.m.Bin(t.entry.Volume)
+	dir := place.Folder
+	if filepath.IsAbs(t.entry.Disk.Path) { // the disk stays on its volume
+		dir = place.DirectoryOn(t.entry.Volume)
+	}
+	file := freeDiskName(place, dir, t.entry.Disk.Path)
+	to, bin := filepath.Join(dir, file), t.m.Bin(t.entry.Volume)
+	if dir != place.Folder {
+		if err := vm.MakeAnnex(to); err != nil {
+			return err
+		}
+		defer vm.PruneAnnex(to)
+		file = to
+	}
 	putBack := func() error { return durable.Rename(to, t.content()) }
 	err := trash.Move(t.content())(to)
 	if errors.Is(err, unix.EXDEV) { // the VM has moved to another volume
@@ -166,6 +177,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return err
 	}
 	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
+	add.MaxIops, add.MaxThroughput = t.entry.Disk.MaxIOPS, t.entry.Disk.MaxThroughput
 	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}
@@ -199,12 +211,12 @@ func (t trashRestore) removeCopy(path string) error {
 	return os.Remove(path)
 }
 
-// freeDiskName returns a name in a VM's directory for a restored disk: its old name, unless that is in use.
-func freeDiskName(place vm.Place, old string) string {
+// freeDiskName returns a name in dir for a restored disk: its old name, unless that is in use.
+func freeDiskName(place vm.Place, dir, old string) string {
 	base, ext := filepath.Base(old), filepath.Ext(old)
 	for n, name := 1, base; ; n++ {
-		_, err := os.Lstat(filepath.Join(place.Folder, name))
-		if err != nil && !slices.ContainsFunc(place.Disks, func(d vm.Disk) bool { return filepath.Clean(d.Path) == name }) {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		if err != nil && !slices.ContainsFunc(place.Disks, func(d vm.Disk) bool { return filepath.Base(d.Path) == name }) {
 			return name
 		}
 		name = fmt.Sprintf("%s-restored%d%s", strings.TrimSuffix(base, ext), n, ext)
@@ -236,9 +248,13 @@ func (t trashRestore) revive(ctx context.Context) error {
 	if err == nil {
 		ctx, err = t.m.Claims.Commit(ctx)
 	}
+	if settings, _, invalid := revival.Settings(); err == nil && invalid == nil {
+		err = t.m.ReviveAnnexed(ctx, vm.Place{Settings: settings, Folder: revival.Folder})
+	}
 	if err != nil {
 		return err
 	}
+	old := member.PlaceOf(revival.Folder)
 	switch err := revival.Do(); {
 	case errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrLocked):
 		return connect.NewError(connect.CodeFailedPrecondition, err)
@@ -247,6 +263,9 @@ func (t trashRestore) revive(ctx context.Context) error {
 	}
 	if err := t.m.Bin(t.entry.Volume).Forget(t.entry.ID); err != nil {
 		t.warn("its description stays in the trash for an hour", err)
+	}
+	if err := t.m.Replaced(ctx, old); err != nil {
+		t.warn("the disks that the replaced VM had on other volumes are still there", err)
 	}
 	t.out.Warnings = append(t.out.Warnings, revival.Warnings(t.entry.Time)...)
 	if t.entry.Group != nil && !t.m.Known(t.out.Name) {

@@ -155,7 +155,7 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	uuid := uuidForEvents(m, settings)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Uuid: uuid, Group: &pb.Group{
 		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, Owner: m.OwnerOfNew(volume), MemoryMib: uint64(settings.MemoryMiB),
-		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings),
+		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings), DiskVolumes: m.DiskVolumes(settings),
 	}}}}); err != nil {
 		return nil, err
 	}

@@ -20,11 +20,14 @@ import (
 )
 
 // TestCheckpointsInAnyOrder checks that the VM and each checkpoint keep their data under any sequence of
-// creates, deletes and reverts, with the VM running or off.
+// creates, deletes and reverts, with the VM running or off, and with its disks on one volume or on two.
 func TestCheckpointsInAnyOrder(t *testing.T) {
 	skip.IfShort(t)
 	for seed := range uint64(2) {
 		r, random := newRig(t, vm.Hardware{}), rand.New(rand.NewPCG(seed, 1))
+		if seed == 1 {
+			r.annexSecondDisk()
+		}
 		r.start()
 		for step := range 30 {
 			if r.m != nil {
@@ -51,6 +54,36 @@ func TestCheckpointsInAnyOrder(t *testing.T) {
 			r.check()
 		}
 	}
+}
+
+func TestDiskLimitsOutliveLayers(t *testing.T) {
+	r := newRig(t, vm.Hardware{})
+	r.start()
+	limit := func(iops int64) {
+		_, err := changes.Run(t.Context(), r.host, r.folder, r.m, changes.SetDisk{Disk: "disk0", MaxIOPS: &iops},
+			func(_, _ vm.Settings) error { return nil })
+		must(t, err)
+	}
+	has := func(when string, want int64) {
+		t.Helper()
+		var drives []struct{ Inserted struct{ IOPS int64 } }
+		q, err := r.m.Monitor(t.Context())
+		must(t, err)
+		if must(t, q.Execute(t.Context(), "query-block", nil, &drives)); drives[0].Inserted.IOPS != want {
+			t.Errorf("limits %s = %v, want %d IOPS for the first disk", when, drives, want)
+		}
+	}
+	limit(500)
+	id := r.create(true)
+	has("after a checkpoint", 500)
+	limit(600)
+	r.revert(id)
+	r.start()
+	has("after a revert", 600)
+	r.write(0, 1)
+	r.askDelete(id)
+	r.settle()
+	has("after a merge", 600)
 }
 
 // TestWorkIsCutOff stops clusterd before each of its commits, while the VM keeps running or loses power. It

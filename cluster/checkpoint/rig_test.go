@@ -35,6 +35,7 @@ type rig struct {
 	ids    atomic.Uint64
 	host   *vm.Host
 	folder string
+	second string // the path of the second disk in the settings
 	m      *vm.Machine
 	worker *checkpoint.Worker
 	// before is called before each proposal of the worker, and may fail it.
@@ -53,7 +54,7 @@ func newRig(t *testing.T, hardware vm.Hardware) *rig {
 		must(t, err)
 		must(t, os.RemoveAll(run))
 	})
-	r := &rig{t: t, want: map[string][]byte{}, at: map[uint64]map[string][]byte{}}
+	r := &rig{t: t, second: "данные, 1.qcow2", want: map[string][]byte{}, at: map[uint64]map[string][]byte{}}
 	r.host, err = vm.NewHost(vm.Options{RunDir: run, Accel: vm.AccelTCG})
 	must(t, err)
 	root := t.TempDir()
@@ -67,6 +68,20 @@ func newRig(t *testing.T, hardware vm.Hardware) *rig {
 	r.want["disk0.raw"], r.want["данные, 1.qcow2"] = make([]byte, diskSize), make([]byte, diskSize)
 	r.newDatabase()
 	return r
+}
+
+// annexSecondDisk moves the second disk to another volume.
+func (r *rig) annexSecondDisk() {
+	path := filepath.Join(r.t.TempDir(), name+"@abcdef", r.second)
+	must(r.t, vm.MakeAnnex(path))
+	must(r.t, os.Rename(filepath.Join(r.folder, r.second), path))
+	for _, c := range []changes.Change{changes.RemoveDisk{Disk: r.second}, changes.AddDisk{Path: path, Bus: vm.SCSI}} {
+		_, err := changes.Run(r.t.Context(), r.host, r.folder, nil, c, func(_, _ vm.Settings) error { return nil })
+		must(r.t, err)
+	}
+	r.want[path] = r.want[r.second]
+	delete(r.want, r.second)
+	r.second = path
 }
 
 // newDatabase creates a database with the VM, stopped and without checkpoints.
@@ -205,7 +220,7 @@ func (r *rig) write(n int, value byte) {
 	r.t.Helper()
 	q, err := r.m.Monitor(r.t.Context())
 	must(r.t, err)
-	for path, device := range map[string]string{"disk0.raw": "disk101-dev/virtio-backend", "данные, 1.qcow2": "disk301-dev"} {
+	for path, device := range map[string]string{"disk0.raw": "disk101-dev/virtio-backend", r.second: "disk301-dev"} {
 		for _, do := range []string{fmt.Sprintf("write -P %d %d %d", value, n*block, block), "flush"} {
 			var said string
 			must(r.t,
@@ -285,8 +300,11 @@ func (r *rig) check() {
 			if layer != 0 {
 				path, format = vm.OverlayPath(layer, i), "qcow2"
 			}
+			if !filepath.IsAbs(path) {
+				path = filepath.Join(r.folder, path)
+			}
 			all.Go(func() {
-				out, err := exec.Command("qemu-img", "convert", "-U", "-f", format, "-O", "raw", filepath.Join(r.folder, path), copied).CombinedOutput()
+				out, err := exec.Command("qemu-img", "convert", "-U", "-f", format, "-O", "raw", path, copied).CombinedOutput()
 				if has, _ := os.ReadFile(copied); err != nil || !bytes.Equal(has, want[d.Path]) {
 					r.t.Errorf("%s: contents of %s differ from what was written (qemu-img: %v %s)", what, path, err, out)
 				}

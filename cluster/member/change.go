@@ -55,7 +55,10 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	var asked []changes.Difference
 	out, err = changes.Run(ctx, m.Host, folder, mc, c, func(was, next vm.Settings) error {
 		asked = changes.Differences(was, next)
-		if err := m.mayChange(name, folder, was, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
+		if err := cmp.Or(m.mayChange(name, folder, was, next), m.mayChangeDisks(name, folder, was, next, c)); err != nil {
+			return err
+		}
+		if err := m.ClaimVolumes(ctx, name, next); err != nil || mc == nil || len(next.Networks) <= len(was.Networks) {
 			return err
 		}
 		// Claim the MAC address before the NIC is plugged in: another VM may be starting with it, or adding
@@ -73,6 +76,7 @@ func (m *Member) ChangeMachine(ctx context.Context, name, folder string, saved b
 	if errors.Is(err, changes.ErrRefused) {
 		err = connect.NewError(connect.CodeFailedPrecondition, err)
 	}
+	m.settleVolumes(ctx, folder, mc)
 	if mc != nil { // frees the MAC address of a NIC that was removed or not added
 		_ = m.ClaimIdentity(ctx, name, mc.Settings()) // the agent retries on failure
 	}

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -8,6 +9,7 @@ import (
 
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/rpcerr"
 	"quorate/resources/vm/changes"
 )
 
@@ -22,12 +24,25 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
-		return c, m.DiskSizeCheck(volume)(d.Size)
+		if d.Volume != "" && d.Path != "" {
+			return nil, rpcerr.Invalidf("the file %s is used where it is: leave out the volume", d.Path)
+		}
+		on := cmp.Or(d.Volume, m.VolumeOf(d.Path), volume)
+		if c.Volume = d.Volume; on != volume {
+			if err := m.checkDiskVolume(on); err != nil {
+				return nil, err
+			}
+		}
+		return c, m.DiskSizeCheck(on)(d.Size)
 	case *apipb.VmChangeRequest_SetDisk:
 		d := k.SetDisk
 		return changes.SetDisk{Disk: d.Disk, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}, nil
 	case *apipb.VmChangeRequest_GrowDisk:
-		return changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}, m.DiskSizeCheck(volume)(k.GrowDisk.Size)
+		c := changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}
+		if other := m.VolumeOf(changes.DiskPath(m.Folder(volume, r.Name), c.Disk)); other != "" {
+			volume = other
+		}
+		return c, m.DiskSizeCheck(volume)(c.Size)
 	case *apipb.VmChangeRequest_RemoveDisk:
 		return changes.RemoveDisk{Disk: k.RemoveDisk.Disk, Delete: k.RemoveDisk.Delete}, nil
 	case *apipb.VmChangeRequest_AddCard:

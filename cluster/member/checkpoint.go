@@ -242,6 +242,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 				machine, shell.Quote(machine))
 		}
 		if len(cp.GetList()) > 0 {
+			c.FlattenAnnexed = flattenAnnexed(c.From, cp, cluster.PresentLayers(cp))
 			c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
 				return checkpoint.DisksOf(c.From, cp).Flatten(ctx, cluster.PresentLayers(cp), to, copied)
 			}
@@ -256,7 +257,7 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 	if err != nil {
 		return err
 	}
-	c.Frozen = true
+	c.Frozen, c.FlattenAnnexed = true, flattenAnnexed(c.From, g.Checkpoints, cluster.LayersOf(g.Checkpoints, of.Id))
 	c.Flatten = func(ctx context.Context, to string, copied func(done, total int64)) error {
 		err := checkpoint.DisksOf(c.From, g.Checkpoints).Flatten(ctx, cluster.LayersOf(g.Checkpoints, of.Id), to, copied)
 		if err == nil {
@@ -270,4 +271,11 @@ func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name stri
 		return errors.Join(err, nowErr)
 	}
 	return nil
+}
+
+// flattenAnnexed returns vm.Clone.FlattenAnnexed for these layers.
+func flattenAnnexed(folder string, cp *pb.Checkpoints, layers []uint64) func(context.Context, map[string]string, func(int64, int64)) error {
+	return func(ctx context.Context, targets map[string]string, copied func(done, total int64)) error {
+		return checkpoint.DisksOf(folder, cp).FlattenTo(ctx, layers, targets, copied)
+	}
 }

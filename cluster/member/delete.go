@@ -56,7 +56,20 @@ func (m *Member) ToDelete(name, folder string) (*apipb.VmDeleteResponse, error) 
 	} else if errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	} // if the settings cannot be read, all files are listed as foreign
+	if err := m.ReachesDisks(place); err != nil {
+		return nil, err
+	}
 	out := &apipb.VmDeleteResponse{Folder: filepath.Clean(folder), Stays: place.DisksElsewhere()}
+	if len(place.Annexed()) > 0 {
+		users, _ := m.MediaUsers()
+		out.Stays = slices.DeleteFunc(out.Stays, func(path string) bool {
+			own := vm.IsAnnexed(folder, path) && len(users[path]) <= 1
+			if own {
+				out.Disks = append(out.Disks, path)
+			}
+			return own
+		})
+	}
 	out.Foreign, err = place.Foreign()
 	return out, err
 }

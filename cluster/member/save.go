@@ -90,7 +90,7 @@ func (m *Member) Settle(ctx context.Context, name string) error {
 	if g.GetSaved() == nil || g.Desire == pb.Desire_DESIRE_STARTED {
 		return nil
 	}
-	if v := s.Volumes[g.Volume]; v.GetMaintenance() || v.GetRemoving() {
+	if cluster.ClosedVolume(s, g) != "" {
 		return nil // the start is refused because of the volume, not the nodes
 	}
 	var why []string

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,7 +86,7 @@ func (m *Member) FindTrashed(ctx context.Context, named, volume string) (Trashed
 	named = strings.TrimSpace(named)
 	found := slices.DeleteFunc(slices.Clone(all), func(t Trashed) bool { return !strings.EqualFold(t.ID, named) })
 	if len(found) == 0 && named != "" {
-		found = slices.DeleteFunc(all, func(t Trashed) bool { return !resources.SameLabel(t.Machine, named) })
+		found = slices.DeleteFunc(all, func(t Trashed) bool { return t.WithMachine || !resources.SameLabel(t.Machine, named) })
 	}
 	switch len(found) {
 	case 1:
@@ -173,7 +174,7 @@ func (m *Member) TrashDisk(volume string, c changes.Change) (_ changes.Change, e
 		k.Trash = d
 		c = k
 	}
-	return c, func() string { return m.KeptInTrash(volume, d.id) }, nil
+	return c, func() string { return m.KeptInTrash(d.volume, d.id) }, nil
 }
 
 // diskDiscarder implements changes.Discarder.
@@ -185,10 +186,8 @@ type diskDiscarder struct {
 
 // Discard implements changes.Discarder.
 func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept bool, err error) {
-	e := trash.Entry{
-		Kind: trash.Disk, Machine: s.Name, UUID: s.UUID, Disk: trash.DiskInfo{Path: disk.Path, Format: disk.Format, Bus: disk.Bus},
-	}
-	d.id, err = d.m.Discard(d.volume, e, trash.Move(path))
+	d.volume = cmp.Or(d.m.VolumeOf(disk.Path), d.volume)
+	d.id, err = d.m.Discard(d.volume, diskEntry(s, disk), trash.Move(path))
 	return d.id != "", err
 }
 

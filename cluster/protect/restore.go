@@ -235,7 +235,7 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	if err != nil {
 		return withRPCCode(err)
 	}
-	p.Replace = to.Replaces
+	p.Replace, p.Keeps = to.Replaces, r.m.TakesDisks
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
 		return err
 	}
@@ -260,8 +260,12 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		_, err := r.m.Claims.Commit(ctx)
 		return err
 	}
+	old := member.PlaceOf(p.Folder)
 	if _, err := p.Make(); err != nil {
 		return withRPCCode(err)
+	}
+	if err := r.m.Replaced(ctx, old); err != nil {
+		to.Warning = fmt.Sprintf("the disks that the replaced VM had on other volumes are still there: %v", err)
 	}
 	to.Trash = r.m.KeptInTrash(to.Volume, to.Trash)
 	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s",

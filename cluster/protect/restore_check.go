@@ -28,6 +28,10 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	if err != nil {
 		return withRPCCode(r.recordIfDamaged(ctx, err))
 	}
+	// Only the sum of the data is known, so this is the least that remains for the directory. A full volume fails the restore cleanly.
+	for _, d := range (vm.Place{Settings: settings, Folder: p.Folder}).Annexed() {
+		need = max(need-d.Size, 0)
+	}
 	free, err := r.m.Bin(to.Volume).AvailableFor(need)
 	if err != nil || free >= need {
 		return err

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/cluster/protect"
 	"quorate/cluster/sitelink"
 	"quorate/cluster/sitelink/sitepb"
@@ -154,10 +155,16 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 		return point, err
 	}
 	p, err := f.machineOf(ctx, point)
+	old := member.PlaceOf(f.folder)
 	if err == nil && planned {
-		return f.copyWithHandOver(ctx, p, point)
+		point, err = f.copyWithHandOver(ctx, p, point)
 	} else if err == nil {
 		err = f.makeMachine(ctx, p)
+	}
+	if err == nil {
+		if err := f.m.Replaced(ctx, old); err != nil {
+			f.reportStep("Warning: the disks that the earlier copy of %s had on other volumes are still there: %v", f.name, err)
+		}
 	}
 	return point, err
 }

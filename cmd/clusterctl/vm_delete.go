@@ -27,7 +27,8 @@ func (c *cmdVMDelete) command() *cobra.Command {
 		Use: "delete NAME", Short: "Delete a VM with its disks", Args: cobra.ExactArgs(1),
 		Long: `Removes a VM from the cluster and deletes its directory, with its disks and all other files there.
 The VM must be off. The command shows what will be deleted and asks you to type the VM's name.
-Disks outside the directory are not deleted. The directory goes to the volume's trash: see
+Disks that were added on other volumes are deleted too; other disks outside the directory are not.
+Everything goes to the trash of its volume: see
 ` + "`clusterctl trash --help`" + `.
 
 To keep the directory, use ` + "`clusterctl vm remove`" + `.`,
@@ -85,6 +86,9 @@ func deletionText(m *apipb.VmDeleteResponse) string {
 		text += ", and with the VM's saved memory"
 	}
 	text += ".\n"
+	if len(m.Disks) > 0 {
+		text += fmt.Sprintf("So will its disks on other volumes: %s.\n", clean(strings.Join(m.Disks, ", ")))
+	}
 	if n := len(m.Foreign); n > 0 {
 		text += "It also contains files that do not belong to the VM:\n"
 		for _, name := range m.Foreign[:min(n, foreignShown)] {

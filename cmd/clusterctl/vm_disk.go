@@ -95,6 +95,7 @@ func (c *cmdVMDiskAdd) command() *cobra.Command {
 		Long: `Adds an empty disk of the given size, or a file that is already in the VM's directory. The command
 prints the disk's name, and whether a running VM gets the disk immediately.`,
 		Example: `  clusterctl vm disk add web1 --size 20GiB
+  clusterctl vm disk add sql1 --size 500GiB --volume Volume2
   clusterctl vm disk add web1 --file data.qcow2 --bus scsi`,
 		ValidArgsFunction: firstArgOnly(c.app.names(machineNames)),
 		RunE:              c.app.once(c.run),
@@ -104,6 +105,9 @@ prints the disk's name, and whether a running VM gets the disk immediately.`,
 	f.StringVar(&c.disk.Path, "file", "", "existing `file` in the VM's directory to use unchanged")
 	f.StringVar(&c.disk.Format, "format", "", "with --file: `raw` or qcow2 (default: by file name)")
 	f.StringVar(&c.disk.Bus, "bus", "", busHelp+" (default: same as the first disk)")
+	f.StringVar(&c.disk.Volume, "volume", "", "`volume` for a new disk (default: that of the VM's directory)")
+	complete(cmd, "volume", c.app.names(volumeNames))
+	cmd.MarkFlagsMutuallyExclusive("volume", "file")
 	c.limits.add(cmd)
 	cmd.MarkFlagsOneRequired("size", "file")
 	cmd.MarkFlagsMutuallyExclusive("size", "file")
@@ -186,7 +190,7 @@ type cmdVMDiskRemove struct {
 func (c *cmdVMDiskRemove) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "remove NAME DISK", Short: "Remove a disk from a VM", Args: cobra.ExactArgs(2),
-		Long: `Removes a disk from a VM. Its file stays in the VM's directory, unless you use --delete. Unmount
+		Long: `Removes a disk from a VM. Its file stays where it is, unless you use --delete. Unmount
 the disk in the guest first: many guests release a disk even while they still use it.`,
 		Example: `  clusterctl vm disk remove web1 disk1.raw
   clusterctl vm disk remove web1 disk1.raw --delete`,
@@ -194,7 +198,7 @@ the disk in the guest first: many guests release a disk even while they still us
 		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
 			remove, done := &apipb.VmDiskRemove{Disk: args[1], Delete: c.delete}, "The disk was removed from %s."
 			if !c.delete {
-				done = "The disk was removed from %s; its file stays in the VM's directory."
+				done = "The disk was removed from %s; its file was kept."
 			}
 			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_RemoveDisk{RemoveDisk: remove}}, done)
 		}),

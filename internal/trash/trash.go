@@ -77,6 +77,8 @@ type Entry struct {
 	Group      json.RawMessage `json:"group,omitempty"`
 	Disk       DiskInfo        `json:"disk,omitzero"`
 	Checkpoint CheckpointInfo  `json:"checkpoint,omitzero"`
+	// WithMachine marks a disk that was discarded with its VM, whose own entry is on another volume.
+	WithMachine bool `json:"with_machine,omitempty"`
 }
 
 // DiskInfo records how a disk was attached to its VM.
@@ -84,6 +86,9 @@ type DiskInfo struct {
 	Path   string `json:"path"`
 	Format string `json:"format"`
 	Bus    string `json:"bus,omitempty"`
+	// MaxIOPS and MaxThroughput are its limits.
+	MaxIOPS       int64 `json:"max_iops,omitempty"`
+	MaxThroughput int64 `json:"max_throughput,omitempty"`
 }
 
 // CheckpointInfo identifies the checkpoint on which a reverted state is based. The ID alone is not unique: a

@@ -30,6 +30,11 @@ type Clone struct {
 	Copied func(done, total int64)
 	// Flatten writes each disk of a VM with checkpoints to the clone's directory as a single file.
 	Flatten func(ctx context.Context, folder string, copied func(done, total int64)) error
+	// FlattenAnnexed is called before Flatten, for the disks on other volumes. targets has the new file for each of them.
+	FlattenAnnexed func(ctx context.Context, targets map[string]string, copied func(done, total int64)) error
+	// Keeps reports whether the copy of a disk on another volume can be on that volume too. Otherwise, or if Keeps is nil, the copy is
+	// in the clone's directory.
+	Keeps func(volume string) bool
 	// Frozen means that Flatten writes the disks and the TPM of a checkpoint, so that the source VM may keep
 	// running.
 	Frozen bool
@@ -71,10 +76,14 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	}
 	defer end() //nolint:errcheck // nothing was written
 	home.to = tmp
-	if err = c.fill(ctx, home, old, s, text); err == nil {
+	annexes := newAnnexes{}
+	if err = c.fill(ctx, home, annexes, old, s, text); err == nil {
+		err = annexes.publish()
+	}
+	if err == nil {
 		err = publish(tmp, c.To)
 	}
-	if err != nil {
+	if annexes.end(err == nil); err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(c.To, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -88,7 +97,8 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	if old, err = Load(c.From); err != nil {
 		return old, nil, err
 	}
-	if beside := (Place{Settings: old, Folder: c.From}).DisksElsewhere(); len(beside) > 0 {
+	beside := Place{Settings: old, Folder: c.From}.DisksElsewhere()
+	if beside = slices.DeleteFunc(beside, func(path string) bool { return IsAnnexed(c.From, path) }); len(beside) > 0 {
 		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first",
 			old.Name, beside[0])
 	}
@@ -101,6 +111,9 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	}
 	renew(doc.Content[0], filepath.Base(c.To))
 	setField(doc.Content[0], "template", "")
+	if err := c.relocateDisks(old, doc.Content[0]); err != nil {
+		return old, nil, err
+	}
 	switch {
 	case c.Seed != nil && !old.Seeded() && old.ISO != "" && old.Drivers != "":
 		return old, nil, errors.New("both CD drives are in use, and there is no third one for cloud-init")
@@ -114,7 +127,7 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 }
 
 // fill copies everything to the clone's directory, durably.
-func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byte) error {
+func (c Clone) fill(ctx context.Context, home *Home, annexes newAnnexes, old, s Settings, text []byte) error {
 	if err := home.checkFreeSpace(); err != nil {
 		return err
 	}
@@ -141,12 +154,24 @@ func (c Clone) fill(ctx context.Context, home *Home, old, s Settings, text []byt
 	if err != nil {
 		return err
 	}
+	targets, err := c.annexedTargets(old, s, home.to, annexes)
+	if err != nil {
+		return err
+	}
+	for path := range targets {
+		if info, err := os.Stat(path); err == nil && c.Flatten == nil {
+			total += info.Size()
+		}
+	}
 	home.Copied = func(n int64) {
 		if done += n; c.Copied != nil {
 			c.Copied(done, total)
 		}
 	}
 	if err := home.walk(skip, func(path, rel string, d fs.DirEntry) error { return home.copyEntry(ctx, path, rel, d, false) }); err != nil {
+		return err
+	}
+	if err := c.copyAnnexed(ctx, targets, home.Copied); err != nil {
 		return err
 	}
 	if c.Flatten != nil {

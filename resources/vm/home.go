@@ -51,6 +51,12 @@ func NewHome(s Settings, from, to string, move uint64, running bool) (*Home, err
 			return nil, fmt.Errorf("vm: the %s of %s, %s, is in its directory and in its drive: move the VM while it is off", what, s.Name, path)
 		}
 	}
+	for path := range s.Overlays {
+		if running && filepath.IsAbs(path) { // its overlays are in the directory, and only whole disks are mirrored
+			return nil, fmt.Errorf("vm: %s has checkpoints and a disk on another volume, %s: delete the checkpoints, or move the VM while it is off",
+				s.Name, path)
+		}
+	}
 	if running && s.TPM {
 		return nil, fmt.Errorf("vm: %s has a TPM, which writes to the VM's directory while it runs: move the VM while it is off", s.Name)
 	}

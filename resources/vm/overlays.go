@@ -37,8 +37,11 @@ func OverlayPath(layer uint64, disk int) string {
 	return fmt.Sprintf("%s/%d-%d.qcow2", CheckpointFolder, layer, disk)
 }
 
-// BackingName is how an overlay names the file below it, which is relative to the VM's directory.
+// BackingName is how an overlay names the file below it, which is relative to the VM's directory unless it is annexed.
 func BackingName(below string) string {
+	if filepath.IsAbs(below) {
+		return below
+	}
 	name, _ := filepath.Rel(CheckpointFolder, below) // both are relative
 	return name
 }

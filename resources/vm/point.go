@@ -150,6 +150,9 @@ type FromPoint struct {
 	Sizes map[string]int64
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
 	Write func(paths map[string]string) error
+	// Keeps reports whether a disk that was on another volume than its VM can be restored to that volume. Otherwise, or if Keeps is nil,
+	// it is restored to Folder.
+	Keeps func(volume string) bool
 	// Check may refuse the VM before anything is written.
 	Check func(Settings) error
 	// Discard may move the directory of the VM that is replaced elsewhere on its volume, and returns
@@ -183,7 +186,8 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 			if d.Format != "raw" {
 				file = strings.TrimSuffix(file, filepath.Ext(file)) + ".raw"
 			}
-			names[d.Path] = name(file, "disk"+strconv.Itoa(i)+".raw")
+			annex := Place{Settings: Settings{Disks: disks}, Folder: p.Folder}.relocated(d.Path, p.Keeps)
+			names[d.Path] = filepath.Join(annex, name(file, "disk"+strconv.Itoa(i)+".raw"))
 			d.Path, d.Format, d.Size = names[d.Path], "raw", size
 			disks = append(disks, d)
 		}
@@ -235,10 +239,14 @@ func (p FromPoint) Make() (Settings, error) {
 		return Settings{}, err
 	}
 	defer end() //nolint:errcheck // nothing was written
-	if err = p.fill(tmp, s, text, names); err == nil {
+	annexes := newAnnexes{}
+	if err = p.fill(tmp, annexes, s, text, names); err == nil {
+		err = annexes.publish()
+	}
+	if err == nil {
 		err = p.publish(tmp, unlock)
 	}
-	if err != nil {
+	if annexes.end(err == nil); err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	if err := os.Remove(filepath.Join(p.Folder, makingLock)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -250,6 +258,7 @@ func (p FromPoint) Make() (Settings, error) {
 // Try restores the VM to a hidden directory next to Folder, calls use with its settings and directory, and
 // removes it again. Crash leftovers are cleaned up as for Create.
 func (p FromPoint) Try(use func(Settings, string) error) error {
+	p.Keeps = nil
 	s, text, names, err := p.Settings()
 	if err == nil && p.Check != nil {
 		err = p.Check(s)
@@ -264,7 +273,7 @@ func (p FromPoint) Try(use func(Settings, string) error) error {
 	}
 	folder := filepath.Join(tmp, s.Name)
 	if err = os.Mkdir(folder, 0o750); err == nil {
-		err = p.fill(folder, s, text, names)
+		err = p.fill(folder, nil, s, text, names)
 	}
 	if err == nil {
 		err = use(s, folder)
@@ -299,10 +308,14 @@ func (p FromPoint) claim() (unlock func(), err error) {
 }
 
 // fill writes everything to the new directory, durably.
-func (p FromPoint) fill(tmp string, s Settings, text []byte, names map[string]string) error {
+func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte, names map[string]string) (err error) {
 	paths := map[string]string{}
 	for disk, file := range names {
-		paths[disk] = filepath.Join(tmp, file)
+		if !filepath.IsAbs(file) {
+			paths[disk] = filepath.Join(tmp, file)
+		} else if paths[disk], err = annexes.fileFor(file); err != nil {
+			return err
+		}
 	}
 	errs := []error{p.Write(paths), os.WriteFile(filepath.Join(tmp, s.Name+".yaml"), text, 0o640)}
 	for _, f := range s.bootFiles() {

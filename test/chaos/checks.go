@@ -227,7 +227,11 @@ func (r *run) checkFiles(ctx context.Context) error {
 		dir := vm.Volume + "/" + vm.Name
 		required = append(required, dir, dir+"/"+vm.Name+".yaml")
 		for _, d := range details.Disks {
-			required = append(required, dir+"/"+d.Disk)
+			if file, annexed := strings.CutPrefix(d.Disk, storageRoot); annexed {
+				required = append(required, path.Dir(file), file)
+			} else {
+				required = append(required, dir+"/"+d.Disk)
+			}
 		}
 		// The mark of the last storage move stays, and so does the index after the last checkpoint.
 		allowed = append(allowed, dir+"/.storage-move", dir+"/checkpoints/index.json")
@@ -239,6 +243,8 @@ func (r *run) checkFiles(ctx context.Context) error {
 	files = slices.DeleteFunc(files, func(file string) bool { return path.Base(file) == ".trash" })
 	if len(r.faults) > 0 {
 		files = slices.DeleteFunc(files, crashRemains.MatchString)
+		// No step spans two volumes, so a crash may leave disks on another volume without their VM (docs/machines.md).
+		files = slices.DeleteFunc(files, func(file string) bool { return strings.Contains(file, "@") && !slices.Contains(required, file) })
 	}
 	for _, file := range required {
 		if !slices.Contains(files, file) {

@@ -51,6 +51,7 @@ var operations = []*operation{
 	{name: "describe", weight: 2, do: (*admin).describe},
 	{name: "set-hardware", weight: 2, needs: "trash", do: (*admin).setHardware}, // both came with the same release
 	{name: "add-disk", weight: 1, do: (*admin).addDisk},
+	{name: "add-disk-elsewhere", weight: 3, needs: "task", do: (*admin).addDisk},
 	{name: "remove-disk", weight: 1, states: "offline", do: (*admin).removeDisk},
 	{name: "limit-disk", weight: 2, needs: "task", do: (*admin).limitDisk},
 	{name: "grow", weight: 4, needs: "task", do: (*admin).grow},
@@ -299,7 +300,11 @@ func (a *admin) hardware() (hw vmDetails) {
 func (a *admin) addDisk() {
 	if len(a.hardware().Disks) < mostDevices {
 		mib := 100 + a.history.nextNumber()
-		a.change(fmt.Sprint("disk:", mib<<20), present, "vm", "disk", "add", a.vm.Name, "--size", strconv.Itoa(mib)+"MiB")
+		args := []string{"vm", "disk", "add", a.vm.Name, "--size", strconv.Itoa(mib) + "MiB"}
+		if a.op.name == "add-disk-elsewhere" {
+			args = append(args, "--volume", volumes[1-max(slices.Index(volumes, a.vm.Volume), 0)])
+		}
+		a.change(fmt.Sprint("disk:", mib<<20), present, args...)
 	}
 }
 

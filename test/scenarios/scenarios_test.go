@@ -52,6 +52,7 @@ func scenarios() []scenario {
 	return slices.Concat(faultScenarios(), partitionScenarios(), daemonScenarios(), migrationScenarios(), storageScenarios(), lunScenarios(),
 		sanPaths(), volumeScenarios(), writerScenarios(), operationScenarios(), powerScenarios(), isolationScenarios(), votes(),
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
+		sizingScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
 		recoveryScenarios(), windowsScenarios())
 }

@@ -17,6 +17,9 @@ func Check(folder string, c Change, running *vm.Settings) error {
 			return err
 		}
 	}
+	if remove, is := c.(RemoveDisk); is {
+		c = remove.located(folder, was)
+	}
 	_, err = With(was, c, running)
 	return err
 }

@@ -15,7 +15,7 @@ import (
 func busOf(d vm.Disk) string { return cmp.Or(d.Bus, vm.VirtIO) }
 
 // AddDisk adds a disk: a new, empty file of Size if Path is empty, and otherwise an existing file in
-// the VM's directory.
+// the VM's directory or in an annex.
 type AddDisk struct {
 	Path string
 	// Format is raw or qcow2. If empty, it is derived from the file name.
@@ -25,6 +25,8 @@ type AddDisk struct {
 	Bus string
 	// MaxIOPS and MaxThroughput are as in vm.Disk.
 	MaxIOPS, MaxThroughput int64
+	// Volume is where a new file is created; empty: the volume of the VM's directory.
+	Volume string
 	// blank: the file does not exist yet.
 	blank bool
 }
@@ -121,6 +123,8 @@ type RemoveDisk struct {
 	Delete bool
 	// Trash is called with a file before it is deleted. It may be nil.
 	Trash Discarder
+	// annexed: the file is in an annex.
+	annexed bool
 }
 
 // A Discarder may keep the file of a disk that a VM with these settings does not have any more.
@@ -134,7 +138,7 @@ func (c RemoveDisk) apply(s, running *vm.Settings) error {
 	if err != nil {
 		return err
 	}
-	if c.Delete && !filepath.IsLocal(d.Path) {
+	if c.Delete && !filepath.IsLocal(d.Path) && !c.annexed {
 		return fmt.Errorf("%s is not in the VM's directory: remove the disk without its file, and delete the file by hand", d.Path)
 	}
 	if running != nil && len(running.Disks) > 0 && running.Disks[0].Path == d.Path {
@@ -172,6 +176,15 @@ func diskNamed(s *vm.Settings, text string) (*vm.Disk, error) {
 		}
 	}
 	return nil, fmt.Errorf("it has no disk %q: its disks are %s", text, diskPaths(s))
+}
+
+// DiskPath returns the path in the settings of the disk that a user names, or "" if the VM in folder has no such disk.
+func DiskPath(folder, text string) string {
+	s, _ := vm.Load(folder) // the change itself reports the error
+	if d, err := diskNamed(&s, text); err == nil {
+		return d.Path
+	}
+	return ""
 }
 
 func diskPaths(s *vm.Settings) string {

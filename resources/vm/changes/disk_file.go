@@ -21,16 +21,13 @@ import (
 func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	if c.Path == "" {
 		c.Format, c.blank = "raw", true
-		for n := 0; c.Path == ""; n++ {
-			path := fmt.Sprintf("disk%d.raw", n)
-			_, err := os.Lstat(filepath.Join(folder, path))
-			if errors.Is(err, fs.ErrNotExist) && !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return d.Path == path }) {
-				c.Path = path
-			} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-				return c, err
-			}
-		}
-		return c, nil
+		path, err := newDiskPath(vm.Place{Settings: s, Folder: folder}, c.Volume)
+		c.Path = path
+		return c, err
+	}
+	if path := filepath.Clean(c.Path); vm.IsAnnexed(folder, path) {
+		c.Path = path
+		return c.measured(vm.OpenAnnexed(folder, path, os.O_RDONLY))
 	}
 	named := c.Path
 	if rel, err := filepath.Rel(folder, c.Path); err == nil && filepath.IsAbs(c.Path) {
@@ -50,7 +47,32 @@ func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 	f, err := root.OpenFile(c.Path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0) // a pipe without a writer never opens
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, fmt.Errorf("%w: there is no file %q in %s", ErrRefused, c.Path, folder)
-	} else if err != nil {
+	}
+	return c.measured(f, err)
+}
+
+// newDiskPath returns the path for the settings of a new disk on a volume. No other disk of the VM has the same file name, so that
+// commands can name it by that.
+func newDiskPath(p vm.Place, volume string) (string, error) {
+	dir := p.DirectoryOn(volume)
+	for n := 0; ; n++ {
+		name := fmt.Sprintf("disk%d.raw", n)
+		_, err := os.Lstat(filepath.Join(dir, name))
+		switch {
+		case err == nil, slices.ContainsFunc(p.Disks, func(d vm.Disk) bool { return filepath.Base(d.Path) == name }):
+		case !errors.Is(err, fs.ErrNotExist):
+			return "", err
+		case dir == p.Folder:
+			return name, nil
+		default:
+			return filepath.Join(dir, name), nil
+		}
+	}
+}
+
+// measured returns the change with the format and the size of its file, which was opened with this result.
+func (c AddDisk) measured(f *os.File, err error) (AddDisk, error) {
+	if err != nil {
 		return c, fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	defer f.Close()
@@ -78,6 +100,14 @@ func formatOf(f *os.File, name, format string) (string, error) {
 	return "raw", nil
 }
 
+// located returns the change with whether the disk of the VM in folder is annexed.
+func (c RemoveDisk) located(folder string, s vm.Settings) RemoveDisk {
+	if d, err := diskNamed(&s, c.Disk); err == nil {
+		c.annexed = vm.IsAnnexed(folder, d.Path)
+	}
+	return c
+}
+
 // checkSize returns an error if a disk cannot become as large as requested.
 func (c GrowDisk) checkSize(h *vm.Host, folder string, s vm.Settings) error {
 	d, err := diskNamed(&s, c.Disk)
@@ -94,31 +124,44 @@ func (c GrowDisk) checkSize(h *vm.Host, folder string, s vm.Settings) error {
 	return nil
 }
 
-// createDisk makes an empty disk, durably. undo removes it, also after an error.
-func createDisk(path string, size int64) (undo func() error, err error) {
+// createDisk durably makes an empty disk for a path in the settings. undo removes it, also after an error.
+func createDisk(folder, path string, size int64) (undo func() error, err error) {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(folder, path)
+	} else if err := vm.MakeAnnex(path); err != nil {
+		return nil, err
+	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {
+		vm.PruneAnnex(path)
 		return nil, err
 	}
 	err = errors.Join(f.Truncate(size), f.Sync(), f.Close(), durable.SyncDir(filepath.Dir(path)))
-	return func() error { return os.Remove(path) }, err
+	return func() error { defer vm.PruneAnnex(path); return os.Remove(path) }, err
 }
 
 // deleteDisk removes the file of a disk that no VM uses any more.
 func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error {
+	name := d.Path
+	if vm.IsAnnexed(folder, d.Path) {
+		folder, name = filepath.Split(d.Path)
+		defer vm.PruneAnnex(d.Path)
+	}
 	root, err := os.OpenRoot(folder)
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	defer root.Close()
-	if _, err := root.Lstat(d.Path); err == nil && trash != nil { // os.Root follows no link out of the directory
-		if kept, err := trash.Discard(s, d, filepath.Join(folder, d.Path)); err != nil {
+	if _, err := root.Lstat(name); err == nil && trash != nil { // os.Root follows no link out of the directory
+		if kept, err := trash.Discard(s, d, filepath.Join(folder, name)); err != nil {
 			return fmt.Errorf("the VM does not have %s any more, but the file stays in its directory: %w", d.Path, err)
 		} else if kept {
 			return nil
 		}
 	}
-	if err := root.Remove(d.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := root.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the VM does not have %s any more, but the file was not deleted: %w", d.Path, err)
 	}
 	return nil // it need not be durable: after a crash, there is a file that nothing uses

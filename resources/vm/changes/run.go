@@ -3,7 +3,6 @@ package changes
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"slices"
 
 	"quorate/resources/vm"
@@ -57,6 +56,8 @@ func Run(
 	switch k := c.(type) {
 	case AddDisk:
 		c, err = k.completed(folder, r.was)
+	case RemoveDisk:
+		c = k.located(folder, r.was)
 	case GrowDisk:
 		err = k.checkSize(h, folder, r.was)
 	case AddCard:
@@ -119,7 +120,7 @@ func (r *run) applyAll(ctx context.Context, c Change) (device, why string, err e
 	case AddDisk:
 		device = k.Path
 		if k.blank {
-			undo, err := createDisk(filepath.Join(r.folder, k.Path), vm.DiskSize(k.Size))
+			undo, err := createDisk(r.folder, k.Path, vm.DiskSize(k.Size))
 			if undo != nil {
 				r.undo = append(r.undo, undo)
 			}

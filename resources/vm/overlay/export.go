@@ -95,7 +95,11 @@ func HasTPM(folder string, number uint64) bool {
 func (d Disks) Paths(layers []uint64) (paths []string) {
 	for i := range d.All {
 		for _, layer := range layers {
-			paths = append(paths, filepath.Join(d.Folder, d.path(i, layer)))
+			path := d.path(i, layer)
+			if !filepath.IsAbs(path) {
+				path = filepath.Join(d.Folder, path)
+			}
+			paths = append(paths, path)
 		}
 	}
 	return paths

@@ -99,15 +99,34 @@ func (d Disks) Rebase(ctx context.Context, layer, below uint64) error {
 }
 
 // Flatten writes each disk, as of these layers, to a single file in another directory, with the disk's path
-// and format. progress may be nil.
+// and format. It omits annexed disks. progress may be nil.
 func (d Disks) Flatten(ctx context.Context, layers []uint64, folder string, progress func(done, total int64)) error {
-	var done int64
+	targets := map[string]string{}
+	for _, disk := range d.All {
+		if !vm.IsAnnexed(d.Folder, disk.Path) {
+			targets[disk.Path] = filepath.Join(folder, disk.Path)
+		}
+	}
+	return d.FlattenTo(ctx, layers, targets, progress)
+}
+
+// FlattenTo is like Flatten, for the disks whose paths are in targets, which has the new file for each.
+func (d Disks) FlattenTo(ctx context.Context, layers []uint64, targets map[string]string, progress func(done, total int64)) error {
+	var done, total int64
+	for _, disk := range d.All {
+		if targets[disk.Path] != "" {
+			total += disk.Size
+		}
+	}
 	for i, disk := range d.All {
+		if targets[disk.Path] == "" {
+			continue
+		}
 		img, err := d.image(i, layers, 0)
 		if err != nil {
 			return err
 		}
-		to, err := os.OpenFile(filepath.Join(folder, disk.Path), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+		to, err := os.OpenFile(targets[disk.Path], os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 		if err != nil {
 			return errors.Join(err, img.close())
 		}
@@ -116,7 +135,7 @@ func (d Disks) Flatten(ctx context.Context, layers []uint64, folder string, prog
 			Args:  []string{"convert", "-p", "-t", "none", "-O", disk.Format, "--image-opts", img.options, "/disk"},
 			Files: img.files, Said: qemuimg.Progress(disk.Size, func(n int64) {
 				if progress != nil {
-					progress(done+n, d.size())
+					progress(done+n, total)
 				}
 			}),
 		}.Run(ctx)

@@ -35,6 +35,7 @@ type Disks struct {
 }
 
 // path is the file of a layer of a disk, relative to the VM's directory.
+// Only layer 0 can be annexed, and then has an absolute path.
 func (d Disks) path(disk int, layer uint64) string {
 	if layer == 0 {
 		return d.All[disk].Path
@@ -63,8 +64,11 @@ func (d Disks) Overlays(layers []uint64) map[string][]string {
 	return out
 }
 
-// open opens a file within the VM's directory, and follows no link out of it.
+// open opens a file within the VM's directory or an annex, and follows no link out of them.
 func (d Disks) open(path string, flags int) (*os.File, error) {
+	if vm.IsAnnexed(d.Folder, path) {
+		return vm.OpenAnnexed(d.Folder, path, flags)
+	}
 	root, err := os.OpenRoot(d.Folder)
 	if err != nil {
 		return nil, err
@@ -86,7 +90,7 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 	}
 	d := Disks{folder, slices.Clone(s.Disks)}
 	for i, disk := range d.All {
-		if !filepath.IsLocal(disk.Path) {
+		if !filepath.IsLocal(disk.Path) && !vm.IsAnnexed(folder, disk.Path) {
 			return Disks{}, fmt.Errorf("the path of the disk %s is not relative to the VM's directory: move it there, and change its path in %s",
 				disk.Path, vm.SettingsPath(folder))
 		}
