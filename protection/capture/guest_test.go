@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strconv"
 	"strings"
 	"testing"
@@ -155,6 +156,18 @@ func TestRealGuest(t *testing.T) {
 		t.Error("the guest is still frozen after Clean")
 	}
 	l.writesOn()
+
+	crashed := make(chan struct{})
+	go func() {
+		defer close(crashed)
+		_ = capture.WhileFrozen(t.Context(), l.m, func(context.Context) error { runtime.Goexit(); return nil })
+	}()
+	if <-crashed; !l.frozen() {
+		t.Fatal("the guest is not frozen within WhileFrozen")
+	}
+	if must(t, capture.Thaw(t.Context(), l.m)); l.frozen() {
+		t.Error("the guest is still frozen after Thaw")
+	}
 
 	// Another client holds the guest agent's port.
 	c, err := qga.Dial(t.Context(), l.m.AgentPath())
