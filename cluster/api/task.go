@@ -27,6 +27,7 @@ var operatorsCancel = []pb.Operation{
 	pb.Operation_OPERATION_START, pb.Operation_OPERATION_STOP, pb.Operation_OPERATION_SAVE, pb.Operation_OPERATION_MIGRATION,
 	pb.Operation_OPERATION_STORAGE_MOVE, pb.Operation_OPERATION_STORAGE_CLEANUP, pb.Operation_OPERATION_CHECKPOINT,
 	pb.Operation_OPERATION_MERGE, pb.Operation_OPERATION_BACKUP, pb.Operation_OPERATION_REPLICATION,
+	pb.Operation_OPERATION_RESTART, pb.Operation_OPERATION_RESET, pb.Operation_OPERATION_PAUSE, pb.Operation_OPERATION_RESUME,
 }
 
 // withTasks returns this node's membership after a barrier, or an error if the database format has no tasks.

@@ -36,7 +36,7 @@ var troubles = map[string]string{
 	"group": "The service %s needs attention.", "network": "The network %s needs attention.",
 	"reserve":  "There is not enough spare capacity to survive a node failure.",
 	"san-path": "The path to the SAN over %s needs attention.",
-	"disarmed": "The cluster is disarmed.", "update": "The update has stopped.",
+	"disarmed": "The cluster is disarmed.", "shutdown": "The cluster is shut down.", "update": "The update has stopped.",
 }
 
 // worst returns the banner for the problems of the given kinds, or for all problems. If there are none, its

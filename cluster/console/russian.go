@@ -409,8 +409,9 @@ var russian = map[string]string{
 		"Ход работы виден на этой странице.",
 	"the cluster is created, and the witness disk is written to": "создаётся кластер, " +
 		"и на диск-свидетель пишутся данные",
-	"The cluster is disarmed.": "Автоматика кластера отключена.",
-	"the cluster itself":       "сам кластер",
+	"The cluster is disarmed.":  "Автоматика кластера отключена.",
+	"The cluster is shut down.": "Работа кластера завершена.",
+	"the cluster itself":        "сам кластер",
 	"the cluster starts only VMs that are highly available: choose both, or do not start it": "Кластер запускает только " +
 		"отказоустойчивые машины: отметьте оба пункта или не запускайте её",
 	"the code is wrong, was used already, or is older than 5 minutes: run `clusterctl console login` again": "Код неверен, " +
