@@ -21,6 +21,7 @@ const (
 	opCleanup = pb.Operation_OPERATION_STORAGE_CLEANUP
 	opRevert  = pb.Operation_OPERATION_REVERT
 	opMerge   = pb.Operation_OPERATION_MERGE
+	opPause   = pb.Operation_OPERATION_PAUSE
 	opRestore = pb.Operation_OPERATION_RESTORE
 )
 
@@ -192,6 +193,10 @@ func testPair(t *testing.T, first, second pb.Operation) {
 		await(t, "the first operation is interrupted", func() bool { return c.ended() || !h.isOpen(t, v) })
 	}
 	h.release()
+	// Backups and merges wait for as long as the VM stays paused.
+	if first == opPause && answer == cluster.Waits && h.wait().Status == 0 || second == opPause && c.wait().Status == 0 {
+		must(t, "vm", "resume", v.name)
+	}
 	outcomes := []outcome{{first, "a", h.wait()}, {second, "b", c.wait()}}
 	if err := h.result.Err(); err != nil && answer != cluster.Interrupts && (first != opRevert || second != opStop) {
 		t.Errorf("the first operation has failed: %v", err)
