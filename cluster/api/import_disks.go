@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,12 @@ type piece struct {
 }
 
 func (p piece) reader() *io.SectionReader { return io.NewSectionReader(p.in.file, p.offset, p.size) }
+
+// isImage reports whether the piece begins like a disk image of its own.
+func (p piece) isImage() bool {
+	kind, _ := image.Of(p.reader(), min(p.size, 1)) // the end does not matter: the last chunk of a VHD has the footer
+	return slices.Contains(formatsByExtension, "."+string(kind))
+}
 
 // images returns an image for each disk of a VM, and adds to m.Left what is doubtful about them.
 func (i *importer) images(m *appliance.Machine) ([]vm.Image, error) {
@@ -156,7 +163,7 @@ func (i *importer) lookUp(file string) (piece, error) {
 // isHere reports whether a disk's path leads to a file from the description's directory, or to one that cannot be opened.
 func (i *importer) isHere(d appliance.Disk) bool {
 	_, err := i.lookUp(d.File)
-	if errors.Is(err, fs.ErrNotExist) && d.ChunkSize > 0 {
+	if errors.Is(err, fs.ErrNotExist) {
 		_, err = i.lookUp(chunkName(d.File, 0))
 	}
 	return !errors.Is(err, fs.ErrNotExist)
@@ -218,10 +225,10 @@ func (i *importer) use(d appliance.Disk, name string, pieces []piece) (img vm.Im
 	return i.image(first.in), first.in, nil
 }
 
-// piecesOf returns the file of a disk, or its chunks.
+// piecesOf returns the file of a disk, or its chunks. Some exports have chunks although they state no chunk size.
 func (i *importer) piecesOf(name string, d appliance.Disk) (pieces []piece, err error) {
 	whole, err := i.lookUp(name)
-	if d.ChunkSize == 0 || !errors.Is(err, fs.ErrNotExist) {
+	if !errors.Is(err, fs.ErrNotExist) {
 		return []piece{whole}, err
 	}
 	var size int64
@@ -238,8 +245,11 @@ func (i *importer) piecesOf(name string, d appliance.Disk) (pieces []piece, err 
 			return nil, err
 		case n >= maxChunks:
 			return nil, fmt.Errorf("it has more than %d chunks: join them with cat, and name the result too", maxChunks)
-		case n > 0 && pieces[n-1].size != d.ChunkSize:
-			return nil, fmt.Errorf("%s has %d bytes instead of %d: transfer it again", pieces[n-1].name, pieces[n-1].size, d.ChunkSize)
+		case n > 0 && d.ChunkSize == 0 && (p.size > pieces[0].size || p.isImage()):
+			return nil, fmt.Errorf("it is missing, and %s does not continue %s: export the VM again without snapshots", p.name, pieces[n-1].name)
+		case n > 0 && pieces[n-1].size != cmp.Or(d.ChunkSize, pieces[0].size):
+			return nil, fmt.Errorf("%s has %d bytes instead of %d: transfer it again", pieces[n-1].name, pieces[n-1].size,
+				cmp.Or(d.ChunkSize, pieces[0].size))
 		}
 		pieces, size = append(pieces, p), size+p.size
 	}

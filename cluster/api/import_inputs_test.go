@@ -260,6 +260,11 @@ func (in inputs) writeDescriptions() {
 	in.put("stream.gz", packed)
 	in.ovf("gzip.ovf", `href="stream.gz" compression="gzip"`)
 	in.ovf("chunks.ovf", in.chunks("parted", diskSaying("chunks")))
+	in.ovf("unstated.ovf", `href="parted"`)
+	in.put(chunkName("states", 0), in.get("system.vmdk"))
+	in.put(chunkName("states", 1), in.get("other/system.vmdk"))
+	in.ovf("states.ovf", `href="states"`)
+	in.ovf("one-bad.ovf", `href=""`, `href="system.vmdk"`)
 	in.ovf("both.ovf", in.chunks("both", packed)+` compression="gzip"`)
 	in.ova("both.ova", "m.ovf", "both.ovf", chunkName("both", 0), chunkName("both", 0), chunkName("both", 1), chunkName("both", 1),
 		chunkName("both", 2), chunkName("both", 2))

@@ -120,6 +120,9 @@ func (i *importer) choose(name string) (appliance.Machine, error) {
 	if at < 0 {
 		return appliance.Machine{}, rpcerr.Invalidf("the files have no VM %q: choose one of %q with --vm", name, i.names())
 	}
+	if why := i.machines[at].Refusal; why != "" {
+		return appliance.Machine{}, rpcerr.Refusedf("%s: %s", i.from.name, why)
+	}
 	return i.machines[at], nil
 }
 

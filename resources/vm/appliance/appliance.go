@@ -68,6 +68,8 @@ type Machine struct {
 	FirmwareAssumed, ClockAssumed, BootDiskAssumed bool
 	// SavedState is the file with the memory of a suspended VM.
 	SavedState string
+	// Refusal says why this VM of an appliance with several cannot be imported. The others still can.
+	Refusal string
 }
 
 // draft is a Machine that is being parsed.

@@ -57,7 +57,8 @@ func parseOVF(root *element) ([]draft, error) {
 	for i, s := range systems {
 		var err error
 		if all[i], err = e.machine(s); err != nil && len(systems) > 1 {
-			return nil, fmt.Errorf("VM %.80q: %w", all[i].Name, err)
+			all[i] = draft{Machine: Machine{Name: all[i].Name, Refusal: err.Error()}}
+			s.settle()
 		} else if err != nil {
 			return nil, err
 		}

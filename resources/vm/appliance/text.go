@@ -64,6 +64,9 @@ var units = map[string]int64{
 // bytesOf reads a size, or returns -1. The unit is a word, with any factors such as "byte * 2^20" or "byte * 1024 * 1024" (DSP0004 2.7,
 // annex C).
 func bytesOf(text, unit string) int64 {
+	if len(unit) > maxWord {
+		return -1
+	}
 	factors := strings.Split(strings.ToLower(strings.Join(strings.Fields(unit), "")), "*")
 	size := times(number(text), units[factors[0]])
 	for _, factor := range factors[1:] {
