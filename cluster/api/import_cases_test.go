@@ -178,8 +178,8 @@ ethernet0.present = "TRUE"`, "system.vmdk")
 	}
 	got := fmt.Sprintln(s.UUID, s.CPUs, s.CPUModel, s.OS, s.Clock, s.HyperV, s.Firmware, s.SecureBoot, s.TPM, s.Sockets, s.Disks[0].Bus,
 		s.Networks[0].Model, s.Boot, s.OnShutdown, s.Description, s.Tags, s.MaxCPUs, s.Tablet, s.GenerationID != "")
-	want := "33221100-5544-7766-8899-aabbccddeeff 4 x86-64-v3 windows local true uefi true false 2 scsi virtio network stay-off accounts [a] " +
-		"8 true true\n"
+	want := "33221100-5544-7766-8899-aabbccddeeff 4 x86-64-v3 windows local true uefi true false 2 scsi virtio network stay-off " +
+		"accounts [a] 8 true true\n"
 	if got != want || res.Uuid != s.UUID || strings.Contains(fmt.Sprint(res.Left), "TPM") {
 		t.Errorf("imported settings = %s with the remarks %q; want %s and no remark on the TPM", got, res.Left, want)
 	}

@@ -131,7 +131,9 @@ func spellings(file string) []string {
 
 // isNamed reports whether a path in a description, from any operating system, ends with the name of this file.
 func (g *inputFile) isNamed(file string) bool {
-	return slices.ContainsFunc(spellings(file), func(name string) bool { return strings.EqualFold(filepath.Base(g.name), appliance.Base(name)) })
+	return slices.ContainsFunc(spellings(file), func(name string) bool {
+		return strings.EqualFold(filepath.Base(g.name), appliance.Base(name))
+	})
 }
 
 // lookUp finds a file by a path relative to the description. It returns fs.ErrNotExist for a path on the former host.

@@ -148,8 +148,9 @@ func moveToFront[T any](list []T, at int) {
 func findDisk(disks []appliance.Disk, images []vm.Image, name string) (int, error) {
 	var found []int
 	var files []string
+	end := "/" + strings.TrimPrefix(name, "/")
 	for i, d := range disks {
-		if strings.HasSuffix("/"+d.File, "/"+strings.TrimPrefix(name, "/")) || strings.HasSuffix("/"+images[i].Name, "/"+strings.TrimPrefix(name, "/")) {
+		if strings.HasSuffix("/"+d.File, end) || strings.HasSuffix("/"+images[i].Name, end) {
 			found = append(found, i)
 		}
 		files = append(files, d.File)

@@ -65,7 +65,8 @@ func (i *importer) manifest() (digests map[string][]byte, name string, err error
 		digests, err = appliance.ParseManifest(text)
 	}
 	if err != nil {
-		return nil, "", rpcerr.Refusedf("the manifest %s of %s cannot be read: %w. Transfer it again, or add --skip-manifest", name, i.from.name, err)
+		return nil, "", rpcerr.Refusedf("the manifest %s of %s cannot be read: %w. Transfer it again, or add --skip-manifest",
+			name, i.from.name, err)
 	}
 	return digests, name, nil
 }

@@ -210,7 +210,7 @@ func (c *cmdVMImport) plan(ctx context.Context, cl *client.Client) (vms []string
 func (c *cmdVMImport) checkUnderstood(plan *apipb.VmImportResponse) error {
 	known := &apipb.VmHardware{Os: c.req.Os, Firmware: c.req.Firmware}
 	if plan.Clock == "" && (c.req.CpuModel+c.req.BootDisk != "" || proto.Size(c.req.Hardware) > proto.Size(known)) {
-		return &statusError{client.ExitRefused, "the node has an earlier version, which knows no hardware flags but --os and --firmware: upgrade it"}
+		return &statusError{client.ExitRefused, "the node has an earlier version, which lacks these hardware flags: upgrade it"}
 	}
 	return nil
 }

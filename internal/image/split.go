@@ -35,7 +35,8 @@ type Part struct {
 }
 
 var (
-	vmdkLine     = regexp.MustCompile(`^(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"]+)"(?:[ \t]+([0-9]+))?)?[ \t]*(?:#.*)?$`)
+	vmdkLine = regexp.MustCompile(
+		`^(?:RW|RDONLY|NOACCESS)[ \t]+([0-9]+)[ \t]+([A-Z]+)(?:[ \t]+"([^"]+)"(?:[ \t]+([0-9]+))?)?[ \t]*(?:#.*)?$`)
 	vmdkAccess   = regexp.MustCompile(`^(?:RW|RDONLY|NOACCESS)[ \t]`)
 	vmdkEncoding = regexp.MustCompile(`(?m)^encoding[ \t]*=[ \t]*"([^"\r\n]+)"`)
 )

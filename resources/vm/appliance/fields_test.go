@@ -6,12 +6,14 @@ import (
 	"testing"
 )
 
-const oVirtOVF = `<ovf:Envelope xmlns:ovf="o" xmlns:rasd="r"><References><File ovf:id="a" ovf:href="data"/><File ovf:id="b" ovf:href="root"/></References>
+const oVirtOVF = `<ovf:Envelope xmlns:ovf="o" xmlns:rasd="r">
+<References><File ovf:id="a" ovf:href="data"/><File ovf:id="b" ovf:href="root"/></References>
 <DiskSection><Disk ovf:diskId="1" ovf:fileRef="a" ovf:parentRef="" ovf:disk-interface="VirtIO" ovf:boot="false" ovf:shareable="true"/>
 <Disk ovf:diskId="2" ovf:fileRef="b" ovf:disk-interface="VirtIO_SCSI" ovf:boot="true"/></DiskSection>
 <VirtualSystem ovf:id="0e9ba4c2-7d51-4a0e-9c1d-5f0a6b7c8d9e"><Name>mail</Name><BiosType>3</BiosType><IsStateless>false</IsStateless>
 <VirtualHardwareSection><System><VirtualSystemType>ENGINE 4.4.0.0</VirtualSystemType></System>
-<Item><rasd:ResourceType>3</rasd:ResourceType><rasd:num_of_sockets>2</rasd:num_of_sockets><rasd:cpu_per_socket>3</rasd:cpu_per_socket></Item>
+<Item><rasd:ResourceType>3</rasd:ResourceType>
+<rasd:num_of_sockets>2</rasd:num_of_sockets><rasd:cpu_per_socket>3</rasd:cpu_per_socket></Item>
 <Item><rasd:ResourceType>17</rasd:ResourceType><rasd:HostResource>ovf:disk/1</rasd:HostResource></Item>
 <Item><rasd:ResourceType>17</rasd:ResourceType><rasd:HostResource>group/2</rasd:HostResource></Item>
 <Item><rasd:ResourceType>10</rasd:ResourceType><rasd:ResourceSubType>3</rasd:ResourceSubType><rasd:Connection>mgmt</rasd:Connection>
@@ -22,14 +24,17 @@ const oldOVF = `<ovf:Envelope xmlns:ovf="o" xmlns:xsi="x" ovf:version="0.9"><Ref
 <Section xsi:type="ovf:DiskSection_Type"><Info>Disks</Info><Disk ovf:diskId="d" ovf:fileRef="f" ovf:capacity="512"/></Section>
 <Content xsi:type="ovf:VirtualSystem_Type" ovf:id="old"><Section xsi:type="ovf:OperatingSystemSection_Type" ovf:id="69"/>
 <Section xsi:type="ovf:VirtualHardwareSection_Type">
-<Item><InstanceId>1</InstanceId><ResourceType>4</ResourceType><AllocationUnits>MB</AllocationUnits><VirtualQuantity>256</VirtualQuantity></Item>
-<Item><InstanceId>2</InstanceId><ResourceType>17</ResourceType><HostResource>/disk/d</HostResource></Item></Section></Content></ovf:Envelope>`
+<Item><InstanceId>1</InstanceId><ResourceType>4</ResourceType>
+<AllocationUnits>MB</AllocationUnits><VirtualQuantity>256</VirtualQuantity></Item>
+<Item><InstanceId>2</InstanceId><ResourceType>17</ResourceType><HostResource>/disk/d</HostResource></Item>
+</Section></Content></ovf:Envelope>`
 
 // ovfWith returns a descriptor with the disks a and b, and more elements in the envelope, the VM and its hardware.
 func ovfWith(envelope, system, hardware string) string {
 	return `<Envelope><References><File id="fa" href="a"/><File id="fb" href="b"/></References><DiskSection><Disk diskId="a" fileRef="fa"/>` +
 		`<Disk diskId="b" fileRef="fb"/><Disk diskId="e" capacity="${app.room}" capacityAllocationUnits="byte * 1024 * 2^10"/></DiskSection>` +
-		envelope + `<VirtualSystem id="vm">` + system + `<VirtualHardwareSection>` + hardware + `</VirtualHardwareSection></VirtualSystem></Envelope>`
+		envelope + `<VirtualSystem id="vm">` + system + `<VirtualHardwareSection>` + hardware +
+		`</VirtualHardwareSection></VirtualSystem></Envelope>`
 }
 
 // item returns a device with more elements, given as names and values in turn.
@@ -80,7 +85,7 @@ var fieldCases = [][]string{
 	{vmxWith(`ethernet12.present = "TRUE"`, `ethernet12.startConnected = "FALSE"`), "Network:bridged", "was disconnected"},
 	{vmxWith(`scsi1.sharedBus = "physical"`, `scsi1:0.fileName = "q"`), `the sharing of the disk "q"`},
 	{vmxWith(`scsi0:0.fileName = "q"`, `scsi0:0.mode = "independent-nonpersistent"`), "they are kept now"},
-	{vmxWith(`sound.present = "TRUE"`, `sound.x = "1"`, `guestinfo.password = "secret"`), `[the device "sound" the setting guestinfo.password]`},
+	{vmxWith(`sound.present = "TRUE"`, `sound.x = "1"`, `guestinfo.pin = "1234"`), `[the device "sound" the setting guestinfo.pin]`},
 	{vmxWith(`encryption.data = "x"`, `vtpm.present = "TRUE"`), "TPM:true", "BitLocker"},
 	{vmxWith(`.encoding = "ibm-943_P15A-2003"`, "displayName = \"\x83\x7c41\""), "Name:ポ41 "},
 	{"\ufeff" + vmxWith(`.encoding = "windows-1252"`, `displayName = "é"`), "Name:é "},
@@ -92,7 +97,8 @@ var fieldCases = [][]string{
 	},
 	{ovfWith("", `<BootOrderSection instanceId="2" type="disk"/>`, diskItem(1, "a", "")+diskItem(2, "b", "")), "files:[b a]"},
 	{
-		ovfWith("", "", item(7, ofStorage)+item(8, ofSCSI, "Address", "1")+item(9, ofSCSI, "Address", "0")+diskItem(1, "a", "8")+diskItem(2, "b", "9")),
+		ovfWith("", "", item(7, ofStorage)+item(8, ofSCSI, "Address", "1")+item(9, ofSCSI, "Address", "0")+
+			diskItem(1, "a", "8")+diskItem(2, "b", "9")),
 		"files:[b a]", "FirmwareAssumed:true", `the disk "e", which is attached to no VM`,
 	},
 	{
@@ -104,7 +110,7 @@ var fieldCases = [][]string{
 			diskItem(1, "a", "")+strings.Replace(diskItem(1, "b", ""), "<Item", `<Item configuration="l"`, 1)),
 		"files:[b]", "other sizes of the appliance (s)",
 	},
-	{ovfWith("", "", item(1, 1, "ResourceSubType", "vmware.vtpm")+item(2, 99, "Caption", "Warp drive")), "TPM:true", `the device "Warp drive"`},
+	{ovfWith("", "", item(1, 1, "ResourceSubType", "vmware.vtpm")+item(2, 99, "Caption", "Warp drive")), "TPM:true", `"Warp drive"`},
 	{ovfWith("", "", item(1, ofCD, "HostResource", "ovf:/file/fa")), `the ISO image "a"`},
 	{ovfWith("", "", item(1, ofEthernet, "AutomaticAllocation", "false")), "was disconnected"},
 	{ovfWith("", "", `<Config key="firmware" value="efi"/><ExtraConfig key="uefi.secureBoot.enabled" value="TRUE"/>`), "SecureBoot:true"},
@@ -117,7 +123,8 @@ var fieldCases = [][]string{
 	{ovfWith("", `<Machine OSType="Windows10_64"><Platform><RTC localOrUTC="UTC"/></Platform></Machine>`, ""), "LocalClock:false"},
 
 	{
-		domainWith(`<os firmware='efi'><firmware><feature name='secure-boot' enabled='yes'/><feature name='enrolled-keys' enabled='no'/></firmware></os>`),
+		domainWith(`<os firmware='efi'><firmware><feature name='secure-boot' enabled='yes'/>` +
+			`<feature name='enrolled-keys' enabled='no'/></firmware></os>`),
 		"UEFI:true SecureBoot:false",
 	},
 	{
@@ -126,9 +133,14 @@ var fieldCases = [][]string{
 	},
 	{domainWith(`<os><loader type='pflash'>OVMF_CODE.fd</loader><nvram template='/x/OVMF_VARS_4M.ms.fd'/></os>`), "SecureBoot:true"},
 	{domainWith(`<os firmware='efi'/>`), "SecureBoot:false", "--secure-boot"},
-	{domainWith(`<features><hyperv><relaxed state='on'/></hyperv></features><clock offset='variable' basis='localtime' adjustment='0'/>`),
-		"System:windows", "LocalClock:true", "Left:[]"},
-	{domainWith(`<vcpu current='4'>8</vcpu><cpu><topology sockets='4' cores='1' threads='2'/></cpu>`), "CPUs:4 Sockets:2", "offline", "2 threads"},
+	{
+		domainWith(`<features><hyperv><relaxed state='on'/></hyperv></features><clock offset='variable' basis='localtime' adjustment='0'/>`),
+		"System:windows", "LocalClock:true", "Left:[]",
+	},
+	{
+		domainWith(`<vcpu current='4'>8</vcpu><cpu><topology sockets='4' cores='1' threads='2'/></cpu>`),
+		"CPUs:4 Sockets:2", "offline", "2 threads",
+	},
 	{domainWith("<devices>" + domainDisk("b", "vdb", "") + domainDisk("a", "vda", "") + "</devices>"), "files:[a b]"},
 	{
 		domainWith("<devices>" + domainDisk("a", "vda", "<blockio logical_block_size='4096'/><shareable/><serial>x</serial><iotune/>") +
@@ -163,7 +175,9 @@ func TestApplianceWithSeveralVMs(t *testing.T) {
 	if err != nil || len(all) != 4 {
 		t.Fatalf("ParseAll = %d VMs, %v; want 4", len(all), err)
 	}
-	for i, want := range [][]string{{"Name:web ", "files:[a]", "StartupSection"}, {"Name:Web-2 ", "sharing"}, {"Name:db ", "files:[b]", "sharing"}} {
+	for i, want := range [][]string{
+		{"Name:web ", "files:[a]", "StartupSection"}, {"Name:Web-2 ", "sharing"}, {"Name:db ", "files:[b]", "sharing"},
+	} {
 		for _, part := range want {
 			if got := summary(all[i]); !strings.Contains(got, part) {
 				t.Errorf("VM %d = %s, want %q in it", i, got, part)

@@ -34,9 +34,9 @@ func (e *element) String() string {
 
 // wholeElements matches the elements of the samples that are reported as a whole, that are switched off or addresses, or that a later
 // one replaces. What they contain needs no report of its own.
-var wholeElements = regexp.MustCompile(`^<(tpm|hostdev|watchdog|nvram|encryption|hyperv|backingStore|iotune|SharedFolders|TrustedPlatformModule|` +
-	`IsStateless|address|Property|target dev="sda"|Adapter slot="1"|Disk diskId="[abe]"|File id="f[ab]")[ >]|^<Item\b.*(Parallel port|VMCI|vtpm|Warp drive)|` +
-	`^<Item><InstanceID>1<.*/disk/a<`)
+var wholeElements = regexp.MustCompile(`^<(tpm|hostdev|watchdog|nvram|encryption|hyperv|backingStore|iotune|SharedFolders|` +
+	`TrustedPlatformModule|IsStateless|address|Property|target dev="sda"|Adapter slot="1"|Disk diskId="[abe]"|File id="f[ab]")[ >]|` +
+	`^<Item\b.*(Parallel port|VMCI|vtpm|Warp drive)|^<Item><InstanceID>1<.*/disk/a<`)
 
 // openElements returns the elements to which anything that is added must be reported.
 func openElements(e *element) (out []*element) {

@@ -151,7 +151,9 @@ func (h *ovfHardware) addCard(item *element, adapters []*element) {
 		adapter = adapters[len(h.m.Cards)]
 	}
 	attachment, network := virtualBoxNetwork(adapter)
-	card := Card{Network: cmp.Or(item.value("Connection"), attachment, "none"), MAC: cmp.Or(item.value("MACAddress"), adapter.attr("MACAddress"))}
+	card := Card{
+		Network: cmp.Or(item.value("Connection"), attachment, "none"), MAC: cmp.Or(item.value("MACAddress"), adapter.attr("MACAddress")),
+	}
 	if address := item.value("Address"); !strings.HasPrefix(address, "{") { // oVirt writes the PCI address there
 		card.MAC = cmp.Or(card.MAC, address)
 	}
@@ -335,7 +337,8 @@ func (h *ovfHardware) image(item *element) (Disk, error) {
 	}
 	capacity, unit := h.properties.expand(disk.attr("capacity")), disk.attr("capacityAllocationUnits")
 	if disk == nil && item.value("HostResource") == "" { // an empty disk of OVF 2
-		capacity, unit = h.properties.expand(item.value("VirtualQuantity")), cmp.Or(item.value("VirtualQuantityUnits"), item.value("AllocationUnits"))
+		capacity = h.properties.expand(item.value("VirtualQuantity"))
+		unit = cmp.Or(item.value("VirtualQuantityUnits"), item.value("AllocationUnits"))
 	}
 	d := Disk{File: file.attr("href"), Size: max(0, bytesOf(capacity, binary(unit))), Packed: strings.ToLower(file.attr("compression"))}
 	switch {

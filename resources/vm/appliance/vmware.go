@@ -18,8 +18,9 @@ type vmwareSetting struct {
 }
 
 // vmwareBookkeeping matches the keys that describe the files, the former host, or the addresses that VMware gave to the devices.
-var vmwareBookkeeping = regexp.MustCompile(`^(\.encoding|config\.version|virtualhw\.productcompatibility|extendedconfigfile|vmxstats\.filename|` +
-	`uuid\.(location|action)|vc\.uuid|vm\.createdate|migrate\.hostlog|sched\.swap\.derivedname|numa\.autosize\..*|guestos\.detailed\.data|` +
+var vmwareBookkeeping = regexp.MustCompile(`^(\.encoding|config\.version|virtualhw\.productcompatibility|extendedconfigfile|` +
+	`vmxstats\.filename|uuid\.(location|action)|vc\.uuid|vm\.createdate|` +
+	`migrate\.hostlog|sched\.swap\.derivedname|numa\.autosize\..*|guestos\.detailed\.data|` +
 	`guestinfo\.detailed\.data|monitor\.phys_bits_used|vmotion\..*|toolsinstallmanager\..*|softpoweroff|pcibridge[0-9]+\..*|` +
 	`.*\.(pcislotnumber|generatedaddressoffset|saswwid))$`)
 

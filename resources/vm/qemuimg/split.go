@@ -45,7 +45,8 @@ func (s *Source) join(size int64, beside func(name string) (*os.File, error)) er
 			return err
 		}
 		if len(s.tables) > maxSnapshots || len(s.parts) > maxParts {
-			return fmt.Errorf("%w: it has more than %d snapshots or %d files: delete the snapshots in VMware", image.ErrUnfit, maxSnapshots, maxParts)
+			return fmt.Errorf("%w: it has more than %d snapshots or %d files: delete the snapshots in VMware",
+				image.ErrUnfit, maxSnapshots, maxParts)
 		}
 		if d, file, err = s.openParent(d, beside); err != nil {
 			return err
