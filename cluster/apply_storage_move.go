@@ -64,6 +64,9 @@ func (d *Database) storageMoveStart(c *pb.Command, k *pb.StorageMoveStart) *pb.R
 	case g.Saved != nil:
 		return refuse(pb.Code_CODE_REFUSED, "%s is saved: start it first, or discard its saved state with `clusterctl vm discard-state %s`",
 			g.Name, shell.Quote(g.Name))
+	case len(g.DiskVolumes) > 0 && len(g.Checkpoints.GetList()) > 0 && isOnline(g) && k.To != g.Volume:
+		return refuse(pb.Code_CODE_REFUSED, "%s has checkpoints and a disk on %s: delete the checkpoints, or move the VM while it is off",
+			g.Name, g.DiskVolumes[0])
 	case k.To == g.Volume:
 		return refuse(pb.Code_CODE_REFUSED, "%s is already on %s", g.Name, k.To)
 	case wantsClosed(to):

@@ -73,6 +73,13 @@ func TestVMNeedsAllItsVolumesOnItsNode(t *testing.T) {
 	}
 }
 
+func TestRunningVMWithCheckpointsKeepsItsDirectory(t *testing.T) {
+	d := dbWithDiskOnVolume2(t)
+	d.State().Groups["sql"].Checkpoints = &pb.Checkpoints{List: []*pb.Checkpoint{{Id: 1, Complete: true}}}
+	move := &pb.StorageMoveStart{Group: "sql", To: "Volume2"}
+	d.refused(&pb.Command{Kind: &pb.Command_StorageMoveStart{StorageMoveStart: move}}, "delete the checkpoints")
+}
+
 func TestMaintenanceOfTheVolumeOfADisk(t *testing.T) {
 	d := dbWithDiskOnVolume2(t)
 	g := d.State().Groups["sql"]

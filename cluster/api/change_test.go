@@ -69,9 +69,9 @@ func TestMachineIsChangedWhileItIsOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []*apipb.VmDiskInfo{
-		{Path: "disk0.raw", Format: "raw", Size: 2 << 20, Bus: "scsi"},
-		{Path: "disk1.raw", Format: "raw", Size: 1<<30 + 4096, Bus: "virtio"},
-		{Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata"},
+		{Path: "disk0.raw", Format: "raw", Size: 2 << 20, Bus: "scsi", Volume: "Volume2"},
+		{Path: "disk1.raw", Format: "raw", Size: 1<<30 + 4096, Bus: "virtio", Volume: "Volume2"},
+		{Path: "old.raw", Format: "raw", Size: 1 << 20, Bus: "sata", Volume: "Volume2"},
 	}
 	if !proto.Equal(&apipb.VmShowResponse{Disks: res.Msg.Disks}, &apipb.VmShowResponse{Disks: want}) {
 		t.Errorf("disks from VmShow = %v, want %v", res.Msg.Disks, want)

@@ -83,7 +83,8 @@ func OpenAnnexed(folder, path string, flags int) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, naming := range []string{folder, SettingsPath(folder), filepath.Join(folder, CheckpointFolder), filepath.Join(folder, CheckpointIndex)} {
+	index := filepath.Join(folder, CheckpointIndex)
+	for _, naming := range []string{folder, SettingsPath(folder), filepath.Dir(index), index} {
 		if _, err := os.Lstat(naming); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

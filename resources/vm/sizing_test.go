@@ -122,7 +122,8 @@ func TestGuestGetsCapacityAndLimits(t *testing.T) {
 	guest := agentOf(t, m)
 	const online = `for f in /sys/devices/system/cpu/cpu*/online /sys/devices/system/memory/memory*/online; do echo 1 >$f; done; `
 	has := func(cpus, mib int) string {
-		return fmt.Sprintf(`[ $(grep -c ^processor /proc/cpuinfo) = %d ] && set -- $(grep MemTotal /proc/meminfo) && [ $2 -gt %d ]`, cpus, mib<<10)
+		return fmt.Sprintf(`[ $(grep -c ^processor /proc/cpuinfo) = %d ] && set -- $(grep MemTotal /proc/meminfo) && [ $2 -gt %d ]`,
+			cpus, mib<<10)
 	}
 	now(t, changed(t, h, l, m, changes.Set{MemoryMiB: new(int64(192 + 256)), CPUs: new(2)}))
 	sees(t, guest, "the guest uses 2 vCPUs and more memory", online+has(2, 300))
