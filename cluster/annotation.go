@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"unicode"
@@ -19,7 +20,7 @@ const maxTagBytes = 256
 // checkOneLine refuses text that would break a table or a log, or control a terminal.
 func checkOneLine(text string) error {
 	if !utf8.ValidString(text) {
-		return fmt.Errorf("it is not UTF-8")
+		return errors.New("it is not UTF-8")
 	}
 	for _, r := range text {
 		if unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp, unicode.Bidi_Control) {

@@ -8,7 +8,8 @@ import (
 )
 
 func TestTagsAreOneLine(t *testing.T) {
-	for _, tag := range []string{"a\nb", "a\r", "\x1b[2J", "a\tb", "a\x00", "a\u0085b", "a\u2028b", "a\u202eb", "\xff", strings.Repeat("x", 257)} {
+	long := strings.Repeat("x", maxTagBytes+1)
+	for _, tag := range []string{"a\nb", "a\r", "\x1b[2J", "a\tb", "a\x00", "a\u0085b", "a\u2028b", "a\u202eb", "\xff", long} {
 		if err := CheckTags("shop", tag); err == nil || strings.ContainsAny(err.Error(), "\n\r\x1b") {
 			t.Errorf("CheckTags(%q) = %q, want an error of one printable line", tag, err)
 		}

@@ -237,6 +237,6 @@ func summarize(results []resultJSON) error {
 	if len(failed) == 0 {
 		return nil
 	}
-	names := each(failed, func(r resultJSON) string { return r.VM })
-	return &statusError{failed[0].Status, fmt.Sprintf("the command failed for %d of %d VMs: %s", len(failed), len(results), clean(list(names)))}
+	names := clean(list(each(failed, func(r resultJSON) string { return r.VM })))
+	return &statusError{failed[0].Status, fmt.Sprintf("the command failed for %d of %d VMs: %s", len(failed), len(results), names)}
 }

@@ -64,7 +64,9 @@ func withTags(t *testing.T) *fake {
 func TestEachOfSeveralVMsGetsItsResult(t *testing.T) {
 	f := withTags(t)
 	r := f.run(t, "vm", "restart", "DC", "--tag", " SHOP")
-	for _, want := range []string{"dc was restarted", "app was restarted", "db is skipped: it is offline", "broken: it is busy", "1 of 4 VMs: broken"} {
+	for _, want := range []string{
+		"dc was restarted", "app was restarted", "db is skipped: it is offline", "broken: it is busy", "1 of 4 VMs: broken",
+	} {
 		if !strings.Contains(r.out+r.err, want) || r.status != client.ExitRefused {
 			t.Errorf("vm restart = %+v, want %q and the status %d", r, want, client.ExitRefused)
 		}

@@ -35,8 +35,8 @@ fails, the cluster restarts it on another node.`,
 		restartCommand(n.app), resetCommand(n.app), pauseCommand(n.app), resumeCommand(n.app),
 		&cmdVMMove{app: n.app}, &cmdVMMoveStorage{app: n.app}, &cmdVMInsert{app: n.app}, &cmdVMEject{app: n.app},
 		&cmdVMSet{app: n.app}, nounVMDisk(n), nounVMNic(n),
-		&cmdVMShow{app: n.app}, &cmdVMList{app: n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app}, &cmdVMSendKeys{n.app},
-		&cmdVMImport{app: n.app})
+		&cmdVMShow{app: n.app}, &cmdVMList{app: n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app},
+		&cmdVMSendKeys{n.app}, &cmdVMImport{app: n.app})
 }
 
 type cmdVMShow struct {

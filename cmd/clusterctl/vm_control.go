@@ -57,7 +57,8 @@ func (c *cmdVMControl) command() *cobra.Command {
 		Example:           "  clusterctl vm " + c.operation + " vWS08-SQL01",
 		ValidArgsFunction: c.app.names(machineNames),
 		RunE: c.app.long(func(ctx context.Context, cl *client.Client, args []string) error {
-			return c.forEach(ctx, c.app, cl, args, batch{skip: skipIfOff, do: func(a *app, name string) error { return c.control(ctx, a, cl, name) }})
+			do := func(a *app, name string) error { return c.control(ctx, a, cl, name) }
+			return c.forEach(ctx, c.app, cl, args, batch{skip: skipIfOff, do: do})
 		}),
 	}
 	c.addTagFlag(c.app, cmd)

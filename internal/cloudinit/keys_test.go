@@ -30,7 +30,8 @@ func TestKeysAreReadAsTheyAreSaved(t *testing.T) {
 	}
 	for file, want := range map[string]string{
 		"PuTTY-User-Key-File-3: ssh-ed25519": "private", "---- BEGIN SSH2 ENCRYPTED PRIVATE KEY ----": "private",
-		beginKey + "\n" + body: "incomplete", beginKey + "\n" + body[4:] + "\n" + endKey: "damaged", "-----BEGIN PUBLIC KEY-----": "ssh-keygen -i",
+		beginKey + "\n" + body: "incomplete", beginKey + "\n" + body[4:] + "\n" + endKey: "damaged",
+		"-----BEGIN PUBLIC KEY-----": "ssh-keygen -i",
 	} {
 		if _, err := ParseKeys([]byte(file)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ParseKeys(%q) = %v, want %q", file, err, want)

@@ -44,7 +44,8 @@ func describe(t *testing.T, returns map[string]string) (Description, bool) {
 }
 
 func nic(mac string, addresses ...string) string {
-	return fmt.Sprintf(`{"hardware-address": %q, "ip-addresses": [{"ip-address": "%s"}]}`, mac, strings.Join(addresses, `"}, {"ip-address": "`))
+	all := strings.Join(addresses, `"}, {"ip-address": "`)
+	return fmt.Sprintf(`{"hardware-address": %q, "ip-addresses": [{"ip-address": "%s"}]}`, mac, all)
 }
 
 func TestAddressesOfTheVMsOwnNICsComeFirst(t *testing.T) {

@@ -115,8 +115,13 @@ func (f *fleet) shutDown(more ...string) {
 	f.query(&done, append([]string{"cluster", "shutdown"}, more...)...)
 	f.poll()
 	f.Tell("the shutdown took %v, which is %.2f of the estimate (measured rate: %v); saved %d, stopped %d",
-		time.Duration(done.TookMS)*time.Millisecond, float64(done.TookMS)/float64(plan.EstimateMS), plan.Measured, len(done.Saved), len(done.Stopped))
-	if all := map[bool][]string{false: done.Saved, true: done.Stopped}[len(more) > 0]; len(all) != len(f.names) || done.TookMS > plan.LongestMS {
+		time.Duration(done.TookMS)*time.Millisecond, float64(done.TookMS)/float64(plan.EstimateMS), plan.Measured,
+		len(done.Saved), len(done.Stopped))
+	all := done.Saved
+	if slices.Contains(more, "--stop") {
+		all = done.Stopped
+	}
+	if len(all) != len(f.names) || done.TookMS > plan.LongestMS {
 		f.Fatalf("the shutdown is %+v with the plan %+v, want all VMs down within the longest time", done, plan)
 	}
 }
@@ -186,7 +191,8 @@ func controlledByTag(s *stage.Stage) {
 		return nil
 	})
 	out, errs, code := s.Ctl("s2", "vm", "resume", "low5", "medium6")
-	if f.poll(); len(f.reports["low2"]) != paused || code != 4 || !strings.Contains(out, "low5 was resumed") || !strings.Contains(errs, "medium6") {
+	f.poll()
+	if len(f.reports["low2"]) != paused || code != 4 || !strings.Contains(out, "low5 was resumed") || !strings.Contains(errs, "medium6") {
 		s.Fatalf("low2 has reported %d times while it was paused; the resume of a paused and a saved VM has the status %d: %s%s",
 			len(f.reports["low2"])-paused, code, out, errs)
 	}

@@ -84,8 +84,12 @@ func onTwoVolumes(s *stage.Stage) {
 			s.Fatalf("%s: %s", line, out)
 		}
 	}
-	mark := func(text string) { sh("echo " + text + " | dd conv=notrunc,fsync of=$(echo " + disks(stage.Machine) + ")") }
-	marked := func(vm, text string) { sh("set -- " + disks(vm) + "; ls $@; [ $# = 1 ] && head -c 16 $1 | grep -a " + text) }
+	mark := func(text string) {
+		sh("echo " + text + " | dd conv=notrunc,fsync of=$(echo " + disks(stage.Machine) + ")")
+	}
+	marked := func(vm, text string) {
+		sh("set -- " + disks(vm) + "; ls $@; [ $# = 1 ] && head -c 16 $1 | grep -a " + text)
+	}
 	mark("first")
 	refusedOnS1(s, stage.Machine, "csv", "maintenance", "on", secondVolume)
 	s.Home("s2")
