@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	pb "quorate/cluster/clusterpb"
@@ -80,6 +81,14 @@ func TestPowerOfAPausedVMIsCutWithoutResumingIt(t *testing.T) {
 	d.must(hard)
 	if _, all := d.controlOf(pausedProcess); !slices.Contains(all, Action(StopMachine{Group: "sql", Hard: true})) {
 		t.Errorf("actions = %v, want a power-off", all)
+	}
+}
+
+func TestControlNamesTheChangeThatItWaitsFor(t *testing.T) {
+	d, _ := during(t, opDiskChange, true)
+	d.must(control(opRestart))
+	if why := TaskWaits(d.s, d.taskOf(opRestart)); !strings.Contains(why, "change of the disks") {
+		t.Errorf("the restart waits because %q, want the change of the disks", why)
 	}
 }
 

@@ -216,7 +216,8 @@ func TaskTitle(t *pb.Task) string {
 
 // TaskWaits returns why no node works on an open task yet, or an empty string if one does.
 func TaskWaits(s *pb.State, t *pb.Task) string {
-	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && (t.Operation == opStop || t.Operation == opSave) && !claim.queued {
+	waitsForClaims := t.Operation == opStop || t.Operation == opSave || isControl(t.Operation)
+	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && waitsForClaims && !claim.queued {
 		return claim.describe()
 	}
 	all := activities(s, t.Machine)
