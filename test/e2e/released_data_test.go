@@ -13,8 +13,9 @@ import (
 )
 
 // TestDataOfTheSecondReleaseIsUsable lets 31bb8fc5 write a backup chain, a checkpoint, a replica at a second site and a backup
-// of the cluster's settings. Today's daemons then read and continue each of them. The VM is never started, so the test
-// decides the content of its disk.
+// of the cluster's settings. Today's daemons then read and continue each of them. The VM db is never started, so the test
+// decides the content of its disk. The VM dc has a saved state and a checkpoint with memory, with hardware that a boot no longer
+// gives it.
 func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir() // visible to all nodes
@@ -40,9 +41,22 @@ func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
 	a.Must("s1", "replica", "sync", "db")
 	a.Must("s1", "checkpoint", "create", "db", "--name", "old")
 	a.Must("s1", "cluster", "backup", settings)
+	a.Must("s1", "vm", "create", "dc", "--os", "windows", "--firmware", "bios", "--memory", "64MiB", "--disk-size", "16MiB", "--network", "br0")
+	for _, command := range []string{"vm add dc", "vm start dc", "checkpoint create dc --memory", "vm save dc"} {
+		a.Must("s1", strings.Fields(command)...)
+	}
 
 	upgradeSingleNode(a)
 	upgradeSingleNode(b)
+
+	for _, command := range []string{"vm set dc --upgrade-devices", "vm start dc", "checkpoint revert dc --yes"} {
+		a.Must("s1", strings.Fields(command)...)
+	}
+	if out := a.Must("s1", "vm", "show", "dc"); !strings.Contains(out, "After the next start  tablet") {
+		t.Fatalf("vm show does not list the tablet as pending, so the VM has booted instead of resuming:\n%s", out)
+	}
+	a.Must("s1", "vm", "stop", "dc", "--hard")
+	a.Must("s1", "vm", "delete", "dc", "--yes")
 
 	a.Must("s1", "backup", "verify", "db")
 	points := backupPoints(a, "db")

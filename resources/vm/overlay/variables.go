@@ -25,8 +25,8 @@ func (d Disks) ReadVariables(ctx context.Context, variables vm.Disk, layers []ui
 	if err != nil {
 		return nil, err
 	}
-	defer os.Remove(flat.Name())
 	defer flat.Close()
+	defer func() { _ = os.Remove(flat.Name()) }() // the system cleans its temporary directory
 	img, err := d.image(disk, layers, 0)
 	if err != nil {
 		return nil, err
