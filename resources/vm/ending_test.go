@@ -27,7 +27,8 @@ func init() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		os.Exit(0)
 	}()
-	syscall.RawSyscall(syscall.SYS_EXIT, 0, 0, 0)
+	// Not RawSyscall: the garbage collector would wait forever for a thread that it believes to be running.
+	_, _, _ = syscall.Syscall(syscall.SYS_EXIT, 0, 0, 0)
 }
 
 // TestExitingProcessIsNotGone checks that a killed VM is reported as busy while one of its threads is
