@@ -41,7 +41,8 @@ func TestDataOfTheSecondReleaseIsUsable(t *testing.T) {
 	a.Must("s1", "replica", "sync", "db")
 	a.Must("s1", "checkpoint", "create", "db", "--name", "old")
 	a.Must("s1", "cluster", "backup", settings)
-	a.Must("s1", "vm", "create", "dc", "--os", "windows", "--firmware", "bios", "--memory", "64MiB", "--disk-size", "16MiB", "--network", "br0")
+	a.Must("s1", "vm", "create", "dc", "--os", "windows", "--firmware", "bios", "--memory", "64MiB", "--disk-size", "16MiB",
+		"--network", "br0")
 	for _, command := range []string{"vm add dc", "vm start dc", "checkpoint create dc --memory", "vm save dc"} {
 		a.Must("s1", strings.Fields(command)...)
 	}
