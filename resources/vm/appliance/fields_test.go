@@ -78,6 +78,12 @@ var fieldCases = [][]string{
 	{vmxWith(`numvcpus = "3"`, `cpuid.coresPerSocket = "2"`), "CPUs:3 Sockets:0", "--sockets"},
 	{vmxWith(biosUUID, `virtualHW.version = "19"`), "UUID:33221100-5544-7766-8899-aabbccddeeff", "BIOS serial number"},
 	{vmxWith(biosUUID, `virtualHW.version = "11"`, `guestOS = "rhel7-64"`), "UUID:00112233-4455-6677-8899-aabbccddeeff"},
+	{vmxWith(biosUUID, `virtualHW.version = "12"`), "UUID:33221100-"},
+	{vmxWith(biosUUID, `virtualHW.version = "11"`, `firmware = "efi"`), "UUID:33221100-"},
+	{vmxWith(biosUUID, `virtualHW.version = "11"`, `acpi.smbiosVersion2.7 = "TRUE"`), "UUID:33221100-"},
+	{vmxWith(biosUUID, `virtualHW.version = "19"`, `acpi.smbiosVersion2.7 = "FALSE"`), "UUID:00112233-"},
+	{vmxWith(`managedVM.autoAddVTPM = "software"`), "TPM:true", "BitLocker"},
+	{ovfWith("", `<OperatingSystemSection id="119"/>`, ""), "System:windows", "LocalClock:true"},
 	{vmxWith(biosUUID, `guestOS = "longhorn-64"`), "UUID:33221100-", "System:windows", "LocalClock:true"},
 	{vmxWith(`guestOS = "windows9-64"`, `rtc.diffFromUTC = "0"`), "LocalClock:false", "ClockAssumed:false"},
 	{vmxWith(`guestOS = "solaris11-64"`, `bios.bootOrder = "floppy,ethernet0,hdd"`), "System:other", "Boot:network"},
@@ -166,6 +172,17 @@ func TestDescriptionsFieldByField(t *testing.T) {
 	}
 }
 
+func TestGuestsForARMAreRefused(t *testing.T) {
+	for _, text := range []string{
+		vmxWith(`guestOS = "arm-windows11-64"`), ovfWith("", `<OperatingSystemSection osType="arm-ubuntu-64"/>`, ""),
+		ovfWith("", `<OperatingSystemSection><OSType>Ubuntu_arm64</OSType></OperatingSystemSection>`, ""),
+	} {
+		if _, err := Parse([]byte(text)); err == nil || !strings.Contains(err.Error(), "ARM") {
+			t.Errorf("Parse(%s) = %v, want an error that names ARM", text, err)
+		}
+	}
+}
+
 func TestApplianceWithSeveralVMs(t *testing.T) {
 	system := func(name, disk string) string {
 		return "<VirtualSystem id='" + name + "'><VirtualHardwareSection>" + diskItem(1, disk, "") + "</VirtualHardwareSection></VirtualSystem>"
@@ -187,7 +204,7 @@ func TestApplianceWithSeveralVMs(t *testing.T) {
 }
 
 func TestManifest(t *testing.T) {
-	got, err := ParseManifest([]byte("\ufeffSHA1(a (1).vmdk)= 0A\r\nSHA256 (b) = 0b\n\nSHA2-256(./c)= 0c\n0d *d\n"))
+	got, err := ParseManifest([]byte("\ufeffSHA1(a (1).vmdk)= 0A\r\nSHA256 (b) = 0b\rSHA2-256(./c)= 0c\n\n0d *d\n"))
 	if want := "map[a (1).vmdk:0a b:0b c:0c d:0d]"; err != nil || fmt.Sprint(hexValues(got)) != want {
 		t.Errorf("ParseManifest = %x, %v; want %s", got, err, want)
 	}

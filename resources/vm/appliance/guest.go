@@ -3,6 +3,7 @@ package appliance
 import (
 	"encoding/hex"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -22,7 +23,8 @@ func systemOf(names ...string) (system string) {
 		case strings.HasPrefix(name, "win"), name == "nt4", has("windows", "microsoft", "/win/", "longhorn", "whistler"):
 			return Windows
 		case has("linux", "ubuntu", "debian", "centos", "rhel", "redhat", "red hat", "fedora", "suse", "sles", "rocky", "alma", "oracle",
-			"amazon", "photon", "coreos", "rhcos", "arch", "gentoo", "mandr", "astra", "asianux", "alpine", "flatcar", "nixos", "kali", "euler"):
+			"amazon", "photon", "coreos", "rhcos", "arch", "gentoo", "mandr", "astra", "asianux", "alpine", "flatcar", "nixos", "kali", "euler",
+			"pardus", "fusionos", "manjaro", "mageia"):
 			return Linux
 		default:
 			system = Other
@@ -31,12 +33,11 @@ func systemOf(names ...string) (system string) {
 	return system
 }
 
-// systemOfCIM names the system with a number of CIM_OperatingSystem.OsType, or returns "". VirtualBox and oVirt count on from 117 for
-// later versions of Windows.
+// systemOfCIM names the system with a number of CIM_OperatingSystem.OsType, or returns "" (ovf/cim.go of govmomi). The numbers 116 to 120
+// are from VirtualBox (CIMOSType_T in ovfreader.h). The next two are assumed to be later versions of Windows.
 func systemOfCIM(id int64) string {
 	switch {
-	case id >= 15 && id <= 19, id == 58, id == 63, id == 67, id >= 69 && id <= 77, id == 103, id == 105, id >= 111 && id <= 117,
-		id >= 120 && id <= 122:
+	case id >= 15 && id <= 19, id == 58, id == 63, id == 67, id >= 69 && id <= 77, id == 103, id == 105, id >= 111 && id <= 122:
 		return Windows
 	case id == 36, id == 79, id == 80, id >= 82 && id <= 101, id >= 106 && id <= 109:
 		return Linux
@@ -85,6 +86,17 @@ func (m *draft) setBootOrder(kinds ...string) {
 		}
 		return
 	}
+}
+
+// armGuest matches the guest types of VMware Fusion and VirtualBox on ARM, such as arm-ubuntu-64 and Ubuntu_arm64.
+var armGuest = regexp.MustCompile(`(?i)^arm[-_]|_arm(32|64)$`)
+
+// checkGuestType refuses a VM whose guest type, by any of its names, is for another CPU.
+func checkGuestType(names ...string) error {
+	if slices.ContainsFunc(names, armGuest.MatchString) {
+		return errArchitecture("ARM")
+	}
+	return nil
 }
 
 func errArchitecture(name string) error {

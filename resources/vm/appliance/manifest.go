@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// DSP0243 2.1.1, 5.1, has lines such as "SHA256(disk.vmdk)= 0a1b". Manifests that people make with OpenSSL 3 have SHA2-256, and those
-// made with sha256sum have the digest first.
+// A manifest has lines such as "SHA256(disk.vmdk)= 0a1b" (mkova.sh of open-vmdk). Those that people make with OpenSSL 3 have SHA2-256,
+// and those made with sha256sum have the digest first.
 var (
 	manifestLine = regexp.MustCompile(`^(?i:SHA[0-9-]*|MD5)\s*\((.+)\)\s*=\s*([0-9a-fA-F]+)$`)
 	checksumLine = regexp.MustCompile(`^([0-9a-fA-F]+) [ *]?(.+)$`)
@@ -18,7 +18,7 @@ var (
 func ParseManifest(text []byte) (map[string][]byte, error) {
 	text, _ = decode(text)
 	digests, n := map[string][]byte{}, 0
-	for line := range strings.Lines(string(text)) {
+	for line := range linesOf(text) {
 		n++
 		var name, digits string
 		if line = strings.TrimSpace(line); line == "" {

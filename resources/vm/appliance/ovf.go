@@ -15,12 +15,12 @@ var ovfBookkeeping = regexp.MustCompile(`(?i)(^|/)(Info|Caption|Label|Category|E
 	`System/(InstanceID|VirtualSystemIdentifier)|OperatingSystemSection/@(id|version)|Disk/@(format|populatedSize|uuid|volume-format|` +
 	`volume-type|disk_storage_type)|File/@size)$|^@version$`)
 
-// envelope is an OVF descriptor (DMTF DSP0243 2.1.1), with the parts that its VMs share.
+// envelope is an OVF descriptor (DMTF DSP0243, with the schema DSP8023), with the parts that its VMs share.
 type envelope struct {
 	files, disks map[string]*element // by ID
 	// users counts the VMs that use each file and disk.
 	users map[*element]int
-	// configuration is the variant of the hardware that is imported, and others are the remaining ones (9.8).
+	// configuration is the variant of the hardware that is imported, and others are the remaining ones (DeploymentOptionSection).
 	configuration string
 	others        []string
 }
@@ -86,7 +86,7 @@ func renameSections(e *element) {
 	}
 }
 
-// findSystems returns the VMs below an element. VMware exports a vApp as a collection, and collections can be nested (7.2).
+// findSystems returns the VMs below an element. VMware exports a vApp as a collection, and collections can be nested.
 func findSystems(parent *element, collections []*element) (out []ovfSystem) {
 	for _, e := range parent.all("VirtualSystem", "VirtualSystemCollection") {
 		if e.attr("id"); strings.EqualFold(e.name, "VirtualSystem") {
@@ -99,7 +99,7 @@ func findSystems(parent *element, collections []*element) (out []ovfSystem) {
 	return out
 }
 
-// chooseConfiguration chooses the default variant, or the first if none is marked (9.8).
+// chooseConfiguration chooses the default variant, or the first if none is marked (as resolveDeploymentConfiguration of govmomi).
 func (e *envelope) chooseConfiguration(all []*element) {
 	chosen := max(0, slices.IndexFunc(all, func(c *element) bool { return isTrue(c.attr("default")) }))
 	for i, c := range all {
@@ -153,6 +153,9 @@ func (e *envelope) machine(s ovfSystem) (draft, error) {
 		Description: cmp.Or(s.value("AnnotationSection", "Annotation"), s.value("Description")),
 	}}
 	os, box := s.child("OperatingSystemSection"), s.child("Machine")
+	if err := checkGuestType(os.attr("osType"), os.value("OSType"), box.attr("OSType")); err != nil {
+		return m, err
+	}
 	m.System = systemOf(os.attr("osType"), os.value("OSType"), box.attr("OSType"), os.value("Description"))
 	if byID := systemOfCIM(number(os.attr("id"))); m.System == "" || m.System == Other && os.attr("osType")+os.value("OSType") == "" {
 		m.System = cmp.Or(byID, m.System)
@@ -189,7 +192,7 @@ func (e *envelope) machine(s ovfSystem) (draft, error) {
 	return m, err
 }
 
-// ovfProperties are the values with which an appliance is configured when it is deployed, by key (9.5).
+// ovfProperties are the values with which an appliance is configured when it is deployed, by key (DSP0243, 9.5.1).
 type ovfProperties struct {
 	values map[string]string
 	keys   []string
@@ -223,7 +226,7 @@ func (e *envelope) propertiesOf(s ovfSystem) ovfProperties {
 	return p
 }
 
-// expand replaces a reference such as ${size} by the value of that property (9.1).
+// expand replaces a reference such as ${size} by the value of that property (DSP0243, 9.1).
 func (p ovfProperties) expand(text string) string {
 	for range maxDepth {
 		key, is := strings.CutPrefix(text, "${")

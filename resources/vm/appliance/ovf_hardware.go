@@ -24,7 +24,7 @@ const (
 	ofLogicalDisk = 31
 )
 
-// ovfHardware reads the VirtualHardwareSection of one VM (DSP0243, 8).
+// ovfHardware reads the VirtualHardwareSection of one VM.
 type ovfHardware struct {
 	*envelope
 	m          *draft
@@ -95,7 +95,7 @@ func binary(unit string) string {
 	return unit
 }
 
-// chosen returns the items of the chosen variant. Items with the same InstanceID are combined, and the later one's elements win (9.8).
+// chosen returns the items of the chosen variant. Items with the same InstanceID are combined, and the later one's elements win.
 func (h *ovfHardware) chosen(items []*element) (out []*element) {
 	h.byID, h.position = map[string]*element{}, map[*element]int{}
 	for _, item := range items {
@@ -105,7 +105,7 @@ func (h *ovfHardware) chosen(items []*element) (out []*element) {
 		case !h.applies(item):
 			item.settle() // reported as another size of the appliance
 			h.settleBacking(item)
-		case bound != "" && bound != "normal": // 8.4
+		case bound != "" && bound != "normal": // min or max
 			item.settle()
 			h.m.leave("the limit (%.10s) for the device %q", bound, labelOf(item))
 		case id != "" && first != nil && item.attr("configuration")+first.attr("configuration") != "" &&
@@ -215,7 +215,7 @@ func (h *ovfHardware) addOther(item *element) {
 	item.settle()
 }
 
-// backing returns the Disk and the File that an item refers to (8.3, "HostResource"). Each may be nil. Programs leave out parts of
+// backing returns the Disk and the File that an item's HostResource names. Each may be nil. Programs leave out parts of
 // "ovf:/disk/", so only the kind and the ID are compared.
 func (e *envelope) backing(item *element) (disk, file *element) {
 	host := strings.TrimPrefix(strings.TrimPrefix(item.value("HostResource"), "ovf:"), "/")
@@ -329,7 +329,7 @@ func (h *ovfHardware) leaveDiskOptions(item, controller *element, name string) {
 	h.addConfig(item)
 }
 
-// image returns the file and the size of a disk (7.1 and 9.1).
+// image returns the file and the size of a disk (DSP0243, 9.1; File_Type in the schema DSP8023).
 func (h *ovfHardware) image(item *element) (Disk, error) {
 	disk, file := h.backing(item)
 	if disk.attr("parentRef") != "" {

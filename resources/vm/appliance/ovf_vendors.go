@@ -57,6 +57,7 @@ func addVirtualBox(m *draft, machine *element) (err error) {
 		m.leaveTPM()
 	}
 	// Windows reads the UUID as little-endian. Other guests do not, because VirtualBox has an SMBIOS before 2.6.
+	// It stores the UUID in network order unless this setting is on (UuidLe in DevPcBios.cpp).
 	little := isTrue(cmp.Or(bios.child("SmbiosUuidLittleEndian"), firmware.child("SmbiosUuidLittleEndian")).attr("enabled"))
 	m.setUUID(cmp.Or(hardware.attr("uuid"), machine.attr("uuid")), little != (m.System == Windows))
 	order := hardware.child("Boot").all("Order")
@@ -77,7 +78,8 @@ func addVirtualBox(m *draft, machine *element) (err error) {
 // oVirtCardModels are the models of NICs by their numbers in oVirt (VmInterfaceType).
 var oVirtCardModels = map[string]string{"0": "rtl8139", "1": "rtl8139", "2": "e1000", "3": "virtio", "5": "passthrough"}
 
-// addOVirt reads the elements that oVirt adds to a VirtualSystem (OvfWriter.java of ovirt-engine).
+// addOVirt reads the elements that oVirt adds to a VirtualSystem (OvfWriter.java of ovirt-engine; for the numbers of BiosType,
+// get_ovirt_biostype in create_ovf.ml of virt-v2v).
 func addOVirt(m *draft, system *element) {
 	m.Source = "oVirt"
 	switch kind := system.value("BiosType"); kind {

@@ -3,6 +3,7 @@ package appliance
 import (
 	"bytes"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -18,6 +19,11 @@ func decode(text []byte) (_ []byte, isUnicode bool) {
 	}
 	plain := edited.Text(text)
 	return bytes.TrimRight(plain, "\x00"), !bytes.Equal(plain, text)
+}
+
+// linesOf splits a text at the line endings of any system.
+func linesOf(text []byte) iter.Seq[string] {
+	return strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text)))
 }
 
 // number parses an integer, and returns -1, which is never valid, if text is not one.
@@ -61,8 +67,8 @@ var units = map[string]int64{
 	"kilobyte": 1 << 10, "megabyte": 1 << 20, "gigabyte": 1 << 30, "terabyte": 1 << 40,
 }
 
-// bytesOf reads a size, or returns -1. The unit is a word, with any factors such as "byte * 2^20" or "byte * 1024 * 1024" (DSP0004 2.7,
-// annex C).
+// bytesOf reads a size, or returns -1. The unit is a word, with any factors such as "byte * 2^20" or "byte * 1024 * 1024" (the programmatic
+// units of DSP0004).
 func bytesOf(text, unit string) int64 {
 	if len(unit) > maxWord {
 		return -1

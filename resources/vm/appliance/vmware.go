@@ -64,7 +64,8 @@ func (v vmwareKeys) addPlatform(m *draft, version int64) {
 	if v.get("nvram") != "" && m.UEFI {
 		m.leaveVariables()
 	}
-	if isTrue(v.get("vtpm.present")) {
+	// Workstation adds a TPM by itself for the second key, which is how users of its Player get one for Windows 11.
+	if automatic := v.get("managedvm.autoaddvtpm"); isTrue(v.get("vtpm.present")) || automatic != "" && !isFalse(automatic) {
 		m.leaveTPM()
 	}
 	switch offset := v.get("rtc.difffromutc"); offset {
@@ -78,10 +79,12 @@ func (v vmwareKeys) addPlatform(m *draft, version int64) {
 		m.leave("nested virtualization, which Hyper-V and virtualization-based security need in the guest: it depends on --cpu-model")
 	}
 	m.leaveThreads(max(number(v.get("simultaneousthreads")), number(v.get("cpuid.numsmt"))))
-	// VMware copies these bytes to the SMBIOS table. Windows reads the first three fields as little-endian (Broadcom's article 344089).
-	// Other guests do so from SMBIOS 2.6 on, which came with hardware version 13.
+	// VMware copies these bytes to the SMBIOS table. Windows reads the first three fields as little-endian, and other guests do so from
+	// SMBIOS 2.6 on. The table has 2.7 with UEFI, and with a BIOS from hardware version 12 on (measured by xCAT: esx_guest_uuid in
+	// VMCommon.pm). Version 13 is often named instead, because ESXi's releases went from 11 to 13.
 	if id := cmp.Or(v.get("uuid.bios"), v.get("uuid")); id != "" {
-		modernTable := !isFalse(v.get("acpi.smbiosversion2.7")) && version >= 13
+		chosen := v.get("acpi.smbiosversion2.7")
+		modernTable := isTrue(chosen) || !isFalse(chosen) && (m.UEFI || version >= 12)
 		if m.setUUID(id, modernTable || m.System == Windows); m.UUID != "" {
 			m.leave("the BIOS serial number, which VMware makes of %q: the guest keeps only its UUID %s", id, m.UUID)
 		}

@@ -41,7 +41,7 @@ func readVMX(m *draft, text []byte, isUnicode bool) (_ vmwareKeys, err error) {
 		}
 	}
 	v, n := vmwareKeys{}, 0
-	for line := range strings.Lines(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(text))) {
+	for line := range linesOf(text) {
 		if n++; n > maxElements {
 			return nil, fmt.Errorf("the VMX file has more than %d lines", maxElements)
 		}
@@ -74,6 +74,9 @@ func parseVMX(text []byte, isUnicode bool) (draft, error) {
 	// A VM with a TPM has these keys too, but its settings are readable.
 	if v.get("encryption.data")+v.get("encryption.keysafe") != "" && v.get("memsize") == "" {
 		return m, errors.New("the VMX file is encrypted: remove the encryption in VMware first (VM, Settings, Options, Access Control)")
+	}
+	if err := checkGuestType(v.get("guestos")); err != nil {
+		return m, err
 	}
 	m.Name, m.Description, m.System = v.get("displayname"), v.get("annotation"), systemOf(v.get("guestos"))
 	m.SavedState = v.get("checkpoint.vmstate")

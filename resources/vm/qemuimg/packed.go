@@ -13,7 +13,7 @@ import (
 	"quorate/internal/sparse"
 )
 
-// Packed is an image that an appliance has compressed, split into chunks, or both (DSP0243 2.1.1, 7.1).
+// Packed is an image that an appliance has compressed, split into chunks, or both (File_Type in the OVF schema, DSP8023).
 type Packed struct {
 	// Chunks are the pieces of the file, in order.
 	Chunks []*io.SectionReader
