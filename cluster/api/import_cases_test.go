@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"connectrpc.com/connect"
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
@@ -61,6 +62,14 @@ var importCases = []importCase{
 	{files: "hyperv/sql_0A1B2C3D-0000-4000-8000-123456789ABC.avhdx", says: "Merge-VHD"},
 	{files: "changes.avhd", says: "Merge-VHD"},
 	{files: "large-sectors.vhdx", says: "large-sectors.vhdx has logical sectors of 4096"},
+	{files: "in-use.vhdx", says: "in-use.vhdx: the file cannot be used for this purpose: its log has writes that were not applied"},
+	{files: "vbox/d.vdi", says: "the newer data is in the snapshot Snapshots/{1}.vdi"},
+	{files: "vbox/d.vmdk", says: "the newer data is in the snapshot Snapshots/{2}.vmdk"},
+	{files: "vbox/other.vdi", disks: disksSaying("other")},
+	{files: "vbox/Snapshots/{1}.vdi", says: "Merge them in VirtualBox"},
+	{files: "vbox/Snapshots/{2}.vmdk", says: "Merge them in VirtualBox"},
+	{files: "kvm/d.qcow2", disks: disksSaying("oldest"), says: "that are in d.monday, which is based on it"},
+	{files: "backup.vbk", disks: [][]byte{bytes.Repeat([]byte{1}, inputDiskSize)}, says: "which is not known"},
 	{files: "cut.vhd", disks: disksSaying("cut"), says: "not a complete vhd"},
 	{files: "backup.vma", says: "vma extract"},
 	{files: "locked.img", says: "LUKS"},
@@ -80,6 +89,7 @@ var importCases = []importCase{
 	{files: "esxi/stale.vmdk", says: "was changed after the snapshot"},
 	{files: "esxi/loop.vmdk", says: "more than 255 snapshots"},
 	{files: "esxi/orphan.vmdk", says: `a snapshot of "gone.vmdk"`},
+	{files: "esxi/edited.vmx", disks: disksSaying("oldest"), says: "firmware bios []"},
 	{files: "esxi/holes.vmdk", disks: disksSaying("oldest")},
 
 	{files: "gzip.ovf", disks: [][]byte{uefiDisk()}, says: "firmware uefi"},
@@ -93,6 +103,10 @@ var importCases = []importCase{
 	{files: "gap.ova", says: "both.000000002 is missing"},
 	{files: "cut.ovf", says: "cut.gz cannot be unpacked"},
 	{files: "mac.ova", disks: disksSaying("system"), says: "firmware bios []"},
+	{files: "v7.ova", disks: disksSaying("system")},
+	{files: "garbage.ova", says: "the archive is damaged"},
+	{files: "sparse.ova", says: "as a sparse file"},
+	{files: "xen.xva", says: "XenServer"},
 	{files: "changed.ova", says: "differs from the manifest"},
 	{files: "changed.ova", q: &apipb.VmImportRequest{Check: true}, says: "differs from the manifest"},
 	{files: "changed.ova", q: &apipb.VmImportRequest{SkipManifest: true}, disks: disksSaying("other")},
@@ -112,6 +126,7 @@ func inputsRig(t *testing.T) (*mediaRig, inputs) {
 	in := inputs{t, folder}
 	in.writeDisks()
 	in.writeSnapshots()
+	in.writeVirtualBoxSnapshots()
 	in.writeDescriptions()
 	return r, in
 }
@@ -148,6 +163,25 @@ func TestImportIsRightOrRefused(t *testing.T) {
 				len(res.GetDisks()), left, len(c.disks))
 		}
 		if err := os.RemoveAll(folder); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// TestCreateRefusesAnOutdatedImage checks that vm create --image notices checkpoints and snapshots, as vm import does.
+func TestCreateRefusesAnOutdatedImage(t *testing.T) {
+	r, in := inputsRig(t)
+	for name, want := range map[string]string{
+		"hyperv/sql.vhdx": "the checkpoint sql_0A1B", "ws/d.vmdk": "the snapshot d-000001.vmdk", "vbox/d.vdi": "the snapshot Snapshots/",
+		"vbox/Snapshots/{2}.vmdk": "Merge them in VirtualBox", "in-use.vhdx": "in-use.vhdx", "hyperv/sql-data.vhdx": "",
+	} {
+		_, err := r.root.VmCreate(t.Context(), connect.NewRequest(&apipb.VmCreateRequest{
+			Name: "new", Volume: "Volume1", MemoryMib: 64, Cpus: 1, Image: in.at(name),
+		}))
+		if (err == nil) != (want == "") || !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("VmCreate with the image %s = %v, want %q", name, err, want)
+		}
+		if err := os.RemoveAll(filepath.Join(r.storage, "Volume1", "new")); err != nil {
 			t.Fatal(err)
 		}
 	}

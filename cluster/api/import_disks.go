@@ -120,7 +120,7 @@ func (i *importer) checkFormat(img *vm.Image, d appliance.Disk, g *inputFile, m 
 	return i.checkLatest(g, m)
 }
 
-// spellings returns the relative paths that a path in a description may mean. An OVF descriptor has URIs (DSP0243, 7.1).
+// spellings returns the relative paths that a path in a description may mean. An OVF descriptor has URIs.
 func spellings(file string) []string {
 	all := []string{file, strings.ReplaceAll(file, `\`, "/")}
 	if plain, err := url.PathUnescape(file); err == nil {
@@ -171,7 +171,7 @@ func (i *importer) isHere(d appliance.Disk) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// chunkName is the name of a chunk of a file (DSP0243, 7.1).
+// chunkName is the name of a chunk of a file: its number has nine digits and starts at 0.
 func chunkName(file string, n int) string { return fmt.Sprintf("%s.%09d", file, n) }
 
 // find returns the image of a disk in the archive or in the description's directory, and its file if it is a plain one. Of a foreign

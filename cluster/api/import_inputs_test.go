@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -195,6 +196,36 @@ func vhdxItemAt(file []byte, guid string) int {
 	return table + int(binary.LittleEndian.Uint32(file[table+bytes.Index(file[table:], []byte(guid))+16:]))
 }
 
+// withLogInUse returns a VHDX image whose headers name the last entry of its log again, as in a copy of a disk that was attached
+// ([MS-VHDX], 2.2.2 and 2.3.1.1).
+func withLogInUse(vhdx []byte) []byte {
+	file := slices.Clone(vhdx)
+	entry := file[bytes.LastIndex(file[:2<<20], []byte("loge")):]
+	for _, at := range []int{64 << 10, 128 << 10} {
+		header := file[at : at+4096]
+		copy(header[48:64], entry[32:])
+		clear(header[4:8])
+		binary.LittleEndian.PutUint32(header[4:], crc32.Checksum(header, crc32.MakeTable(crc32.Castagnoli)))
+	}
+	return file
+}
+
+// writeVirtualBoxSnapshots writes disks with snapshots that name their parents only by UUIDs.
+func (in inputs) writeVirtualBoxSnapshots() {
+	in.Helper()
+	in.image("vbox/other.vdi", diskSaying("other"), "vdi")
+	child := in.image("vbox/d.vdi", diskSaying("oldest"), "vdi")
+	child[76] = 4
+	copy(child[424:440], child[392:])
+	in.put("vbox/Snapshots/{1}.vdi", child)
+	for name, ids := range map[string][]any{"vbox/d.vmdk": {"0a", "00"}, "vbox/Snapshots/{2}.vmdk": {"0b", "0a"}} {
+		file := in.image(name, diskSaying("oldest"), "vmdk")
+		end := 512 + bytes.IndexByte(file[512:], 0)
+		copy(file[end:], fmt.Sprintf("ddb.uuid.image=\"%s-00\"\nddb.uuid.parent=\"%s-00\"\n", ids...))
+		in.put(name, file)
+	}
+}
+
 // writeDisks writes plain disks, and those of Hyper-V.
 func (in inputs) writeDisks() {
 	in.Helper()
@@ -219,6 +250,9 @@ func (in inputs) writeDisks() {
 	in.put("hyperv/sql_0A1B2C3D-0000-4000-8000-123456789ABC.avhdx", child)
 	binary.LittleEndian.PutUint32(large[vhdxItemAt(vhdx, "\x1d\xbf\x41\x81"):], 4096)
 	in.put("large-sectors.vhdx", large)
+	logged := in.image("in-use.vhdx", diskSaying("sql"), "vhdx", "-o", "block_size=1M,block_state_zero=off")
+	in.put("in-use.vhdx", withLogInUse(logged))
+	in.put("backup.vbk", bytes.Repeat([]byte{1}, inputDiskSize))
 }
 
 // writeSnapshots writes the chains of ESXi and of Workstation. The latest state of each is diskSaying("latest").
@@ -235,6 +269,10 @@ func (in inputs) writeSnapshots() {
 	in.descriptor("esxi/orphan.vmdk", "f", "1", "gone.vmdk", `RW 4096 SESPARSE "d-000001-sesparse.vmdk"`)
 	in.descriptor("esxi/holes.vmdk", "1", "ffffffff", "", `RW 8 FLAT "d-flat.vmdk" 0`, "RW 4080 ZERO", `RW 8 FLAT "d-flat.vmdk" 4088`)
 	in.vmx("esxi/m.vmx", "", "d-000001.vmdk")
+	in.put("esxi/edited.vmdk", slices.Concat([]byte("\ufeff"), in.get("esxi/holes.vmdk")))
+	in.vmx("esxi/edited.vmx", "", "edited.vmdk")
+	in.image("kvm/d.qcow2", diskSaying("oldest"), "qcow2")
+	in.run("qemu-img", "create", "-f", "qcow2", "-F", "qcow2", "-b", "d.qcow2", "kvm/d.monday")
 	in.image("ws/d.vmdk", diskSaying("oldest"), "vmdk")
 	in.run("qemu-img", "create", "-f", "vmdk", "-F", "vmdk", "-b", "d.vmdk", "ws/d-000001.vmdk")
 	in.put("sector", diskSaying("latest")[:512])
@@ -275,5 +313,10 @@ func (in inputs) writeDescriptions() {
 	in.put("attributes", []byte("\x00\x05\x16\x07"))
 	in.put("m.mf", fmt.Appendf(nil, "SHA256(system.vmdk)= %x\n", sha256.Sum256(in.get("system.vmdk"))))
 	in.ova("mac.ova", "./vm/._m.ovf", "attributes", "./vm/m.ovf", "plain.ovf", "./vm/m.mf", "m.mf", "./vm/system.vmdk", "system.vmdk")
+	in.run("tar", "--format=v7", "-cf", "v7.ova", "plain.ovf", "system.vmdk")
+	in.run("truncate", "-s", "1M", "holes.raw")
+	in.run("tar", "--format=gnu", "--sparse", "-cf", "sparse.ova", "plain.ovf", "holes.raw")
+	in.put("garbage.ova", diskSaying("garbage"))
+	in.ova("xen.xva", "ova.xml", "attributes")
 	in.ova("changed.ova", "m.ovf", "plain.ovf", "m.mf", "m.mf", "system.vmdk", "other/system.vmdk")
 }

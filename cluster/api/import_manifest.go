@@ -38,7 +38,7 @@ type checksum struct {
 }
 
 // manifest returns the digests in the manifest of an OVF descriptor, or nil. The manifest has the descriptor's name with the extension
-// .mf (DSP0243 2.1.1, 5.1).
+// .mf (as mkova.sh of open-vmdk writes it).
 func (i *importer) manifest() (digests map[string][]byte, name string, err error) {
 	own := path.Base(i.from.descriptor.Name)
 	if !strings.EqualFold(path.Ext(own), ".ovf") {

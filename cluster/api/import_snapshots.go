@@ -88,6 +88,9 @@ func (i *importer) warnOfSnapshots(g *inputFile, m *appliance.Machine) {
 // belong to a clone, and is only reported.
 func (i *importer) checkLatest(g *inputFile, m *appliance.Machine) error {
 	warnOfRaw(g, m)
+	if err := i.checkVirtualBoxSnapshots(g); err != nil {
+		return err
+	}
 	own := filepath.Base(g.path)
 	stem := strings.TrimSuffix(own, filepath.Ext(own))
 	if flatExtent.MatchString(own) { // a snapshot names the descriptor
@@ -95,7 +98,8 @@ func (i *importer) checkLatest(g *inputFile, m *appliance.Machine) error {
 	}
 	for _, name := range g.siblingNames() {
 		ext := strings.ToLower(filepath.Ext(name))
-		if name == own || !slices.Contains(formatsByExtension, ext) {
+		// libvirt names an external snapshot after the disk, with the snapshot's name as the extension.
+		if name == own || !slices.Contains(formatsByExtension, ext) && !strings.HasPrefix(name, stem+".") {
 			continue
 		}
 		isChild := len(name) > len(stem) && strings.EqualFold(name[:len(stem)], stem) && checkpointID.MatchString(name[len(stem):]) &&
@@ -116,22 +120,60 @@ func (i *importer) checkLatest(g *inputFile, m *appliance.Machine) error {
 	return nil
 }
 
-// parentName returns the name of the parent of an image next to g, or "". The file is closed at once, because a directory can have many.
-func (i *importer) parentName(g *inputFile, name string) string {
-	aside := importer{agent: i.agent, root: i.root}
-	defer aside.end()
-	other, err := aside.sibling(g, name)
-	if err != nil {
-		return ""
+// checkVirtualBoxSnapshots refuses a disk whose newer data is in the directory that VirtualBox has for the snapshots of a VM.
+func (i *importer) checkVirtualBoxSnapshots(g *inputFile) error {
+	const directory = "Snapshots"
+	id, _ := image.VirtualBoxIDs(g.file, g.size)
+	for _, name := range namesIn(filepath.Join(filepath.Dir(g.path), directory)) {
+		name, isChild := filepath.Join(directory, name), false
+		i.peek(g, name, func(other *inputFile) {
+			_, parent := image.VirtualBoxIDs(other.file, other.size)
+			isChild = id != "" && parent == id || strings.EqualFold(image.ParentName(other.file, other.size), filepath.Base(g.path))
+		})
+		if isChild {
+			return rpcerr.Refusedf("%s has only an old state of the disk: the newer data is in the snapshot %s next to it. %s. "+
+				"To import the old state, move %s to another directory", g.name, name, image.MergeInVirtualBox, filepath.Base(g.path))
+		}
 	}
-	return image.ParentName(other.file, other.size)
+	return nil
 }
 
-// warnOfRaw reports a file that lacks the header or footer which its extension promises, such as a fixed VHD that was cut off.
+// checkImageIsLatest refuses the image for a new VM if its newer data is in a checkpoint or a snapshot next to it.
+func checkImageIsLatest(a *agent.Agent, name string, root bool) error {
+	files := importer{agent: a, root: root}
+	defer files.end()
+	if g, err := files.open(name); err == nil { // otherwise the creation says what is wrong with the file
+		return files.checkLatest(g, &appliance.Machine{})
+	}
+	return nil
+}
+
+// parentName returns the name of the parent of an image next to g, or "".
+func (i *importer) parentName(g *inputFile, name string) (parent string) {
+	i.peek(g, name, func(other *inputFile) { parent = image.ParentName(other.file, other.size) })
+	return parent
+}
+
+// peek calls read with a file next to g, if that can be opened. The file is closed at once, because a directory can have many.
+func (i *importer) peek(g *inputFile, name string, read func(*inputFile)) {
+	aside := importer{agent: i.agent, root: i.root}
+	defer aside.end()
+	if other, err := aside.sibling(g, name); err == nil {
+		read(other)
+	}
+}
+
+// warnOfRaw reports a file that lacks the header or footer which its extension promises, such as a fixed VHD that was cut off. It also
+// reports a file that neither its name nor its start shows to be a disk, such as the archive of a backup program.
 func warnOfRaw(g *inputFile, m *appliance.Machine) {
 	ext := strings.ToLower(filepath.Ext(g.name))
-	if kind, _ := image.Of(g.file, g.size); kind == image.Raw && slices.Contains(formatsByExtension, ext) && !flatExtent.MatchString(g.name) {
+	switch kind, _ := image.Of(g.file, g.size); {
+	case kind != image.Raw || flatExtent.MatchString(g.name):
+	case slices.Contains(formatsByExtension, ext):
 		m.Left = append(m.Left, fmt.Sprintf("the format of %s: it is not a complete %s image, and is copied as a raw disk. Compare its size "+
 			"and checksum with the original", g.name, ext[1:]))
+	case !slices.Contains([]string{"", ".raw", ".img"}, ext) && !image.IsPartitioned(g.file):
+		m.Left = append(m.Left, fmt.Sprintf("the format of %s, which is not known: it has no partition table, and is copied as a raw disk. "+
+			"If it is a backup or an archive, extract the disk with the program that made it", g.name))
 	}
 }

@@ -147,7 +147,11 @@ func (i *importer) open(name string) (*inputFile, error) {
 	if g.size, err = g.file.Seek(0, io.SeekEnd); err != nil { // works for devices too
 		return nil, rpcerr.Refusedf("%s is neither a file nor a disk", name)
 	}
-	if g.kind, err = image.Of(g.file, g.size); err == nil && g.kind == "tar" {
+	// The oldest format of tar has no signature, and a damaged archive must not become a raw disk either.
+	if g.kind, err = image.Of(g.file, g.size); g.kind == image.Raw && strings.EqualFold(filepath.Ext(name), ".ova") {
+		g.kind = "tar"
+	}
+	if err == nil && g.kind == "tar" {
 		g.members, err = image.Members(g.file, g.size)
 	}
 	if err != nil {
@@ -165,7 +169,10 @@ func (g *inputFile) describe() ([]appliance.Machine, error) {
 		all := slices.DeleteFunc(slices.Clone(g.members), func(m image.Member) bool {
 			return !strings.EqualFold(filepath.Ext(m.Name), ".ovf") || strings.HasPrefix(filepath.Base(m.Name), "._")
 		})
-		if len(all) == 0 {
+		if len(all) == 0 && len(g.members) > 0 && g.members[0].Name == "ova.xml" {
+			return nil, errors.New("it is an export of XenServer or XCP-ng (XVA), which has its disks in small pieces: export the VM " +
+				"as an OVA file, or its disks as VHD files")
+		} else if len(all) == 0 {
 			return nil, errors.New("the archive has no OVF descriptor: unpack it, and import the disks in it")
 		} else if len(all) > 1 {
 			return nil, fmt.Errorf("the archive has several OVF descriptors, such as %q and %q: unpack it, and import one of them",
@@ -240,14 +247,20 @@ func (i *importer) sibling(of *inputFile, name string) (*inputFile, error) {
 // siblingNames lists the directory of a file, as far as it can be read.
 func (g *inputFile) siblingNames() []string {
 	if g.siblings == nil {
-		const most = 100_000
-		if dir, err := os.OpenFile(filepath.Dir(g.path), os.O_RDONLY|unix.O_DIRECTORY, 0); err == nil {
-			g.siblings, _ = dir.Readdirnames(most)
-			dir.Close()
-		}
-		slices.Sort(g.siblings)
+		g.siblings = namesIn(filepath.Dir(g.path))
 	}
 	return slices.Clone(g.siblings)
+}
+
+// namesIn returns the sorted names in a directory, as far as it can be read. It follows no link to a directory elsewhere.
+func namesIn(path string) (names []string) {
+	const most = 100_000
+	if dir, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0); err == nil {
+		names, _ = dir.Readdirnames(most)
+		dir.Close()
+	}
+	slices.Sort(names)
+	return names
 }
 
 // is reports whether two names refer to the same file.

@@ -93,6 +93,11 @@ func (h *API) createVM(ctx context.Context, m *member.Member, r *connect.Request
 		return nil, err
 	}
 	defer end()
+	if r.Msg.Image != "" {
+		if err := checkImageIsLatest(m.Agent, r.Msg.Image, agent.ByRoot(ctx, false)); err != nil {
+			return nil, err
+		}
+	}
 	var over func()
 	spec.Copied, over = h.copies.beginTask(ctx, r.Msg.Name)
 	defer over()

@@ -31,6 +31,9 @@ func NotADisk(kind Kind, name string) string {
 const MergeInHyperV = "Merge them in Hyper-V: delete the VM's checkpoints and wait for the merge to end, or run `Merge-VHD`. " +
 	"Then copy the disk again"
 
+// MergeInVirtualBox is the advice for a disk of VirtualBox that has snapshots.
+const MergeInVirtualBox = "Merge them in VirtualBox: export the VM as an appliance (OVA), and import that"
+
 // howToMerge says how to make one file of an image and its parent. QEMU cannot read the parents of VHD, VHDX and VDI images: it would
 // convert a differencing VHD without an error, and with zeros in place of the parent's data (block/vpc.c).
 func howToMerge(kind Kind, name string) string {
@@ -38,7 +41,7 @@ func howToMerge(kind Kind, name string) string {
 	case "vhd", "vhdx":
 		return MergeInHyperV
 	case "vdi":
-		return "Merge them in VirtualBox: export the VM as an appliance (OVA), and import that"
+		return MergeInVirtualBox
 	}
 	return "Combine them where all files are available, with `qemu-img convert -O qcow2 " + Quote(name) + " " +
 		Quote(path.Join(path.Dir(name), stem(name)+"-whole.qcow2")) + "`, and use the result"
@@ -71,6 +74,9 @@ func checkReadable(f io.ReaderAt, kind Kind, name string) error {
 		if err == nil && text == nil {
 			return refuse("%s is only a part of a VMware disk or of a snapshot: import the VMX file, or the small .vmdk file that describes "+
 				"the disk, whose name lacks the -s001 or -delta", name)
+		}
+		if isVirtualBoxChild(text) {
+			return refuse("%s %s", name, onlyVirtualBoxChanges)
 		}
 		return err
 	}

@@ -27,13 +27,15 @@ func Members(f io.ReaderAt, size int64) ([]Member, error) {
 		if err != nil {
 			return nil, refuse("the archive is damaged or incomplete: transfer it again (%v)", err)
 		}
+		isSparse := h.Typeflag == tar.TypeGNUSparse
+		for key := range h.PAXRecords {
+			isSparse = isSparse || strings.HasPrefix(key, "GNU.sparse.")
+		}
+		if isSparse {
+			return nil, refuse("the archive stores %q as a sparse file: unpack it with `tar -xf`, and import the .ovf file in it", h.Name)
+		}
 		if h.Typeflag != tar.TypeReg {
 			continue
-		}
-		for key := range h.PAXRecords {
-			if strings.HasPrefix(key, "GNU.sparse.") {
-				return nil, refuse("the archive stores %q as a sparse file: pack it again without the option --sparse of tar", h.Name)
-			}
 		}
 		// The tar reader has consumed exactly the header blocks, so this is the offset of the data.
 		at, err := from.Seek(0, io.SeekCurrent)

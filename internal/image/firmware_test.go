@@ -16,6 +16,33 @@ func gpt(sector int, types ...[]byte) []byte {
 	return disk
 }
 
+// withMBR gives a disk a master boot record with this code, and with one partition of this type.
+func withMBR(disk []byte, code string, partition byte) []byte {
+	copy(disk, code)
+	copy(disk[510:], "\x55\xaa")
+	disk[mbrTable+4] = partition
+	return disk
+}
+
+func TestBootableDisks(t *testing.T) {
+	marked := gpt(512, []byte("any type"))
+	marked[1024+48] = 4
+	for i, c := range []struct {
+		disk []byte
+		want bool
+	}{
+		{withMBR(marked, "SYSLINUX", 0xee), true},
+		{withMBR(gpt(512, []byte("any type")), "Windows", 0xee), false},
+		{withMBR(make([]byte, 512), "", 0xef), true},
+		{withMBR(make([]byte, 512), "GRUB", 0x83), true},
+		{withMBR(make([]byte, 512), "Windows", 7), false},
+	} {
+		if got := Bootable(c.disk); got != c.want {
+			t.Errorf("Bootable(disk %d) = %v, want %v", i, got, c.want)
+		}
+	}
+}
+
 // TestFirmwareByPartitions checks NeedsUEFI. A disk with both an EFI and a BIOS boot partition does not need
 // UEFI.
 func TestFirmwareByPartitions(t *testing.T) {
@@ -27,6 +54,10 @@ func TestFirmwareByPartitions(t *testing.T) {
 		{gpt(512, systemPartition, data), true},
 		{gpt(4096, data, systemPartition), true},
 		{gpt(512, biosPartition, systemPartition, data), false},
+		{withMBR(gpt(512, biosPartition, systemPartition), "GRUB", 0xee), false},
+		{withMBR(gpt(512, biosPartition, systemPartition), "", 0xee), true},
+		{withMBR(make([]byte, 512), "", 0xef), true},
+		{withMBR(make([]byte, 512), "GRUB", 0xef), false},
 		{gpt(512, data), false},
 		{with(510, "\x55\xaa", HeadSize), false},
 		{gpt(512, systemPartition)[:600], false},
@@ -41,5 +72,5 @@ func TestFirmwareByPartitions(t *testing.T) {
 func FuzzNeedsUEFI(f *testing.F) {
 	f.Add(with(512, "EFI PART", 64<<10))
 	f.Add(with(4096, "EFI PART", 64<<10))
-	f.Fuzz(func(_ *testing.T, head []byte) { NeedsUEFI(head) })
+	f.Fuzz(func(_ *testing.T, head []byte) { NeedsUEFI(head); Bootable(head) })
 }

@@ -11,6 +11,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"regexp"
 )
 
 // Kind is the type of a file, by the name that operators use.
@@ -70,14 +71,17 @@ var signatures = []signature{
 
 	// These look like raw disks to anyone who does not know them. notDisks has the advice for each.
 	{"sesparse", "", 0, "\xbe\xba\xfe\xca\x00\x00\x00\x00"}, // SESPARSE_CONST_HEADER_MAGIC in block/vmdk.c of QEMU
-	{"vma", "", 0, "VMA\x00"},                               // vma_spec.txt of Proxmox VE
+	{"vma", "", 0, "VMA\x00"},                               // VMA_MAGIC in vma.h of Proxmox VE
 	{"wim", "", 0, "MSWIM\x00\x00\x00"},                     // "Windows Imaging File Format", WIMHEADER_V1_PACKED
 	{"ewf", "", 0, "EVF\x09\r\n\xff\x00"},                   // "Expert Witness Compression Format", file header
 	{"rar", "", 0, "Rar!\x1a\x07"},                          // "RAR 5.0 archive format", signature
 	{"state", "", 0, "QEVM\x00\x00\x00"},                    // QEMU_VM_FILE_MAGIC in migration/savevm.h of QEMU
 	{"state", "", 0, "LibvirtQemudSave"},                    // QEMU_SAVE_MAGIC of libvirt
-	{"state", "", 0, "\xd2\xbe\xd2\xbe"},                    // .vmss and .vmsn of VMware
+	// .vmss and .vmsn of VMware: CPTDUMP_MAGIC_NUMBER and its variants in vmware_vmss.h of crash
+	{"state", "", 0, "\xd0\xbe\xd0\xbe"},
+	{"state", "", 0, "\xd2\xbe\xd2\xbe"},
 	{"state", "", 0, "\xd3\xbe\xd3\xbe"},
+	{"state", "", 0, "\xd1\xba\xd1\xba"},
 }
 
 const (
@@ -135,13 +139,15 @@ func read(f io.ReaderAt, at int64, n int) ([]byte, error) {
 	return b[:n], err
 }
 
+var vmdkTitle = regexp.MustCompile(`^(# Disk DescriptorFile|version ?= ?[1-3])$`)
+
 // describesVMDK reports whether text is the descriptor of a VMware disk whose data is in other files (Virtual
-// Disk Format 5.0, "The Header"). Comments may come first.
+// Disk Format 5.0, "The Header"). Comments may come first. Windows' editors add a byte-order mark, and some programs omit the title.
 func describesVMDK(text []byte) bool {
 	const most = 1 << 10 // the header must be within this many bytes
-	for line := range bytes.Lines(text[:min(len(text), most)]) {
+	for line := range bytes.Lines(bytes.TrimPrefix(text[:min(len(text), most)], []byte("\ufeff"))) {
 		line = bytes.TrimSpace(line)
-		if bytes.Equal(line, []byte("# Disk DescriptorFile")) {
+		if vmdkTitle.Match(line) {
 			return true
 		}
 		if len(line) > 0 && line[0] != '#' {
@@ -149,6 +155,12 @@ func describesVMDK(text []byte) bool {
 		}
 	}
 	return false
+}
+
+// IsPartitioned reports whether a raw disk has a partition table, or a file system with a boot sector.
+func IsPartitioned(f io.ReaderAt) bool {
+	head, _ := read(f, 0, 1<<10) // the copy reports a read error
+	return partitioned(head)
 }
 
 // partitioned reports whether a raw disk begins with a partition table (UEFI 2.10, 5.2.1 and 5.3.2).

@@ -65,6 +65,9 @@ func ReadVMDK(f io.ReaderAt, size int64) (*VMDK, error) {
 			content = plain
 		}
 	}
+	if isVirtualBoxChild(content) {
+		return nil, refuse("the disk %s", onlyVirtualBoxChanges)
+	}
 	d := &VMDK{Embedded: sectors > 0}
 	for line := range strings.Lines(string(content)) {
 		line = strings.TrimSpace(line)
