@@ -19,6 +19,8 @@ const (
 	Root
 	Reader
 	Operator
+	// TagUser is a user who has no role for the whole cluster, only Grants.
+	TagUser
 )
 
 // Caller is the sender of a request.
@@ -30,6 +32,8 @@ type Caller struct {
 	For string
 	// Certificate is the certificate that a Reader, an Operator or an Administrator presented.
 	Certificate *x509.Certificate
+	// Grants are the roles that a user has for the VMs with certain tags, in addition to Role.
+	Grants *Grants
 }
 
 func (c Caller) String() string {
@@ -46,6 +50,8 @@ func (c Caller) String() string {
 		return "operator " + c.User
 	case Administrator:
 		return "administrator " + c.User
+	case TagUser:
+		return "user " + c.User
 	case Root:
 		return "root on this node"
 	}

@@ -80,47 +80,16 @@ func (a act) Command() string {
 // progress.
 const actTime = 10 * time.Second
 
-// acts maps button names to their actions.
-var acts = map[string]struct {
+// action is what a button does.
+type action struct {
 	command  string
 	does     string // confirmation message; a format for the object's name
 	standing func(s *apipb.StatusResponse, name string) string
 	do       func(ctx context.Context, api service, on, to string) error
-}{
-	"start":       {"vm start", "%s was told to start.", ofGroup, start},
-	"group-start": {"group start", "%s was told to start.", ofGroup, start},
-	"stop":        {"vm stop", "%s was told to shut down.", ofGroup, stop},
-	"group-stop":  {"group stop", "%s was told to stop.", ofGroup, stop},
-	"save": {"vm save", "%s was told to save its memory.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
-		_, err := api.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: on}))
-		return err
-	}},
-	"migrate": {"live-migrate", "%s was told to move.", ofGroup, migrate},
-	"give": {"group move", "%s was told to move.", ofGroup, func(ctx context.Context, api service, on, to string) error {
-		_, err := api.GroupMove(ctx, connect.NewRequest(&apipb.GroupMoveRequest{Name: on, To: to}))
-		return err
-	}},
-	"off": {"vm stop --hard", "%s was switched off.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
-		_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
-		return err
-	}},
-	"cancel": {"migration cancel", "The migration of %s was cancelled.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
-		_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
-		return err
-	}},
-	"backup":            {"backup run", "A backup of %s was queued.", ofAny, backUp},
-	"backup-cancel":     {"backup cancel", "The backup of %s was cancelled.", ofAny, cancelBackup},
-	"checkpoint-revert": {"checkpoint revert", "%s was reverted to the checkpoint.", ofGroup, revertCheckpoint},
-	"checkpoint-delete": {"checkpoint delete", "The checkpoint of %s was deleted.", ofGroup, deleteCheckpoint},
-	"clear": {"node quarantine clear", "The quarantine of %s was ended.", ofNode, func(ctx context.Context, api service, on, _ string) error {
-		_, err := api.QuarantineClear(ctx, connect.NewRequest(&apipb.QuarantineClearRequest{Node: on}))
-		return err
-	}},
-	"coordinate": {"csv move", "%s got another coordinator.", ofVolume, func(ctx context.Context, api service, on, to string) error {
-		_, err := api.CsvMove(ctx, connect.NewRequest(&apipb.CsvMoveRequest{Volume: on, To: to}))
-		return err
-	}},
 }
+
+// acts maps button names to their actions.
+var acts = merged(clusterActs, vmActs)
 
 func start(ctx context.Context, api service, on, _ string) error {
 	_, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: on}))

@@ -105,18 +105,13 @@ func (c *Console) Handler() http.Handler {
 	}
 	m := http.NewServeMux()
 	m.Handle("GET /static/", http.StripPrefix("/static/", http.FileServerFS(static)))
-	m.HandleFunc("GET /signin", c.signinPage)
-	m.HandleFunc("POST /signin", c.signin)
+	c.accountRoutes(m)
+	c.vmRoutes(m)
 	m.HandleFunc("/create", c.createPage)
-	m.HandleFunc("POST /signout", c.signout)
-	m.HandleFunc("POST /sessions", c.signedIn(c.endSessions))
 	m.HandleFunc("POST /language", chooseLanguage)
 	m.HandleFunc("GET /live", c.signedIn(c.updates))
 	m.HandleFunc("POST /do", c.signedIn(c.do))
 	m.HandleFunc("/wizard", c.signedIn(c.wizardPage))
-	for path, to := range remotes {
-		m.HandleFunc("GET "+path+"/data", c.join(to))
-	}
 	for path := range views {
 		m.HandleFunc("GET "+path, c.signedIn(c.page))
 	}
@@ -146,13 +141,18 @@ var errNoCluster = fault("this server is in no cluster")
 // user is a signed-in user.
 type user struct {
 	name      string
-	role      access.Role
+	role      access.Role // for the whole cluster
+	grants    *access.Grants
 	certified bool      // signed in by a client certificate, not by a session that can be ended
 	ends      time.Time // end of the session
 }
 
+func (u user) caller() access.Caller {
+	return access.Caller{Role: u.role, User: u.name, Grants: u.grants}
+}
+
 // client calls the API of this node as a user.
 func (c *Console) client(u user) apipbconnect.ClusterServiceClient {
-	who := func(*http.Request) (access.Caller, error) { return access.Caller{Role: u.role, User: u.name}, nil }
+	who := func(*http.Request) (access.Caller, error) { return u.caller(), nil }
 	return apipbconnect.NewClusterServiceClient(&http.Client{Transport: local{access.Guard(c.Cluster.Services(), who)}}, "http://clusterd")
 }

@@ -107,11 +107,11 @@ type content struct {
 	err  error
 }
 
-// content renders the dynamic part of a page. All users with the same role share it, except for the job and
+// content renders the dynamic part of a page. All users with the same rights share it, except for the job and
 // account pages.
 func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) {
 	lang, now := langOf(r), time.Now()
-	key := fmt.Sprintf("%d %s %s", u.role, lang, at.RequestURI())
+	key := fmt.Sprintf("%d %#v %s %s", u.role, u.grants.All(), lang, at.RequestURI())
 	if at.Path == "/job" || at.Path == "/account" {
 		key += " " + u.name
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -13,7 +14,6 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
-	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/quantity"
@@ -44,26 +44,22 @@ type viewRequest struct {
 	*page
 }
 
-// views maps paths to pages.
-var views = map[string]struct {
+// view is a page: its template, and the function that fills in its data.
+type view struct {
 	file string
 	make func(a viewRequest) error
-}{
-	"/{$}":      {"summary.html", summary},
-	"/machines": {"machines.html", machines},
-	"/machine":  {"machine.html", machine},
-	"/nodes":    {"nodes.html", nodes},
-	"/node":     {"node.html", node},
-	"/storage":  {"storage.html", storage},
-	"/events":   {"events.html", events},
-	"/event":    {"event.html", event},
-	"/job":      {"job.html", jobPage},
-	"/groups":   {"groups.html", groups},
-	"/group":    {"group.html", group},
-	"/networks": {"networks.html", networks},
-	"/screen":   {"remote.html", screen},
-	"/serial":   {"remote.html", serial},
-	"/account":  {"account.html", account},
+}
+
+// views maps paths to pages.
+var views = merged(clusterViews, vmViews, accountViews)
+
+// merged joins the tables of the console's sections.
+func merged[V any](tables ...map[string]V) map[string]V {
+	all := map[string]V{}
+	for _, table := range tables {
+		maps.Copy(all, table)
+	}
+	return all
 }
 
 // patternOf is the key in views of a path.
@@ -80,14 +76,6 @@ func (p page) Is(part string) bool {
 	_, ofMachine := remotes[path]
 	return path == part || part != "/" && path == strings.TrimSuffix(part, "s") || part == "/machines" && ofMachine
 }
-
-// Operates reports whether the user may run VMs and drain nodes.
-func (p page) Operates() bool {
-	return p.User.role == access.Operator || p.User.role == access.Administrator
-}
-
-// Administers reports whether the user may change the cluster's configuration.
-func (p page) Administers() bool { return p.User.role == access.Administrator }
 
 // Name returns the user's name.
 func (p page) Name() string { return p.User.name }

@@ -1,8 +1,10 @@
 package console
 
-// russian holds the Russian translations of the pages. Texts from the cluster itself, such as events, stay in
-// English.
-var russian = map[string]string{
+// russian holds the Russian translations of the pages.
+var russian = merged(russianCommon, russianVM, russianCluster, russianAccount)
+
+// russianCommon holds the texts that several sections share.
+var russianCommon = map[string]string{
 	"%d events":                "Событий: %d",
 	"%d VMs":                   "Машин: %d",
 	"%d nodes use it directly": "узлов с прямым доступом: %d",

@@ -74,10 +74,10 @@ func (c *Console) authenticate(r *http.Request) (user, error) {
 	k, err := r.Cookie(cookie)
 	if err != nil {
 		by, err := c.Cluster.Certified(r)
-		if err == nil && !isUser(by) {
+		if err == nil && !by.IsUser() {
 			err = errOver
 		}
-		return user{name: by.User, role: by.Role, certified: true}, err
+		return user{name: by.User, role: by.Role, grants: by.Grants, certified: true}, err
 	}
 	s, is := verify(secret, k.Value, time.Now())
 	if !is || c.ended.has(k.Value, s) {

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"net"
 	"net/http"
-	"slices"
 	"time"
 
 	"go.uber.org/zap"
@@ -35,10 +34,6 @@ func (c *Console) End(session string, until time.Time) {
 	if err := c.ended.add(session, until); err != nil {
 		c.Log.Error("cannot store an ended session; it will be valid again after a restart of clusterd", zap.Error(err))
 	}
-}
-
-func isUser(c access.Caller) bool {
-	return slices.Contains([]access.Role{access.Reader, access.Operator, access.Administrator}, c.Role)
 }
 
 func (c *Console) signinPage(w http.ResponseWriter, r *http.Request) {

@@ -18,7 +18,9 @@ type wizard struct {
 	title, intro string
 	// operators allows operators to use the wizard, not only administrators.
 	operators bool
-	fields    func(a viewRequest, in input) ([]field, error)
+	// byTag also allows users who have the role only for the VMs with some tag.
+	byTag  bool
+	fields func(a viewRequest, in input) ([]field, error)
 	// check returns the plan, or the reason why it is not possible. It changes nothing.
 	check func(a viewRequest, in input) (plan, error)
 	// do executes the plan and reports its progress. If do is nil, only root on a node may run the command.
@@ -71,7 +73,11 @@ func (f field) Selected(value string) bool { return f.Value == value }
 
 // may reports whether the user may use the wizard.
 func (z wizard) may(u user) bool {
-	return u.role == access.Administrator || z.operators && u.role == access.Operator
+	role := u.role
+	if z.byTag {
+		role = u.caller().HighestRole()
+	}
+	return role == access.Administrator || z.operators && role == access.Operator
 }
 
 func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {

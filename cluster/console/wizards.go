@@ -11,27 +11,7 @@ import (
 )
 
 // wizards returns the wizards by their names in URLs.
-func wizards() map[string]wizard {
-	return map[string]wizard{
-		"machine":  newMachine,
-		"import":   importMachine,
-		"protect":  protectMachine,
-		"delete":   deleteMachine,
-		"move":     moveStorage,
-		"volume":   newVolume,
-		"quorum":   setQuorum,
-		"drain":    drainNode,
-		"resume":   resumeNode,
-		"network":  setNetwork,
-		"node":     addNode,
-		"validate": validateCluster,
-
-		"checkpoint":   newCheckpoint,
-		"verify":       verifyPoint,
-		"restore":      restoreInPlace,
-		"restore-copy": restoreCopy,
-	}
-}
+func wizards() map[string]wizard { return merged(clusterWizards(), vmWizards()) }
 
 type service = apipbconnect.ClusterServiceClient
 

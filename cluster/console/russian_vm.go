@@ -1,0 +1,4 @@
+package console
+
+// russianVM holds the texts of the pages for VMs.
+var russianVM = map[string]string{}
