@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"net/http"
@@ -31,6 +32,7 @@ type job struct {
 	title   string // in English
 	command string // equivalent clusterctl command
 	again   string // URL of the wizard, with the answers filled in
+	back    string // page that shows the result; optional
 	began   time.Time
 
 	mu   sync.Mutex // guards the following fields
@@ -47,6 +49,7 @@ type outcome struct {
 	Made   string // name of a VM to link to
 	Node   string // name of a node to link to
 	Report *apipb.Report
+	Facts  []fact // results to read or copy; their names are translated
 }
 
 type link struct{ Path, Text string }
@@ -61,7 +64,7 @@ type jobs struct {
 var errBusy = fault("%d console tasks are already running on this node: wait until one of them finishes", maxRunning)
 
 // begin runs do as a job of the user. A form starts only one job, however often it is submitted.
-func (c *Console) begin(j *job, u user, do func(context.Context, service, func(phrase)) (outcome, error)) (*job, error) {
+func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	c.jobs.mu.Lock()
 	defer c.jobs.mu.Unlock()
 	id := u.name + "/" + j.id
@@ -126,6 +129,7 @@ func (j *job) ended() bool {
 type jobView struct {
 	Step, Command string
 	Again         string // URL of the wizard, set after a failure
+	Back          string
 	outcome
 }
 
@@ -137,7 +141,7 @@ func jobPage(a viewRequest) error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	v := &jobView{Command: j.command}
+	v := &jobView{Command: j.command, Back: cmp.Or(j.back, "/")}
 	if j.end != nil {
 		v.outcome = *j.end
 	}
@@ -161,12 +165,32 @@ func jobPage(a viewRequest) error {
 	return nil
 }
 
-// toJob waits briefly for a job and redirects to its page.
-func toJob(w http.ResponseWriter, r *http.Request, j *job) {
+// awaitBriefly gives a quick job the time to finish.
+func (j *job) awaitBriefly(ctx context.Context) {
 	select {
 	case <-j.done:
 	case <-time.After(quickJob):
-	case <-r.Context().Done():
+	case <-ctx.Done():
 	}
-	http.Redirect(w, r, "/job?id="+url.QueryEscape(j.id), http.StatusSeeOther)
+}
+
+// failure returns the error of a job that has failed.
+func (j *job) failure() error {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.err
+}
+
+// toJob redirects to the page of a job. If the job has succeeded and one sentence says it all, it redirects to the
+// page on which the user started.
+func (c *Console) toJob(w http.ResponseWriter, r *http.Request, j *job) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	to := "/job?id=" + url.QueryEscape(j.id)
+	if end := j.end; j.back != "" && end != nil && j.err == nil && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
+		c.contents.forget()
+		setResultCookie(w, end.Text.in(langOf(r)))
+		to = j.back
+	}
+	http.Redirect(w, r, to, http.StatusSeeOther)
 }

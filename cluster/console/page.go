@@ -25,6 +25,8 @@ type page struct {
 	User       user
 	// Path is the page's path and query, used for live updates and to return after an action.
 	Path string
+	// section is the page that the navigation marks as current, if it is not Path.
+	section string
 	// Still disables live updates, for pages on which the user types.
 	Still bool
 	// Said is the result message of the last action, or an error.
@@ -68,13 +70,6 @@ func patternOf(path string) string {
 		return "/{$}"
 	}
 	return path
-}
-
-// Is reports whether this page belongs to the given section of the console.
-func (p page) Is(part string) bool {
-	path, _, _ := strings.Cut(p.Path, "?")
-	_, ofMachine := remotes[path]
-	return path == part || part != "/" && path == strings.TrimSuffix(part, "s") || part == "/machines" && ofMachine
 }
 
 // Name returns the user's name.
@@ -135,7 +130,7 @@ func (p *page) failed(err error) {
 func (c *Console) renderError(w http.ResponseWriter, p page, err error) {
 	p.failed(err)
 	status := http.StatusBadGateway
-	if _, own := errors.AsType[*faultError](err); errors.Is(err, errRole) {
+	if _, own := errors.AsType[*faultError](err); errors.Is(err, errRole) || connect.CodeOf(err) == connect.CodePermissionDenied {
 		status = http.StatusForbidden
 	} else if own || connect.CodeOf(err) == connect.CodeNotFound {
 		status = http.StatusNotFound

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"connectrpc.com/connect"
+
 	"quorate/cluster/access"
 	"quorate/internal/shell"
 )
@@ -19,23 +21,20 @@ type wizard struct {
 	// operators allows operators to use the wizard, not only administrators.
 	operators bool
 	// byTag also allows users who have the role only for the VMs with some tag.
-	byTag  bool
+	byTag bool
+	// atOnce applies a harmless change without a confirmation. The plan is shown only on request.
+	atOnce bool
+	// back returns the page to which Cancel leads, and which shows the result of a quick job. It is optional.
+	back   func(in input) string
 	fields func(a viewRequest, in input) ([]field, error)
 	// check returns the plan, or the reason why it is not possible. It changes nothing.
 	check func(a viewRequest, in input) (plan, error)
-	// do executes the plan and reports its progress. If do is nil, only root on a node may run the command.
+	// do executes the plan and reports its progress. Without do and prepare, only root on a node may run the command.
 	do func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error)
+	// prepare replaces check and do: the plan that it returns has its run set. Such a wizard begins with the plan if
+	// it has no questions.
+	prepare func(a viewRequest, in input) (plan, error)
 }
-
-// field is an input of a wizard.
-type field struct {
-	Name, Label, Hint, Value string
-	Kind                     string // text, lines, choice, several, tick, or hidden (an object's state when the form was rendered)
-	Options                  []option
-	Must                     bool
-}
-
-type option struct{ Value, Text, Hint string }
 
 // plan describes the action that the user is asked to confirm.
 type plan struct {
@@ -44,32 +43,52 @@ type plan struct {
 	Facts   []fact
 	Warning string
 	Command string
+	run     work // see wizard.prepare
 }
 
 type fact struct{ Name, Text string }
 
-// input holds the submitted form values.
-type input url.Values
+// work is what a job does. It reports its progress with tell.
+type work func(ctx context.Context, api service, tell func(phrase)) (outcome, error)
 
-func (in input) get(name string) string { return strings.TrimSpace(url.Values(in).Get(name)) }
+// calling returns work that makes one API call, such as service.VmStart, and then reports done.
+func calling[Q, R any](
+	call func(service, context.Context, *connect.Request[Q]) (*connect.Response[R], error), request *Q, done phrase,
+) work {
+	return func(ctx context.Context, api service, _ func(phrase)) (outcome, error) {
+		_, err := call(api, ctx, connect.NewRequest(request))
+		return outcome{Text: done}, err
+	}
+}
 
-func (in input) all(name string) []string { return url.Values(in)[name] }
+// backTo is a wizard.back that always leads to one page.
+func backTo(path string) func(input) string { return func(input) string { return path } }
+
+// backToNamed is a wizard.back that leads to the page of the object in the field "name".
+func backToNamed(path string) func(input) string {
+	return func(in input) string { return path + "?name=" + escape(in.get("name")) }
+}
 
 // wizardView is a step of a wizard.
 type wizardView struct {
 	Name, Form string // Form is a unique ID that makes the submission idempotent
 	Intro      string
 	Fields     []field
-	Fault      string
-	Plan       *plan
-	OnlyRoot   bool
-	Given      []given // for the next step
+	Advanced   []field
+	Secrets    []field
+	// Unfolded opens the advanced part, because the user has changed something in it.
+	Unfolded bool
+	Fault    string
+	Plan     *plan
+	OnlyRoot bool
+	AtOnce   bool
+	// OnlyPlan means that the wizard has no questions.
+	OnlyPlan bool
+	Back     string
+	Given    []given // for the next step
 }
 
 type given struct{ Name, Value string }
-
-// Selected reports whether an option is selected.
-func (f field) Selected(value string) bool { return f.Value == value }
 
 // may reports whether the user may use the wizard.
 func (z wizard) may(u user) bool {
@@ -92,39 +111,58 @@ func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {
 		return
 	}
 	p := page{Lang: langOf(r), Node: c.Node, User: u, Path: "/wizard", Still: true}
-	v := &wizardView{Name: name, Form: cmp.Or(in.get("form"), rand.Text()), Intro: z.intro, OnlyRoot: z.do == nil}
-	p.View = v
+	v := &wizardView{
+		Name: name, Form: cmp.Or(in.get("form"), rand.Text()), Intro: z.intro, OnlyRoot: z.do == nil && z.prepare == nil, AtOnce: z.atOnce,
+	}
+	if p.View = v; z.back != nil {
+		v.Back = z.back(in)
+		p.section = v.Back
+	}
 	step := in.get("step")
-	confirmed := r.Method == http.MethodPost && step == "do" && z.do != nil
-	if j := c.jobs.of(u, v.Form); confirmed && j != nil {
-		toJob(w, r, j)
-		return
-	}
-	// Check the confirmed plan again. This detects that another node executed it before failing.
-	if err := c.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
-		c.renderError(w, p, err)
-		return
-	}
-	if confirmed && v.Plan != nil {
-		again := url.Values{"do": {name}}
-		for _, g := range v.Given {
-			again.Add(g.Name, g.Value)
-		}
-		j, err := c.begin(&job{id: v.Form, title: z.title, command: v.Plan.Command, again: "/wizard?" + again.Encode()}, u,
-			func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
-				return z.do(ctx, api, in, tell)
-			})
-		if err == nil {
-			toJob(w, r, j)
+	confirmed := r.Method == http.MethodPost && step == "do" && !v.OnlyRoot
+	j := c.jobs.of(u, v.Form)
+	if !confirmed || j == nil {
+		// Check the confirmed plan again. This detects that another node executed it before failing.
+		if err := c.ask(r, z, &p, v, in, r.Method == http.MethodPost && step != "change"); err != nil {
+			c.renderError(w, p, err)
 			return
 		}
-		v.Fault = sentence(plain(p.Lang, err))
+		j = c.jobs.of(u, v.Form) // the other request of a double click may have started the job meanwhile
 	}
-	if j := c.jobs.of(u, v.Form); confirmed && j != nil { // the other request of a double click has started the job meanwhile
-		toJob(w, r, j)
-		return
+	if confirmed && j == nil && v.Plan != nil && v.Fault == "" {
+		var err error
+		if j, err = c.beginPlan(z, v, in, u); err != nil {
+			v.Fault = sentence(plain(p.Lang, err))
+		}
+	}
+	if confirmed && j != nil {
+		j.awaitBriefly(r.Context())
+		err := j.failure()
+		if err == nil || !z.atOnce || v.Plan == nil {
+			c.toJob(w, r, j)
+			return
+		}
+		v.Fault, v.Form = sentence(plain(p.Lang, err)), rand.Text() // the corrected form is a new submission
+	}
+	if z.atOnce && v.Fault != "" && !v.OnlyPlan {
+		v.Plan = nil
 	}
 	c.render(w, "wizard.html", p)
+}
+
+// beginPlan starts the job of a confirmed plan.
+func (c *Console) beginPlan(z wizard, v *wizardView, in input, u user) (*job, error) {
+	again := url.Values{"do": {v.Name}}
+	for _, g := range v.Given {
+		again.Add(g.Name, g.Value)
+	}
+	run := v.Plan.run
+	if run == nil {
+		run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+			return z.do(ctx, api, in, tell)
+		}
+	}
+	return c.begin(&job{id: v.Form, title: z.title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), back: v.Back}, u, run)
 }
 
 // errRole is returned to users who open the URL of a wizard that their role does not allow.
@@ -147,65 +185,72 @@ func (c *Console) ask(r *http.Request, z wizard, p *page, v *wizardView, in inpu
 
 // step builds the form fields and, if the form was submitted, the plan.
 func (z wizard) step(a viewRequest, v *wizardView, in input, answered bool) (err error) {
-	p := a.page
-	if v.Fields, err = z.fields(a, in); err != nil {
-		return err
-	}
-	for i := range v.Fields {
-		if f := &v.Fields[i]; in.all(f.Name) != nil && f.Kind != "hidden" {
-			f.Value = in.get(f.Name)
-		} else if (answered || in.get("step") == "change") && f.Kind == "tick" {
-			f.Value = ""
+	var fields []field
+	if z.fields != nil {
+		if fields, err = z.fields(a, in); err != nil {
+			return err
 		}
 	}
-	for _, f := range v.Fields {
-		for _, value := range in.all(f.Name) {
-			v.Given = append(v.Given, given{f.Name, value})
+	v.OnlyPlan = z.prepare != nil && !slices.ContainsFunc(fields, func(f field) bool { return f.Kind != "hidden" && !f.isSecret() })
+	if v.OnlyPlan && !answered {
+		for _, f := range fields {
+			url.Values(in).Set(f.Name, f.Value)
 		}
 	}
-	if !answered {
+	v.arrange(fields, in, answered || in.get("step") == "change")
+	if !answered && !v.OnlyPlan {
 		return nil
 	}
-	for _, f := range v.Fields {
-		if f.Must && f.Value == "" {
-			v.Fault = p.T("%s: this field is required.", p.T(f.Label))
-			return nil
-		}
-		// The cluster may have changed since the option was chosen.
-		if f.Kind == "choice" && in.get(f.Name) != "" && !slices.ContainsFunc(f.Options, func(o option) bool { return o.Value == f.Value }) {
-			v.Fault = p.T("%s: %s cannot be chosen now.", p.T(f.Label), f.Value)
-			return nil
-		}
+	if v.Fault = firstRefusal(a.page, slices.Concat(v.Fields, v.Advanced), in); v.Fault != "" {
+		return nil
 	}
-	plan, err := z.check(a, in)
+	check := z.check
+	if z.prepare != nil {
+		check = z.prepare
+	}
+	plan, err := check(a, in)
 	if err != nil {
-		v.Fault = sentence(plain(p.Lang, err))
+		v.Fault = sentence(plain(a.Lang, err))
 		return nil
 	}
-	v.Plan = &plan
+	if v.Plan = &plan; answered && in.get("step") == "do" {
+		v.Fault = firstRefusal(a.page, v.Secrets, in)
+	}
 	return nil
 }
 
-// choose turns a field into a choice among options, with the first as the default.
-func choose(f field, options ...option) field {
-	f.Kind, f.Options = "choice", options
-	if f.Value == "" && len(options) > 0 {
-		f.Value = options[0].Value
+// arrange fills the fields with the input, and sorts them into the parts of the form.
+func (v *wizardView) arrange(fields []field, in input, submitted bool) {
+	for _, f := range fields {
+		if f.isSecret() {
+			f.Value = ""
+			v.Secrets = append(v.Secrets, f)
+			continue
+		}
+		before := f
+		if f.fill(in, submitted); f.Advanced {
+			v.Advanced = append(v.Advanced, f)
+			v.Unfolded = v.Unfolded || f.Value != before.Value || !slices.Equal(f.Values, before.Values)
+		} else {
+			v.Fields = append(v.Fields, f)
+		}
+		values := in[f.Name]
+		if values == nil && (f.Kind == "tick" || f.Kind == "several") && submitted && (before.Value != "" || before.Values != nil) {
+			values = []string{""} // otherwise the link back from a failed job would restore the default
+		}
+		for _, value := range values {
+			v.Given = append(v.Given, given{f.Name, value})
+		}
 	}
-	return f
 }
 
-// names makes options of names.
-func names(all []string) (out []option) {
-	for _, name := range all {
-		out = append(out, option{Value: name, Text: name})
+func firstRefusal(p *page, fields []field, in input) string {
+	for _, f := range fields {
+		if text := f.refusal(p, in); text != "" {
+			return text
+		}
 	}
-	return out
-}
-
-// Chosen reports whether an option of a multiple-choice field was selected.
-func (v *wizardView) Chosen(name, value string) bool {
-	return slices.ContainsFunc(v.Given, func(g given) bool { return g.Name == name && g.Value == value })
+	return ""
 }
 
 // yesOrNo says whether a box was ticked.
