@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
@@ -84,7 +85,9 @@ func (m *shutdownMemory) holdWaves(in Input, x *pb.Shutdown, waves []wave) (out 
 			hold := &pb.ShutdownHold{Id: x.Id, Group: g.Name, Epoch: g.Epoch, Save: save}
 			out = append(out, &pb.Command{Kind: &pb.Command_ShutdownHold{ShutdownHold: hold}})
 		}
-		if lasted < wavePatience {
+		// Without clusterd, a node cannot stop its groups, so waiting for them would only drain the battery.
+		canStop := slices.ContainsFunc(w.groups, func(g *pb.Group) bool { return !in.State.Nodes[g.Owner].GetUnmonitored() })
+		if canStop && lasted < wavePatience {
 			break
 		}
 	}

@@ -143,6 +143,13 @@ func TestShutdownStopsWhatCannotBeSavedAndDoesNotWaitForever(t *testing.T) {
 	o.step(wavePatience, "save sql")
 }
 
+func TestNodeWithoutClusterdDoesNotDelayAShutdown(t *testing.T) {
+	o := newOutage(t)
+	o.s.Groups["web"].Owner, o.s.Nodes[1].Unmonitored = 1, true
+	o.begin()
+	o.step(time.Second, "save web, save sql")
+}
+
 func TestShutdownIsCalledOff(t *testing.T) {
 	o := newOutage(t)
 	o.begin()
