@@ -168,6 +168,7 @@ var layers = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink",
 	"cluster/listen",
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer",
+	"cluster/internal/tagview",
 	"cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }

@@ -66,3 +66,16 @@ func (c Caller) highestRole(applies func(Grant) bool) Role {
 	}
 	return role
 }
+
+// AdministeredAmong returns those of the tags whose VMs the caller administers.
+func (c Caller) AdministeredAmong(tags []string) []string {
+	return slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return !c.RoleFor([]string{tag}).Includes(Administrator) })
+}
+
+// AdministersByTagOnly reports whether the caller is a user who is not an administrator of the whole cluster.
+func (c Caller) AdministersByTagOnly() bool { return c.IsUser() && c.Role != Administrator }
+
+// Word returns the name of a user's role, as it is typed.
+func (r Role) Word() string {
+	return map[Role]string{Reader: "reader", Operator: "operator", Administrator: "admin"}[r]
+}

@@ -40,7 +40,25 @@ func Guard(services http.Handler, who func(*http.Request) (Caller, error)) http.
 func LocalRoot(*http.Request) (Caller, error) { return Caller{Role: Root}, nil }
 
 func (c Caller) allowedBy(allowed *accesspb.Callers) bool {
-	switch c.Role {
+	return c.Role.allowedBy(allowed) || allowed.GetByTag() && c.HighestRole().allowedBy(allowed)
+}
+
+// NeedsTagFor reports whether the caller may call a procedure only for the VMs with certain tags, and the role that it needs for them.
+func (c Caller) NeedsTagFor(procedure string) (needed Role, byTag bool) {
+	allowed, _ := callersOf(procedure)
+	if !c.IsUser() || c.Role.allowedBy(allowed) {
+		return Stranger, false
+	}
+	for _, role := range []Role{Reader, Operator} {
+		if role.allowedBy(allowed) {
+			return role, true
+		}
+	}
+	return Administrator, true
+}
+
+func (r Role) allowedBy(allowed *accesspb.Callers) bool {
+	switch r {
 	case Creator:
 		return allowed.GetCreator() || allowed.GetAnyone()
 	case Node:
@@ -64,9 +82,12 @@ func refusal(procedure string, allowed *accesspb.Callers, caller Caller) error {
 		return errors.New(text)
 	}
 	name := procedure[strings.LastIndex(procedure, "/")+1:]
-	if (caller.Role == Reader || caller.Role == Operator) && (Caller{Role: Administrator}).allowedBy(allowed) {
+	if caller.HighestRole().allowedBy(allowed) {
+		return fmt.Errorf("%s is not allowed for %s: it needs the role for the whole cluster, not for a tag", name, caller)
+	}
+	if caller.IsUser() && Administrator.allowedBy(allowed) {
 		needs := "operator or admin"
-		if !(Caller{Role: Operator}).allowedBy(allowed) {
+		if !Operator.allowedBy(allowed) {
 			needs = "admin"
 		}
 		return fmt.Errorf("%s is not allowed for %s, only for users with the role %s: "+
@@ -74,7 +95,7 @@ func refusal(procedure string, allowed *accesspb.Callers, caller Caller) error {
 	}
 	var may []string
 	for _, role := range []Role{Root, Node, Creator, Administrator} {
-		if (Caller{Role: role}).allowedBy(allowed) {
+		if role.allowedBy(allowed) {
 			may = append(may, map[Role]string{
 				Root: "root on the node", Node: "the other nodes", Creator: "the client that enrols the node",
 				Administrator: "users from other computers",

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster"
+	"quorate/cluster/access"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -56,6 +57,9 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 		return nil, err
 	}
 	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next), Keeps: m.TakesDisks}
+	if caller := access.CallerOf(ctx); caller.AdministersByTagOnly() { // a template may be shared with other teams
+		c.Tags = caller.AdministeredAmong(settings.Tags)
+	}
 	if err := m.ReachesDisks(vm.Place{Settings: settings, Folder: c.From}); err != nil {
 		return nil, err
 	}

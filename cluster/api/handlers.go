@@ -103,7 +103,8 @@ const (
 )
 
 func (h *API) options() connect.HandlerOption {
-	return connect.WithHandlerOptions(connect.WithInterceptors(errorCodes(), naming{h}, connect.UnaryInterceptorFunc(h.privileged)),
+	return connect.WithHandlerOptions(
+		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
 			if s.Procedure == apipbconnect.ClusterServiceBalanceTestProcedure {

@@ -84,7 +84,9 @@ func (h *API) TaskCancel(ctx context.Context, r *connect.Request[apipb.TaskReque
 	if err != nil {
 		return nil, err
 	}
-	if access.CallerOf(ctx).Role == access.Operator && !slices.Contains(operatorsCancel, op) {
+	var tags []string
+	m.DB.View(func(s *pb.State) { tags = slices.Clone(s.Groups[info.Machine].GetTags()) })
+	if access.CallerOf(ctx).RoleFor(tags) == access.Operator && !slices.Contains(operatorsCancel, op) {
 		err := fmt.Errorf("task %d is a %s, which only an administrator may cancel", id, info.Operation)
 		return nil, connect.NewError(connect.CodePermissionDenied, err)
 	}

@@ -14,6 +14,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
+	"quorate/cluster/access"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -223,6 +224,26 @@ func (h *Handlers) BackupRestore(
 	return r.m.Claims.Run(ctx, task, func(ctx context.Context) error { return h.restore(ctx, r, req, out) })
 }
 
+// keepCurrentTags keeps a user with rights by tag from bringing back earlier tags, which would give the VM to other users.
+func keepCurrentTags(ctx context.Context, r reading, p vm.FromPoint, to *apipb.BackupUpdate) (vm.FromPoint, error) {
+	caller := access.CallerOf(ctx)
+	if !caller.AdministersByTagOnly() {
+		return p, nil
+	}
+	var tags []string
+	r.m.DB.View(func(s *pb.State) {
+		if replaced := s.Groups[to.Name]; replaced != nil {
+			tags = slices.Clone(replaced.Tags)
+		} else {
+			tags = caller.AdministeredAmong(s.Groups[r.Machine].GetTags())
+		}
+	})
+	return p.WithSettings(func(s vm.Settings) (vm.Settings, error) {
+		s.Tags = tags
+		return s, nil
+	})
+}
+
 // restore creates a VM from a restore point, or only checks that this is possible.
 func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest],
 	out *connect.ServerStream[apipb.BackupUpdate],
@@ -233,6 +254,9 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	}
 	p, err := r.machine(ctx, r.m.Folder(to.Volume, to.Name))
 	if err != nil {
+		return withRPCCode(err)
+	}
+	if p, err = keepCurrentTags(ctx, r, p, to); err != nil {
 		return withRPCCode(err)
 	}
 	p.Replace, p.Keeps = to.Replaces, r.m.TakesDisks

@@ -38,6 +38,8 @@ type Clone struct {
 	// Frozen means that Flatten writes the disks and the TPM of a checkpoint, so that the source VM may keep
 	// running.
 	Frozen bool
+	// Tags replaces the source's tags, unless it is nil.
+	Tags []string
 }
 
 // Seeded reports whether the VM has a cloud-init ISO image that Create generated.
@@ -111,6 +113,15 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 	}
 	renew(doc.Content[0], filepath.Base(c.To))
 	setField(doc.Content[0], "template", "")
+	if c.Tags != nil {
+		var key, list yaml.Node
+		key.SetString("tags")
+		if err := list.Encode(c.Tags); err != nil {
+			return old, nil, err
+		}
+		setField(doc.Content[0], "tags", "")
+		doc.Content[0].Content = append(doc.Content[0].Content, &key, &list)
+	}
 	if err := c.relocateDisks(old, doc.Content[0]); err != nil {
 		return old, nil, err
 	}

@@ -107,13 +107,17 @@ func page(out *protogen.GeneratedFile, f *protogen.File) {
 
 // callers returns the lowest role that may make a call, or "" if the call is internal.
 func callers(m *protogen.Method) string {
-	switch c := proto.GetExtension(m.Desc.Options(), accesspb.E_Allow).(*accesspb.Callers); {
+	c, byTag := proto.GetExtension(m.Desc.Options(), accesspb.E_Allow).(*accesspb.Callers), ""
+	if c.GetByTag() {
+		byTag = ", also by tag"
+	}
+	switch {
 	case c.GetReader():
-		return "readers"
+		return "readers" + byTag
 	case c.GetOperator():
-		return "operators"
+		return "operators" + byTag
 	case c.GetAdministrator():
-		return "administrators"
+		return "administrators" + byTag
 	case c.GetRoot() && c.GetRefusal() != "":
 		return "root"
 	}

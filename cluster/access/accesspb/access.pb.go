@@ -37,10 +37,12 @@ type Callers struct {
 	Root          bool                   `protobuf:"varint,5,opt,name=root,proto3" json:"root,omitempty"`                   // root on the called node, through its unix socket
 	// The error message for a user who may not call the rpc: who may, and which command to run instead. It is
 	// set if clusterctl has a command for the rpc.
-	Refusal       string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
-	FormerNode    bool   `protobuf:"varint,7,opt,name=former_node,json=formerNode,proto3" json:"former_node,omitempty"` // a node that was removed from the cluster, by its former certificate
-	Reader        bool   `protobuf:"varint,8,opt,name=reader,proto3" json:"reader,omitempty"`                           // a user who may see everything except secrets
-	Operator      bool   `protobuf:"varint,9,opt,name=operator,proto3" json:"operator,omitempty"`                       // a user who may also operate VMs and do maintenance
+	Refusal    string `protobuf:"bytes,6,opt,name=refusal,proto3" json:"refusal,omitempty"`
+	FormerNode bool   `protobuf:"varint,7,opt,name=former_node,json=formerNode,proto3" json:"former_node,omitempty"` // a node that was removed from the cluster, by its former certificate
+	Reader     bool   `protobuf:"varint,8,opt,name=reader,proto3" json:"reader,omitempty"`                           // a user who may see everything except secrets
+	Operator   bool   `protobuf:"varint,9,opt,name=operator,proto3" json:"operator,omitempty"`                       // a user who may also operate VMs and do maintenance
+	// A user who has the role only for the VMs with some tag may call the rpc too. The API then checks the request's content.
+	ByTag         bool `protobuf:"varint,10,opt,name=by_tag,json=byTag,proto3" json:"by_tag,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -138,6 +140,13 @@ func (x *Callers) GetOperator() bool {
 	return false
 }
 
+func (x *Callers) GetByTag() bool {
+	if x != nil {
+		return x.ByTag
+	}
+	return false
+}
+
 var file_cluster_access_accesspb_access_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -161,7 +170,7 @@ var File_cluster_access_accesspb_access_proto protoreflect.FileDescriptor
 
 const file_cluster_access_accesspb_access_proto_rawDesc = "" +
 	"\n" +
-	"$cluster/access/accesspb/access.proto\x12\aquorate\x1a google/protobuf/descriptor.proto\"\xf8\x01\n" +
+	"$cluster/access/accesspb/access.proto\x12\aquorate\x1a google/protobuf/descriptor.proto\"\x8f\x02\n" +
 	"\aCallers\x12\x16\n" +
 	"\x06anyone\x18\x01 \x01(\bR\x06anyone\x12\x18\n" +
 	"\acreator\x18\x02 \x01(\bR\acreator\x12\x12\n" +
@@ -172,7 +181,9 @@ const file_cluster_access_accesspb_access_proto_rawDesc = "" +
 	"\vformer_node\x18\a \x01(\bR\n" +
 	"formerNode\x12\x16\n" +
 	"\x06reader\x18\b \x01(\bR\x06reader\x12\x1a\n" +
-	"\boperator\x18\t \x01(\bR\boperator:H\n" +
+	"\boperator\x18\t \x01(\bR\boperator\x12\x15\n" +
+	"\x06by_tag\x18\n" +
+	" \x01(\bR\x05byTag:H\n" +
 	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18І\x03 \x01(\v2\x10.quorate.CallersR\x05allowB!Z\x1fquorate/cluster/access/accesspbb\x06proto3"
 
 var (

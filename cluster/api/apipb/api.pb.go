@@ -31251,9 +31251,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\akeep_ms\x18\x01 \x01(\x03R\x06keepMs2\xb7\x01\n" +
 	"\x10EnrolmentService\x12X\n" +
 	"\tChallenge\x12 .quorate.api.v1.ChallengeRequest\x1a!.quorate.api.v1.ChallengeResponse\"\x06\x82\xb5\x18\x02\b\x01\x12I\n" +
-	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\xa1\x15\n" +
-	"\vNodeService\x12Z\n" +
-	"\bDescribe\x12\x1f.quorate.api.v1.DescribeRequest\x1a\x1f.quorate.api.v1.NodeDescription\"\f\x82\xb5\x18\b\x10\x01\x18\x01(\x01@\x01\x12\xbd\x01\n" +
+	"\x04Open\x12\x1b.quorate.api.v1.OpenRequest\x1a\x1c.quorate.api.v1.OpenResponse\"\x06\x82\xb5\x18\x02\b\x012\xa3\x15\n" +
+	"\vNodeService\x12\\\n" +
+	"\bDescribe\x12\x1f.quorate.api.v1.DescribeRequest\x1a\x1f.quorate.api.v1.NodeDescription\"\x0e\x82\xb5\x18\n" +
+	"\x10\x01\x18\x01(\x01@\x01P\x01\x12\xbd\x01\n" +
 	"\x06Enroll\x12\x1d.quorate.api.v1.EnrollRequest\x1a\x1e.quorate.api.v1.EnrollResponse\"t\x82\xb5\x18p(\x012lan enrolment line contains a secret, so only root on its node can get it: run `clusterctl node enroll` there\x12K\n" +
 	"\x04Join\x12\x1b.quorate.api.v1.JoinRequest\x1a\x1c.quorate.api.v1.JoinResponse\"\b\x82\xb5\x18\x04\x10\x01(\x01\x12d\n" +
 	"\vSanDiscover\x12\".quorate.api.v1.SanDiscoverRequest\x1a#.quorate.api.v1.SanDiscoverResponse\"\f\x82\xb5\x18\b\x10\x01\x18\x01 \x01(\x01\x12Y\n" +
@@ -31290,9 +31291,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eBackupProgress\x12%.quorate.api.v1.BackupProgressRequest\x1a&.quorate.api.v1.BackupProgressResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12`\n" +
 	"\vBackupReach\x12\".quorate.api.v1.BackupReachRequest\x1a#.quorate.api.v1.BackupReachResponse\"\b\x82\xb5\x18\x04\x18\x01(\x01\x12R\n" +
 	"\aCertify\x12\x1e.quorate.api.v1.CertifyRequest\x1a\x1f.quorate.api.v1.CertifyResponse\"\x06\x82\xb5\x18\x02\x18\x01\x12O\n" +
-	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xd5|\n" +
-	"\x0eClusterService\x12T\n" +
-	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12W\n" +
+	"\x06Secret\x12\x1d.quorate.api.v1.SecretRequest\x1a\x1e.quorate.api.v1.SecretResponse\"\x06\x82\xb5\x18\x02\x18\x012\xcb}\n" +
+	"\x0eClusterService\x12V\n" +
+	"\aVersion\x12\x1e.quorate.api.v1.VersionRequest\x1a\x1f.quorate.api.v1.VersionResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12W\n" +
 	"\bValidate\x12\x1f.quorate.api.v1.ValidateRequest\x1a\x1e.quorate.api.v1.ValidateUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12\x9e\x01\n" +
 	"\x06Create\x12\x1d.quorate.api.v1.CreateRequest\x1a\x18.quorate.api.v1.Progress\"Y\x82\xb5\x18U(\x012Qonly root on one of its nodes can create a cluster: run `clusterctl create` there0\x01\x12\x92\x01\n" +
 	"\aNodeAdd\x12\x1e.quorate.api.v1.NodeAddRequest\x1a\x18.quorate.api.v1.Progress\"K\x82\xb5\x18G(\x012Conly root on a node can add a node: run `clusterctl node add` there0\x01\x12T\n" +
@@ -31311,16 +31313,18 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x0eShutdownCancel\x12%.quorate.api.v1.ShutdownCancelRequest\x1a&.quorate.api.v1.ShutdownCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
 	"\fShutdownPlan\x12#.quorate.api.v1.ShutdownPlanRequest\x1a$.quorate.api.v1.ShutdownPlanResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Q\n" +
 	"\x06Disarm\x12\x1d.quorate.api.v1.DisarmRequest\x1a\x1e.quorate.api.v1.DisarmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12H\n" +
-	"\x03Arm\x12\x1a.quorate.api.v1.ArmRequest\x1a\x1b.quorate.api.v1.ArmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12W\n" +
-	"\bGroupSet\x12\x1f.quorate.api.v1.GroupSetRequest\x1a .quorate.api.v1.GroupSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
+	"\x03Arm\x12\x1a.quorate.api.v1.ArmRequest\x1a\x1b.quorate.api.v1.ArmResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Y\n" +
+	"\bGroupSet\x12\x1f.quorate.api.v1.GroupSetRequest\x1a .quorate.api.v1.GroupSetResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12`\n" +
 	"\vGroupCreate\x12\".quorate.api.v1.GroupCreateRequest\x1a#.quorate.api.v1.GroupCreateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
 	"\tGroupMove\x12 .quorate.api.v1.GroupMoveRequest\x1a!.quorate.api.v1.GroupMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12`\n" +
 	"\vResourceSet\x12\".quorate.api.v1.ResourceSetRequest\x1a#.quorate.api.v1.ResourceSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12i\n" +
 	"\x0eResourceRemove\x12%.quorate.api.v1.ResourceRemoveRequest\x1a&.quorate.api.v1.ResourceRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
 	"\aRuleSet\x12\x1e.quorate.api.v1.RuleSetRequest\x1a\x1f.quorate.api.v1.RuleSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"RuleRemove\x12!.quorate.api.v1.RuleRemoveRequest\x1a\".quorate.api.v1.RuleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
-	"\aExplain\x12\x1e.quorate.api.v1.ExplainRequest\x1a\x1f.quorate.api.v1.ExplainResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12K\n" +
+	"RuleRemove\x12!.quorate.api.v1.RuleRemoveRequest\x1a\".quorate.api.v1.RuleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12V\n" +
+	"\aExplain\x12\x1e.quorate.api.v1.ExplainRequest\x1a\x1f.quorate.api.v1.ExplainResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12K\n" +
 	"\x04Plan\x12\x1b.quorate.api.v1.PlanRequest\x1a\x1c.quorate.api.v1.PlanResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\\\n" +
 	"\fPlacementSet\x12#.quorate.api.v1.PlacementSetRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12^\n" +
 	"\rPlacementShow\x12$.quorate.api.v1.PlacementShowRequest\x1a\x1d.quorate.api.v1.PlacementInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12X\n" +
@@ -31334,8 +31338,9 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"UpdateShow\x12!.quorate.api.v1.UpdateShowRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12Y\n" +
 	"\fUpdateCancel\x12#.quorate.api.v1.UpdateCancelRequest\x1a\x1a.quorate.api.v1.UpdateInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
-	"\fFailoverList\x12#.quorate.api.v1.FailoverListRequest\x1a$.quorate.api.v1.FailoverListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Q\n" +
-	"\x06Status\x12\x1d.quorate.api.v1.StatusRequest\x1a\x1e.quorate.api.v1.StatusResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Z\n" +
+	"\fFailoverList\x12#.quorate.api.v1.FailoverListRequest\x1a$.quorate.api.v1.FailoverListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12S\n" +
+	"\x06Status\x12\x1d.quorate.api.v1.StatusRequest\x1a\x1e.quorate.api.v1.StatusResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12Z\n" +
 	"\tQuorumSet\x12 .quorate.api.v1.QuorumSetRequest\x1a!.quorate.api.v1.QuorumSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xc8\x01\n" +
 	"\vQuorumForce\x12\".quorate.api.v1.QuorumForceRequest\x1a#.quorate.api.v1.QuorumForceResponse\"p\x82\xb5\x18l(\x012honly root on the node whose database is to be kept can force quorum: run `clusterctl quorum force` there\x12T\n" +
 	"\aDiskAdd\x12\x1e.quorate.api.v1.DiskAddRequest\x1a\x1f.quorate.api.v1.DiskAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
@@ -31350,105 +31355,139 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"CsvTraffic\x12!.quorate.api.v1.CsvTrafficRequest\x1a\".quorate.api.v1.CsvTrafficResponse\"\n" +
 	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12W\n" +
 	"\bCsvUnmap\x12\x1f.quorate.api.v1.CsvUnmapRequest\x1a .quorate.api.v1.CsvUnmapResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
-	"\aCsvGrow\x12\x1e.quorate.api.v1.CsvGrowRequest\x1a\x1f.quorate.api.v1.CsvGrowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bVmCreate\x12\x1f.quorate.api.v1.VmCreateRequest\x1a .quorate.api.v1.VmCreateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
-	"\x10VmCreateProgress\x12'.quorate.api.v1.VmCreateProgressRequest\x1a(.quorate.api.v1.VmCreateProgressResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12N\n" +
-	"\x05VmAdd\x12\x1c.quorate.api.v1.VmAddRequest\x1a\x1d.quorate.api.v1.VmAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bVmRemove\x12\x1f.quorate.api.v1.VmRemoveRequest\x1a .quorate.api.v1.VmRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bVmDelete\x12\x1f.quorate.api.v1.VmDeleteRequest\x1a .quorate.api.v1.VmDeleteResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
-	"\aVmClone\x12\x1e.quorate.api.v1.VmCloneRequest\x1a\x1f.quorate.api.v1.VmCloneResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"\aCsvGrow\x12\x1e.quorate.api.v1.CsvGrowRequest\x1a\x1f.quorate.api.v1.CsvGrowResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Y\n" +
+	"\bVmCreate\x12\x1f.quorate.api.v1.VmCreateRequest\x1a .quorate.api.v1.VmCreateResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12W\n" +
+	"\bVmImport\x12\x1f.quorate.api.v1.VmImportRequest\x1a .quorate.api.v1.VmImportResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12q\n" +
+	"\x10VmCreateProgress\x12'.quorate.api.v1.VmCreateProgressRequest\x1a(.quorate.api.v1.VmCreateProgressResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12P\n" +
+	"\x05VmAdd\x12\x1c.quorate.api.v1.VmAddRequest\x1a\x1d.quorate.api.v1.VmAddResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12Y\n" +
+	"\bVmRemove\x12\x1f.quorate.api.v1.VmRemoveRequest\x1a .quorate.api.v1.VmRemoveResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12Y\n" +
+	"\bVmDelete\x12\x1f.quorate.api.v1.VmDeleteRequest\x1a .quorate.api.v1.VmDeleteResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12V\n" +
+	"\aVmClone\x12\x1e.quorate.api.v1.VmCloneRequest\x1a\x1f.quorate.api.v1.VmCloneResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12_\n" +
 	"\n" +
-	"VmTemplate\x12!.quorate.api.v1.VmTemplateRequest\x1a\".quorate.api.v1.VmTemplateResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bVmRename\x12\x1f.quorate.api.v1.VmRenameRequest\x1a .quorate.api.v1.VmRenameResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
-	"\aVmStart\x12\x1e.quorate.api.v1.VmStartRequest\x1a\x1f.quorate.api.v1.VmStartResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
-	"\x06VmStop\x12\x1d.quorate.api.v1.VmStopRequest\x1a\x1e.quorate.api.v1.VmStopResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Z\n" +
-	"\tVmControl\x12 .quorate.api.v1.VmControlRequest\x1a!.quorate.api.v1.VmControlResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
-	"\x06VmSave\x12\x1d.quorate.api.v1.VmSaveRequest\x1a\x1e.quorate.api.v1.VmSaveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12i\n" +
-	"\x0eVmDiscardState\x12%.quorate.api.v1.VmDiscardStateRequest\x1a&.quorate.api.v1.VmDiscardStateResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xc4\x01\n" +
+	"VmTemplate\x12!.quorate.api.v1.VmTemplateRequest\x1a\".quorate.api.v1.VmTemplateResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12Y\n" +
+	"\bVmRename\x12\x1f.quorate.api.v1.VmRenameRequest\x1a .quorate.api.v1.VmRenameResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12V\n" +
+	"\aVmStart\x12\x1e.quorate.api.v1.VmStartRequest\x1a\x1f.quorate.api.v1.VmStartResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12S\n" +
+	"\x06VmStop\x12\x1d.quorate.api.v1.VmStopRequest\x1a\x1e.quorate.api.v1.VmStopResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12\\\n" +
+	"\tVmControl\x12 .quorate.api.v1.VmControlRequest\x1a!.quorate.api.v1.VmControlResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12S\n" +
+	"\x06VmSave\x12\x1d.quorate.api.v1.VmSaveRequest\x1a\x1e.quorate.api.v1.VmSaveResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12k\n" +
+	"\x0eVmDiscardState\x12%.quorate.api.v1.VmDiscardStateRequest\x1a&.quorate.api.v1.VmDiscardStateResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12\xc4\x01\n" +
 	"\n" +
 	"PeerEnroll\x12!.quorate.api.v1.PeerEnrollRequest\x1a\".quorate.api.v1.PeerEnrollResponse\"o\x82\xb5\x18k(\x012ga peer can take over VMs, so only root on a node enrols one: run `clusterctl replica peer enroll` there\x12\xaf\x01\n" +
 	"\aPeerAdd\x12\x1e.quorate.api.v1.PeerAddRequest\x1a\x18.quorate.api.v1.PeerInfo\"j\x82\xb5\x18f(\x012ba peer can take over VMs, so only root on a node adds one: run `clusterctl replica peer add` there\x12M\n" +
 	"\aPeerSet\x12\x1e.quorate.api.v1.PeerSetRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12M\n" +
 	"\n" +
 	"PeerRemove\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12N\n" +
-	"\vPeerConfirm\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
-	"\vReplicaList\x12\".quorate.api.v1.ReplicaListRequest\x1a#.quorate.api.v1.ReplicaListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12`\n" +
-	"\rReplicaPoints\x12\x1e.quorate.api.v1.ReplicaRequest\x1a%.quorate.api.v1.ReplicaPointsResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\\\n" +
+	"\vPeerConfirm\x12\x1b.quorate.api.v1.PeerRequest\x1a\x18.quorate.api.v1.PeerInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12b\n" +
+	"\vReplicaList\x12\".quorate.api.v1.ReplicaListRequest\x1a#.quorate.api.v1.ReplicaListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12b\n" +
+	"\rReplicaPoints\x12\x1e.quorate.api.v1.ReplicaRequest\x1a%.quorate.api.v1.ReplicaPointsResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\\\n" +
 	"\rReplicaEnable\x12$.quorate.api.v1.ReplicaEnableRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\x0eReplicaDisable\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12T\n" +
-	"\vReplicaSync\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12d\n" +
+	"\x0eReplicaDisable\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12V\n" +
+	"\vReplicaSync\x12\x1e.quorate.api.v1.ReplicaRequest\x1a\x1b.quorate.api.v1.ReplicaInfo\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12d\n" +
 	"\x0fReplicaFailover\x12&.quorate.api.v1.ReplicaFailoverRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12\\\n" +
-	"\vReplicaTest\x12\".quorate.api.v1.ReplicaTestRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12k\n" +
-	"\x0eCheckpointList\x12%.quorate.api.v1.CheckpointListRequest\x1a&.quorate.api.v1.CheckpointListResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12e\n" +
-	"\x10CheckpointCreate\x12'.quorate.api.v1.CheckpointCreateRequest\x1a\x1e.quorate.api.v1.CheckpointInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12o\n" +
-	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12y\n" +
-	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Z\n" +
-	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12e\n" +
-	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12\xa8\x01\n" +
+	"\vReplicaTest\x12\".quorate.api.v1.ReplicaTestRequest\x1a\x1d.quorate.api.v1.ReplicaUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12m\n" +
+	"\x0eCheckpointList\x12%.quorate.api.v1.CheckpointListRequest\x1a&.quorate.api.v1.CheckpointListResponse\"\f\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\x12g\n" +
+	"\x10CheckpointCreate\x12'.quorate.api.v1.CheckpointCreateRequest\x1a\x1e.quorate.api.v1.CheckpointInfo\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12q\n" +
+	"\x10CheckpointRevert\x12'.quorate.api.v1.CheckpointRevertRequest\x1a(.quorate.api.v1.CheckpointRevertResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12{\n" +
+	"\x15CheckpointRevertCheck\x12'.quorate.api.v1.CheckpointRevertRequest\x1a-.quorate.api.v1.CheckpointRevertCheckResponse\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12\\\n" +
+	"\tTrashList\x12 .quorate.api.v1.TrashListRequest\x1a!.quorate.api.v1.TrashListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12g\n" +
+	"\fTrashRestore\x12#.quorate.api.v1.TrashRestoreRequest\x1a$.quorate.api.v1.TrashRestoreResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12\xa8\x01\n" +
 	"\n" +
 	"TrashEmpty\x12!.quorate.api.v1.TrashEmptyRequest\x1a\".quorate.api.v1.TrashEmptyResponse\"S\x82\xb5\x18O(\x012Konly root on a node can empty the trash: run `clusterctl trash empty` there\x12W\n" +
-	"\bTrashSet\x12\x1f.quorate.api.v1.TrashSetRequest\x1a .quorate.api.v1.TrashSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12o\n" +
-	"\x10CheckpointDelete\x12'.quorate.api.v1.CheckpointDeleteRequest\x1a(.quorate.api.v1.CheckpointDeleteResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12Q\n" +
-	"\x06VmMove\x12\x1d.quorate.api.v1.VmMoveRequest\x1a\x1e.quorate.api.v1.VmMoveResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12S\n" +
-	"\x06VmShow\x12\x1d.quorate.api.v1.VmShowRequest\x1a\x1e.quorate.api.v1.VmShowResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01@\x01\x12Y\n" +
-	"\bVmMedium\x12\x1f.quorate.api.v1.VmMediumRequest\x1a .quorate.api.v1.VmMediumResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12Y\n" +
-	"\bVmChange\x12\x1f.quorate.api.v1.VmChangeRequest\x1a .quorate.api.v1.VmChangeResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01 \x01(\x01\x12Y\n" +
-	"\bMediaAdd\x12\x1f.quorate.api.v1.MediaAddRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01(\x01\x12Z\n" +
-	"\tMediaList\x12 .quorate.api.v1.MediaListRequest\x1a!.quorate.api.v1.MediaListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12`\n" +
-	"\vMediaRemove\x12\".quorate.api.v1.MediaRemoveRequest\x1a#.quorate.api.v1.MediaRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12e\n" +
-	"\fVmScreenshot\x12#.quorate.api.v1.VmScreenshotRequest\x1a$.quorate.api.v1.VmScreenshotResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01H\x01\x12_\n" +
+	"\bTrashSet\x12\x1f.quorate.api.v1.TrashSetRequest\x1a .quorate.api.v1.TrashSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12q\n" +
+	"\x10CheckpointDelete\x12'.quorate.api.v1.CheckpointDeleteRequest\x1a(.quorate.api.v1.CheckpointDeleteResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12S\n" +
+	"\x06VmMove\x12\x1d.quorate.api.v1.VmMoveRequest\x1a\x1e.quorate.api.v1.VmMoveResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12U\n" +
+	"\x06VmShow\x12\x1d.quorate.api.v1.VmShowRequest\x1a\x1e.quorate.api.v1.VmShowResponse\"\f\x82\xb5\x18\b\x18\x01(\x01@\x01P\x01\x12[\n" +
+	"\bVmMedium\x12\x1f.quorate.api.v1.VmMediumRequest\x1a .quorate.api.v1.VmMediumResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12[\n" +
+	"\bVmChange\x12\x1f.quorate.api.v1.VmChangeRequest\x1a .quorate.api.v1.VmChangeResponse\"\f\x82\xb5\x18\b\x18\x01 \x01(\x01P\x01\x12Y\n" +
+	"\bMediaAdd\x12\x1f.quorate.api.v1.MediaAddRequest\x1a .quorate.api.v1.MediaAddResponse\"\b\x82\xb5\x18\x04 \x01(\x01(\x01\x12\\\n" +
+	"\tMediaList\x12 .quorate.api.v1.MediaListRequest\x1a!.quorate.api.v1.MediaListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12`\n" +
+	"\vMediaRemove\x12\".quorate.api.v1.MediaRemoveRequest\x1a#.quorate.api.v1.MediaRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12g\n" +
+	"\fVmScreenshot\x12#.quorate.api.v1.VmScreenshotRequest\x1a$.quorate.api.v1.VmScreenshotResponse\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01\x12a\n" +
 	"\n" +
-	"VmSendKeys\x12!.quorate.api.v1.VmSendKeysRequest\x1a\".quorate.api.v1.VmSendKeysResponse\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01H\x01\x12`\n" +
-	"\rVmMoveStorage\x12$.quorate.api.v1.VmMoveStorageRequest\x1a\x1d.quorate.api.v1.StorageUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12I\n" +
-	"\tVmConsole\x12\x15.quorate.api.v1.Chunk\x1a\x15.quorate.api.v1.Chunk\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01H\x01(\x010\x01\x12E\n" +
-	"\x05VmVnc\x12\x15.quorate.api.v1.Chunk\x1a\x15.quorate.api.v1.Chunk\"\n" +
-	"\x82\xb5\x18\x06\x18\x01(\x01H\x01(\x010\x01\x12^\n" +
-	"\vLiveMigrate\x12\".quorate.api.v1.LiveMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12`\n" +
-	"\fQuickMigrate\x12#.quorate.api.v1.QuickMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12i\n" +
-	"\x0eMigrationCheck\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12f\n" +
-	"\rMigrationList\x12$.quorate.api.v1.MigrationListRequest\x1a%.quorate.api.v1.MigrationListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12l\n" +
-	"\x0fMigrationCancel\x12&.quorate.api.v1.MigrationCancelRequest\x1a'.quorate.api.v1.MigrationCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12c\n" +
-	"\fMigrationSet\x12#.quorate.api.v1.MigrationSetRequest\x1a$.quorate.api.v1.MigrationSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12W\n" +
-	"\bTaskList\x12\x1f.quorate.api.v1.TaskListRequest\x1a .quorate.api.v1.TaskListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12K\n" +
-	"\bTaskShow\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12M\n" +
+	"VmSendKeys\x12!.quorate.api.v1.VmSendKeysRequest\x1a\".quorate.api.v1.VmSendKeysResponse\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01\x12b\n" +
+	"\rVmMoveStorage\x12$.quorate.api.v1.VmMoveStorageRequest\x1a\x1d.quorate.api.v1.StorageUpdate\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12K\n" +
+	"\tVmConsole\x12\x15.quorate.api.v1.Chunk\x1a\x15.quorate.api.v1.Chunk\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01(\x010\x01\x12G\n" +
+	"\x05VmVnc\x12\x15.quorate.api.v1.Chunk\x1a\x15.quorate.api.v1.Chunk\"\f\x82\xb5\x18\b\x18\x01(\x01H\x01P\x01(\x010\x01\x12`\n" +
+	"\vLiveMigrate\x12\".quorate.api.v1.LiveMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12b\n" +
+	"\fQuickMigrate\x12#.quorate.api.v1.QuickMigrateRequest\x1a\x1f.quorate.api.v1.MigrationUpdate\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12k\n" +
+	"\x0eMigrationCheck\x12%.quorate.api.v1.MigrationCheckRequest\x1a&.quorate.api.v1.MigrationCheckResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12h\n" +
+	"\rMigrationList\x12$.quorate.api.v1.MigrationListRequest\x1a%.quorate.api.v1.MigrationListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12n\n" +
+	"\x0fMigrationCancel\x12&.quorate.api.v1.MigrationCancelRequest\x1a'.quorate.api.v1.MigrationCancelResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12c\n" +
+	"\fMigrationSet\x12#.quorate.api.v1.MigrationSetRequest\x1a$.quorate.api.v1.MigrationSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12Y\n" +
+	"\bTaskList\x12\x1f.quorate.api.v1.TaskListRequest\x1a .quorate.api.v1.TaskListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12M\n" +
+	"\bTaskShow\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12O\n" +
 	"\n" +
-	"TaskCancel\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
+	"TaskCancel\x12\x1b.quorate.api.v1.TaskRequest\x1a\x18.quorate.api.v1.TaskInfo\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12]\n" +
 	"\n" +
 	"NotifyList\x12!.quorate.api.v1.NotifyListRequest\x1a\".quorate.api.v1.NotifyListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12S\n" +
 	"\tNotifyAdd\x12 .quorate.api.v1.NotifyAddRequest\x1a\x1a.quorate.api.v1.NotifyInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
 	"\fNotifyRemove\x12#.quorate.api.v1.NotifyRemoveRequest\x1a$.quorate.api.v1.NotifyRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12o\n" +
-	"\x10BackupTargetList\x12'.quorate.api.v1.BackupTargetListRequest\x1a(.quorate.api.v1.BackupTargetListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xe4\x01\n" +
+	"NotifyTest\x12!.quorate.api.v1.NotifyTestRequest\x1a\".quorate.api.v1.NotifyTestResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12q\n" +
+	"\x10BackupTargetList\x12'.quorate.api.v1.BackupTargetListRequest\x1a(.quorate.api.v1.BackupTargetListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\xe4\x01\n" +
 	"\x0fBackupTargetAdd\x12&.quorate.api.v1.BackupTargetAddRequest\x1a .quorate.api.v1.BackupTargetInfo\"\x86\x01\x82\xb5\x18\x81\x01(\x012}the nodes write to a target's directory as root, so only root on a node can add one: run `clusterctl backup target add` there\x12e\n" +
 	"\x0fBackupTargetSet\x12&.quorate.api.v1.BackupTargetSetRequest\x1a .quorate.api.v1.BackupTargetInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
 	"\x12BackupTargetRemove\x12).quorate.api.v1.BackupTargetRemoveRequest\x1a*.quorate.api.v1.BackupTargetRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12u\n" +
 	"\x12BackupScheduleList\x12).quorate.api.v1.BackupScheduleListRequest\x1a*.quorate.api.v1.BackupScheduleListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12k\n" +
 	"\x11BackupScheduleSet\x12(.quorate.api.v1.BackupScheduleSetRequest\x1a\".quorate.api.v1.BackupScheduleInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12{\n" +
-	"\x14BackupScheduleRemove\x12+.quorate.api.v1.BackupScheduleRemoveRequest\x1a,.quorate.api.v1.BackupScheduleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12c\n" +
-	"\fBackupStatus\x12#.quorate.api.v1.BackupStatusRequest\x1a$.quorate.api.v1.BackupStatusResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12[\n" +
-	"\tBackupRun\x12 .quorate.api.v1.BackupRunRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
+	"\x14BackupScheduleRemove\x12+.quorate.api.v1.BackupScheduleRemoveRequest\x1a,.quorate.api.v1.BackupScheduleRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12e\n" +
+	"\fBackupStatus\x12#.quorate.api.v1.BackupStatusRequest\x1a$.quorate.api.v1.BackupStatusResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12]\n" +
+	"\tBackupRun\x12 .quorate.api.v1.BackupRunRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12_\n" +
 	"\n" +
-	"BackupJobs\x12!.quorate.api.v1.BackupJobsRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12c\n" +
-	"\fBackupCancel\x12#.quorate.api.v1.BackupCancelRequest\x1a$.quorate.api.v1.BackupCancelResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12]\n" +
+	"BackupJobs\x12!.quorate.api.v1.BackupJobsRequest\x1a\".quorate.api.v1.BackupJobsResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12e\n" +
+	"\fBackupCancel\x12#.quorate.api.v1.BackupCancelRequest\x1a$.quorate.api.v1.BackupCancelResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x01\x12_\n" +
 	"\n" +
-	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12Z\n" +
+	"BackupList\x12!.quorate.api.v1.BackupListRequest\x1a\".quorate.api.v1.BackupListResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\\\n" +
 	"\n" +
-	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04(\x01@\x01\x12`\n" +
-	"\vBackupFetch\x12\".quorate.api.v1.BackupFetchRequest\x1a#.quorate.api.v1.BackupFetchResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12^\n" +
-	"\fBackupRemove\x12#.quorate.api.v1.BackupRemoveRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
-	"\fBackupVerify\x12#.quorate.api.v1.BackupVerifyRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04(\x01H\x010\x01\x12_\n" +
-	"\rBackupRestore\x12$.quorate.api.v1.BackupRestoreRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\b\x82\xb5\x18\x04 \x01(\x010\x01\x12J\n" +
-	"\x06Events\x12\x1d.quorate.api.v1.EventsRequest\x1a\x15.quorate.api.v1.Event\"\b\x82\xb5\x18\x04(\x01@\x010\x01\x12W\n" +
+	"BackupShow\x12!.quorate.api.v1.BackupShowRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12`\n" +
+	"\vBackupFetch\x12\".quorate.api.v1.BackupFetchRequest\x1a#.quorate.api.v1.BackupFetchResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12`\n" +
+	"\fBackupRemove\x12#.quorate.api.v1.BackupRemoveRequest\x1a\x1f.quorate.api.v1.BackupPointInfo\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x01\x12_\n" +
+	"\fBackupVerify\x12#.quorate.api.v1.BackupVerifyRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\n" +
+	"\x82\xb5\x18\x06(\x01H\x01P\x010\x01\x12a\n" +
+	"\rBackupRestore\x12$.quorate.api.v1.BackupRestoreRequest\x1a\x1c.quorate.api.v1.BackupUpdate\"\n" +
+	"\x82\xb5\x18\x06 \x01(\x01P\x010\x01\x12L\n" +
+	"\x06Events\x12\x1d.quorate.api.v1.EventsRequest\x1a\x15.quorate.api.v1.Event\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x010\x01\x12W\n" +
 	"\bEventAdd\x12\x1f.quorate.api.v1.EventAddRequest\x1a .quorate.api.v1.EventAddResponse\"\b\x82\xb5\x18\x04(\x01H\x01\x12\xac\x01\n" +
 	"\n" +
 	"LogCollect\x12!.quorate.api.v1.LogCollectRequest\x1a\x18.quorate.api.v1.LogPiece\"_\x82\xb5\x18[\x18\x01(\x012Uonly root on a node can collect the servers' logs: run `clusterctl log collect` there0\x01\x12]\n" +
@@ -31457,18 +31496,20 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11VirtualNetworkSet\x12(.quorate.api.v1.VirtualNetworkSetRequest\x1a).quorate.api.v1.VirtualNetworkSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12{\n" +
 	"\x14VirtualNetworkRemove\x12+.quorate.api.v1.VirtualNetworkRemoveRequest\x1a,.quorate.api.v1.VirtualNetworkRemoveResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
 	"\n" +
-	"ClusterSet\x12!.quorate.api.v1.ClusterSetRequest\x1a\".quorate.api.v1.ClusterSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12]\n" +
+	"ClusterSet\x12!.quorate.api.v1.ClusterSetRequest\x1a\".quorate.api.v1.ClusterSetResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12_\n" +
 	"\n" +
-	"ClusterCpu\x12!.quorate.api.v1.ClusterCpuRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12c\n" +
+	"ClusterCpu\x12!.quorate.api.v1.ClusterCpuRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12c\n" +
 	"\rClusterCpuSet\x12$.quorate.api.v1.ClusterCpuSetRequest\x1a\".quorate.api.v1.ClusterCpuResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12i\n" +
 	"\x0eClusterUpgrade\x12%.quorate.api.v1.ClusterUpgradeRequest\x1a&.quorate.api.v1.ClusterUpgradeResponse\"\b\x82\xb5\x18\x04 \x01(\x01\x12\xd2\x01\n" +
 	"\rClusterBackup\x12$.quorate.api.v1.ClusterBackupRequest\x1a%.quorate.api.v1.ClusterBackupResponse\"t\x82\xb5\x18p(\x012la backup can contain passwords, so only root on a node can create one: run `clusterctl cluster backup` there\x12\xae\x01\n" +
 	"\x0eClusterRestore\x12%.quorate.api.v1.ClusterRestoreRequest\x1a\x18.quorate.api.v1.Progress\"Y\x82\xb5\x18U(\x012Qonly root on a node can restore a cluster: run `clusterctl cluster restore` there0\x01\x12\xae\x01\n" +
 	"\x0eClusterDestroy\x12%.quorate.api.v1.ClusterDestroyRequest\x1a\x18.quorate.api.v1.Progress\"Y\x82\xb5\x18U(\x012Qonly root on a node can destroy a cluster: run `clusterctl cluster destroy` there0\x01\x12\xb3\x01\n" +
 	"\fConfigExport\x12#.quorate.api.v1.ConfigExportRequest\x1a$.quorate.api.v1.ConfigExportResponse\"X\x82\xb5\x18T(\x012Ponly root on a node can add administrators: run `clusterctl config export` there\x12\x9b\x01\n" +
-	"\aUserAdd\x12\x1e.quorate.api.v1.UserAddRequest\x1a$.quorate.api.v1.ConfigExportResponse\"J\x82\xb5\x18F(\x012Bonly root on a node can add users: run `clusterctl user add` there\x12X\n" +
-	"\tUserRenew\x12 .quorate.api.v1.UserRenewRequest\x1a!.quorate.api.v1.UserRenewResponse\"\x06\x82\xb5\x18\x02@\x01\x12c\n" +
-	"\fConsoleLogin\x12#.quorate.api.v1.ConsoleLoginRequest\x1a$.quorate.api.v1.ConsoleLoginResponse\"\b\x82\xb5\x18\x04(\x01@\x01\x12\xc2\x01\n" +
+	"\aUserAdd\x12\x1e.quorate.api.v1.UserAddRequest\x1a$.quorate.api.v1.ConfigExportResponse\"J\x82\xb5\x18F(\x012Bonly root on a node can add users: run `clusterctl user add` there\x12Z\n" +
+	"\tUserRenew\x12 .quorate.api.v1.UserRenewRequest\x1a!.quorate.api.v1.UserRenewResponse\"\b\x82\xb5\x18\x04@\x01P\x01\x12e\n" +
+	"\fConsoleLogin\x12#.quorate.api.v1.ConsoleLoginRequest\x1a$.quorate.api.v1.ConsoleLoginResponse\"\n" +
+	"\x82\xb5\x18\x06(\x01@\x01P\x01\x12\xc2\x01\n" +
 	"\rConsoleRedeem\x12$.quorate.api.v1.ConsoleRedeemRequest\x1a%.quorate.api.v1.ConsoleRedeemResponse\"d\x82\xb5\x18`\x18\x012\\codes are entered in the web console: run `clusterctl console login`, which says where it is\x12\xc6\x01\n" +
 	"\x0eConsoleSignOut\x12%.quorate.api.v1.ConsoleSignOutRequest\x1a&.quorate.api.v1.ConsoleSignOutResponse\"e\x82\xb5\x18a\x18\x012]sessions are ended in the web console: run `clusterctl console login`, which says where it is\x12]\n" +
 	"\n" +

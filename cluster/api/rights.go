@@ -1,0 +1,205 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/tagview"
+	"quorate/cluster/member"
+)
+
+// Rights by tag take two interceptors. tagChecks sees a request after its names are resolved, and refuses it unless it is about the
+// caller's VMs. tagFilter sees every response and error last, and removes what is about other VMs.
+
+// tagChecks is an interceptor for the calls that access.Guard has allowed only because of the caller's rights by tag.
+type tagChecks struct{ h *API }
+
+// checkerFor returns nil if the caller's role for the whole cluster allows the procedure.
+func (t tagChecks) checkerFor(ctx context.Context, procedure string) (*tagChecker, error) {
+	caller := access.CallerOf(ctx)
+	needed, byTag := caller.NeedsTagFor(procedure)
+	if !byTag {
+		return nil, nil
+	}
+	m, err := t.h.member()
+	return &tagChecker{h: t.h, m: m, caller: caller, needed: needed}, err
+}
+
+// WrapUnary implements connect.Interceptor.
+func (t tagChecks) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+		checker, err := t.checkerFor(ctx, r.Spec().Procedure)
+		if err == nil && checker != nil {
+			err = checker.check(ctx, r.Any())
+		}
+		if err != nil {
+			return nil, err
+		}
+		res, err := next(ctx, r)
+		if err == nil && checker != nil {
+			checker.filterStored(ctx, res.Any())
+		}
+		return res, err
+	}
+}
+
+// WrapStreamingClient implements connect.Interceptor.
+func (tagChecks) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+// WrapStreamingHandler implements connect.Interceptor.
+func (t tagChecks) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		checker, err := t.checkerFor(ctx, conn.Spec().Procedure)
+		if err != nil {
+			return err
+		} else if checker != nil {
+			conn = &checkedConn{StreamingHandlerConn: conn, ctx: ctx, checker: checker}
+		}
+		return next(ctx, conn)
+	}
+}
+
+// checkedConn checks the first request of a stream. An open screen or serial console is checked at every message, so that it ends
+// when its VM loses the tag.
+type checkedConn struct {
+	connect.StreamingHandlerConn
+	ctx     context.Context
+	checker *tagChecker
+	begun   bool
+	console string // the VM of a screen or a serial console; set by the first Receive, before any Send
+}
+
+// Receive implements connect.StreamingHandlerConn.
+func (c *checkedConn) Receive(msg any) error {
+	if err := c.StreamingHandlerConn.Receive(msg); err != nil {
+		return err
+	}
+	if c.begun {
+		return c.checkConsole()
+	}
+	if chunk, is := msg.(*apipb.Chunk); is {
+		c.console = chunk.Name
+	}
+	c.begun = true
+	return c.checker.check(c.ctx, msg)
+}
+
+// Send implements connect.StreamingHandlerConn.
+func (c *checkedConn) Send(msg any) error {
+	if err := c.checkConsole(); err != nil {
+		return err
+	}
+	return c.StreamingHandlerConn.Send(msg)
+}
+
+func (c *checkedConn) checkConsole() error {
+	if c.console == "" {
+		return nil
+	}
+	return c.checker.checkVM(c.ctx, c.console)
+}
+
+// tagFilter is an interceptor for the users who have no role for the whole cluster.
+type tagFilter struct{ h *API }
+
+// viewOf returns the caller's view of the database, or nil if the caller sees everything.
+func (t tagFilter) viewOf(ctx context.Context) *tagview.View {
+	caller := access.CallerOf(ctx)
+	if caller.Role != access.TagUser {
+		return nil
+	}
+	return currentView(t.h.current(), caller)
+}
+
+// currentView returns a view that shows no VM if m is nil.
+func currentView(m *member.Member, caller access.Caller) (v *tagview.View) {
+	if m == nil {
+		return tagview.Of(&pb.State{}, caller)
+	}
+	m.DB.View(func(s *pb.State) { v = tagview.Of(s, caller) })
+	return v
+}
+
+// redacted removes the names of other VMs from an error. A refusal by tagChecks names only what the caller has typed, and hiding
+// that would reveal which names exist.
+func redacted(v *tagview.View, err error) error {
+	e, is := errors.AsType[*connect.Error](err)
+	if _, own := errors.AsType[tagRefusalError](err); !is || own {
+		return err
+	}
+	if text := v.Redact(e.Message()); text != e.Message() {
+		return connect.NewError(e.Code(), errors.New(text))
+	}
+	return err
+}
+
+// WrapUnary implements connect.Interceptor.
+func (t tagFilter) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
+	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
+		res, err := next(ctx, r)
+		v := t.viewOf(ctx)
+		if v == nil {
+			return res, err
+		} else if err != nil {
+			return nil, redacted(v, err)
+		}
+		msg := res.Any().(proto.Message) // every response of the API is one
+		filtered := proto.Clone(msg)     // the response may share lists with the database
+		v.Filter(filtered)
+		proto.Reset(msg)
+		proto.Merge(msg, filtered)
+		return res, nil
+	}
+}
+
+// WrapStreamingClient implements connect.Interceptor.
+func (tagFilter) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+// WrapStreamingHandler implements connect.Interceptor.
+func (t tagFilter) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		if access.CallerOf(ctx).Role != access.TagUser {
+			return next(ctx, conn)
+		}
+		err := next(ctx, &filteredConn{StreamingHandlerConn: conn, newView: func() *tagview.View { return t.viewOf(ctx) }})
+		return redacted(t.viewOf(ctx), err)
+	}
+}
+
+// viewLifetime is how long a stream uses one view. Building a view reads all groups and events.
+const viewLifetime = time.Second
+
+// filteredConn filters the responses of a stream.
+type filteredConn struct {
+	connect.StreamingHandlerConn
+	newView func() *tagview.View
+	view    *tagview.View
+	expires time.Time
+}
+
+// Send implements connect.StreamingHandlerConn.
+func (c *filteredConn) Send(response any) error {
+	if _, isData := response.(*apipb.Chunk); isData {
+		return c.StreamingHandlerConn.Send(response)
+	}
+	msg := proto.Clone(response.(proto.Message))
+	if now := time.Now(); now.After(c.expires) || !c.view.Covers(msg) {
+		c.view, c.expires = c.newView(), now.Add(viewLifetime)
+	}
+	if !c.view.Shows(msg) {
+		return nil
+	}
+	c.view.Filter(msg)
+	return c.StreamingHandlerConn.Send(msg)
+}

@@ -1,0 +1,190 @@
+// Package tagview removes from the API's responses what a user with rights by tag must not see: other VMs, and services.
+//
+// The API's interceptor calls it. It knows only the database, so the API itself filters what is stored on volumes: restore points
+// and the trash.
+//
+// Caveats: a VM's history begins when it was last added or renamed, because its name may have belonged to another VM before.
+package tagview
+
+import (
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"quorate/cluster"
+	"quorate/cluster/access"
+	"quorate/cluster/answer"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+)
+
+// View is what one user may see of one state of the database.
+type View struct {
+	user string
+	// vms has the visible VMs, each with the beginning of its history.
+	vms map[string]beginning
+	// shared has the names of nodes and volumes, which every user sees.
+	shared map[string]bool
+	names  nameIndex
+	// lastEvent is the ID of the latest event of the state.
+	lastEvent uint64
+}
+
+// beginning is the event at which a VM got its name. It is zero if that event has left the log.
+type beginning struct {
+	event uint64
+	atMs  int64
+}
+
+// Of returns a caller's view. It does not keep s.
+func Of(s *pb.State, caller access.Caller) *View {
+	v := &View{user: caller.User, vms: map[string]beginning{}, shared: map[string]bool{}}
+	for name, g := range s.Groups {
+		visible := g.Type == cluster.TypeVM && caller.RoleFor(g.Tags).Includes(access.Reader)
+		if visible {
+			v.vms[name] = beginning{}
+		}
+		v.names.add(name, !visible && g.Type != cluster.TypeCluster)
+	}
+	for _, n := range s.Nodes {
+		v.shared[n.Name] = true
+	}
+	for name := range s.Volumes {
+		v.shared[name] = true
+	}
+	for name := range v.shared {
+		v.names.add(name, false)
+	}
+	for _, e := range s.Events {
+		if v.Sees(e.Subject) && (e.Kind == "group-added" || e.Kind == "group-renamed") {
+			v.vms[e.Subject] = beginning{e.Id, e.AtMs}
+		}
+		v.lastEvent = e.Id
+	}
+	return v
+}
+
+// Sees reports whether name is a highly available VM that the user may see.
+func (v *View) Sees(name string) bool {
+	_, visible := v.vms[name]
+	return visible
+}
+
+// Covers reports whether the view is recent enough to filter a message.
+func (v *View) Covers(msg proto.Message) bool {
+	e, isEvent := msg.(*apipb.Event)
+	return !isEvent || e.Id <= v.lastEvent
+}
+
+// seesSince reports whether something that began at the given time, under a VM's name, belongs to a visible VM.
+func (v *View) seesSince(name string, atMs int64) bool {
+	return v.Sees(name) && atMs >= v.vms[name].atMs
+}
+
+// vmEventPrefixes begin the kinds of events whose subject is a VM, except for those in otherEventPrefixes. The kind matters, because
+// a user may give a VM the name of a node, a volume or a user.
+var (
+	vmEventPrefixes = []string{
+		"backup-", "checkpoint", "group-", "guest-", "machine-", "migration-", "replica-", "resource-", "storage-move", "task-", "trash-restored",
+	}
+	otherEventPrefixes = []string{"backup-schedule-", "backup-target-", "migration-set"}
+)
+
+func (v *View) seesEvent(e *apipb.Event) bool {
+	begins := func(prefix string) bool { return strings.HasPrefix(e.Kind, prefix) }
+	return v.Sees(e.Subject) && e.Id >= v.vms[e.Subject].event &&
+		slices.ContainsFunc(vmEventPrefixes, begins) && !slices.ContainsFunc(otherEventPrefixes, begins)
+}
+
+// Shows reports whether the user may see a message at all.
+func (v *View) Shows(msg proto.Message) bool {
+	switch m := msg.(type) {
+	case *apipb.Event:
+		return v.seesEvent(m)
+	case *apipb.GroupInfo:
+		return v.Sees(m.Name)
+	case *apipb.TaskInfo:
+		return m.By == v.user || v.seesSince(m.Machine, m.BegunMs)
+	case *apipb.BackupJobInfo:
+		return v.seesSince(m.Machine, m.QueuedMs)
+	case *apipb.BackupStanding:
+		return v.Sees(m.Machine)
+	case *apipb.ReplicaInfo:
+		return v.Sees(m.Machine)
+	case *apipb.MigrationUpdate:
+		return m.Vm == "" || v.Sees(m.Vm)
+	case *apipb.CpuMachine:
+		return v.Sees(m.Name)
+	case *apipb.RuleInfo:
+		return slices.ContainsFunc(m.Groups, v.Sees)
+	case *apipb.MediumInfo:
+		return m.Kind == "iso" // a disk image may be the disk of any VM
+	}
+	return true
+}
+
+// Filter removes from a response the entries about other VMs, and their names from texts. The response must not share memory with
+// anything else.
+func (v *View) Filter(msg proto.Message) {
+	switch m := msg.(type) {
+	case *apipb.StatusResponse:
+		m.Portals, m.Disks, m.Networks, m.SanPaths, m.Peers, m.Shortages, m.Update = nil, nil, nil, nil, nil, nil, nil
+		v.filterFields(m.ProtoReflect())
+		m.Problems = answer.Problems(m) // one problem may summarize many VMs
+	case *apipb.ReplicaListResponse:
+		m.Peers = nil
+	case *apipb.BackupTargetListResponse:
+		for i, t := range m.Targets {
+			m.Targets[i] = &apipb.BackupTargetInfo{Name: t.Name, Size: t.Size, Free: t.Free, HoldMs: t.HoldMs, Fault: t.Fault}
+		}
+	}
+	v.filterFields(msg.ProtoReflect())
+}
+
+// nameLists are the fields that list VMs, groups or volumes. freeTexts are the fields in which the cluster may mention a VM.
+var (
+	nameLists = []protoreflect.Name{"machines", "groups", "after", "left", "away", "held", "returning", "running", "saved", "stopped"}
+	freeTexts = []protoreflect.Name{
+		"text", "detail", "reason", "why", "why_none", "means", "remedy", "away", "waits", "note", "notes", "broken", "warning", "warnings",
+		"fault", "faults", "failed", "held",
+	}
+)
+
+func (v *View) filterFields(m protoreflect.Message) {
+	m.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		isText := field.Kind() == protoreflect.StringKind
+		switch {
+		case field.IsMap():
+		case field.IsList() && field.Message() != nil:
+			keepIf(value.List(), func(item protoreflect.Value) bool { return v.Shows(item.Message().Interface()) })
+			for i := range value.List().Len() {
+				v.filterFields(value.List().Get(i).Message())
+			}
+		case field.Message() != nil:
+			v.filterFields(value.Message())
+		case isText && field.IsList() && slices.Contains(nameLists, field.Name()):
+			keepIf(value.List(), func(item protoreflect.Value) bool { return v.Sees(item.String()) || v.shared[item.String()] })
+		case !isText || !slices.Contains(freeTexts, field.Name()):
+		case field.IsList():
+			for i := range value.List().Len() {
+				value.List().Set(i, protoreflect.ValueOfString(v.Redact(value.List().Get(i).String())))
+			}
+		default:
+			m.Set(field, protoreflect.ValueOfString(v.Redact(value.String())))
+		}
+		return true
+	})
+}
+
+func keepIf(list protoreflect.List, keep func(protoreflect.Value) bool) {
+	kept := 0
+	for i := range list.Len() {
+		if item := list.Get(i); keep(item) {
+			list.Set(kept, item)
+			kept++
+		}
+	}
+	list.Truncate(kept)
+}

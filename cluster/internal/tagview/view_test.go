@@ -1,0 +1,85 @@
+package tagview
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/prototext"
+
+	"quorate/cluster"
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+)
+
+func shopView(events ...*pb.Event) *View {
+	s := &pb.State{Groups: map[string]*pb.Group{}, Nodes: map[uint64]*pb.Node{1: {Name: "s1"}}, Events: events}
+	for name, tag := range map[string]string{"web": "Shop", "pay 2": "shop", "s1": "shop", "pay": "hr", "web old": "hr", "бух": ""} {
+		s.Groups[name] = &pb.Group{Name: name, Type: cluster.TypeVM, Tags: []string{tag}}
+	}
+	s.Groups["files"] = &pb.Group{Name: "files", Type: cluster.TypeRole, Tags: []string{"shop"}}
+	return Of(s, access.Caller{Role: access.TagUser, User: "u", Grants: access.NewGrants(access.Grant{Role: access.Reader, Tag: "shop"})})
+}
+
+func TestRedactHidesWholeNamesOnly(t *testing.T) {
+	v := shopView()
+	for text, want := range map[string]string{
+		"web waits for pay.":               "web waits for (another VM).",
+		"pay 2 is apart from pay, web old": "pay 2 is apart from (another VM), (another VM)",
+		"payload, repay and pay-day on s1": "payload, repay and pay-day on s1",
+		`"бух" uses /Volume1/files/a.raw`:  `"(another VM)" uses /Volume1/(another VM)/a.raw`,
+		"бухта \xff pay":                   "бухта \xff (another VM)",
+		"":                                 "",
+	} {
+		if got := v.Redact(text); got != want {
+			t.Errorf("Redact(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestHistoryOfAnEarlierVMWithTheSameNameIsHidden(t *testing.T) {
+	v := shopView(&pb.Event{Id: 5, AtMs: 500, Kind: "group-added", Subject: "web"})
+	for i, c := range []struct {
+		got, want bool
+	}{
+		{v.Shows(&apipb.Event{Id: 4, Kind: "group-removed", Subject: "web"}), false},
+		{v.Shows(&apipb.Event{Id: 6, Kind: "group-state", Subject: "web"}), true},
+		{v.Shows(&apipb.Event{Id: 6, Kind: "group-state", Subject: "pay"}), false},
+		{v.Shows(&apipb.Event{Id: 6, Kind: "node-down", Subject: "s1"}), false},
+		{v.Shows(&apipb.Event{Id: 6, Kind: "backup-schedule-set", Subject: "web"}), false},
+		{v.Shows(&apipb.TaskInfo{Machine: "web", BegunMs: 499}), false},
+		{v.Shows(&apipb.TaskInfo{Machine: "web", BegunMs: 499, By: "u"}), true},
+		{v.Shows(&apipb.BackupJobInfo{Machine: "web", QueuedMs: 499}), false},
+		{v.Shows(&apipb.BackupJobInfo{Machine: "web", QueuedMs: 501}), true},
+	} {
+		if c.got != c.want {
+			t.Errorf("case %d is shown: %v, want %v", i, c.got, c.want)
+		}
+	}
+}
+
+func TestStatusHasNothingOfOtherVMs(t *testing.T) {
+	status := &apipb.StatusResponse{
+		Quorum: &apipb.QuorumInfo{State: "ok"},
+		Nodes:  []*apipb.NodeInfo{{Name: "s1", State: "up", Groups: []string{"pay", "web"}, Drain: &apipb.DrainInfo{Left: []string{"бух"}}}},
+		Groups: []*apipb.GroupInfo{
+			{Name: "pay", State: "failed"}, {Name: "files"},
+			{Name: "web", Detail: "waits for бух", Policy: &apipb.PolicyInfo{After: []string{"бух"}}},
+		},
+		Rules:    []*apipb.RuleInfo{{Name: "apart", Groups: []string{"web", "pay"}}, {Name: "secret", Groups: []string{"pay", "бух"}}},
+		Backups:  []*apipb.BackupStanding{{Machine: "pay", Overdue: "never"}},
+		Problems: []*apipb.ProblemInfo{{Subject: "pay", Text: "pay has failed"}},
+		Portals:  []string{"secret"},
+	}
+	shopView().Filter(status)
+	text := prototext.MarshalOptions{}.Format(status)
+	for _, hidden := range []string{"pay", "бух", "files", "secret"} {
+		if strings.Contains(text, hidden) {
+			t.Errorf("the filtered status contains %q:\n%s", hidden, text)
+		}
+	}
+	if len(status.Groups) != 1 || len(status.Rules) != 1 || !slices.Equal(status.Nodes[0].Groups, []string{"web"}) {
+		t.Errorf("the filtered status lacks the user's own VM:\n%s", text)
+	}
+}
