@@ -108,6 +108,7 @@ var otherwise = map[protoreflect.FullName]string{
 	"quorate.api.v1.NodeAddRequest.nodes":  "the same",
 
 	"quorate.api.v1.ClusterRestoreRequest.nodes": "the same",
+	"quorate.api.v1.VmImportRequest.vm":          "a name in the imported appliance",
 }
 
 // TestEveryNameFieldIsAnnotated checks that no new request field lacks the names_a option.
