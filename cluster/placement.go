@@ -24,7 +24,8 @@ func (c *Controller) reassignGroups(in Input) []*pb.Command {
 			break
 		}
 		reason := given.needsOwnerBecause(g)
-		if reason == "" || shuttingDown(in.State) && g.Type != TypeCluster {
+		// During a shutdown, groups stay with a node that is switched off, unless its removal waits for them.
+		if reason == "" || shuttingDown(in.State) && g.Type != TypeCluster && !in.State.Nodes[g.Owner].GetLeaving() {
 			continue
 		}
 		if candidates == nil {

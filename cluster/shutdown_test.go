@@ -134,6 +134,21 @@ func TestShutdownEndsWithoutANodeThatStaysOff(t *testing.T) {
 	o.step(powerOnPatience, "STARTING_HIGH")
 }
 
+func TestShutdownDoesNotDelayTheRemovalOfADeadNode(t *testing.T) {
+	o := newOutage(t)
+	o.saveAll()
+	o.s.Nodes[2].State, o.s.Nodes[2].Fence, o.s.Nodes[2].Leaving = pb.NodeState_NODE_STATE_DOWN, &pb.Fence{DoneMs: 1}, true
+	for _, cmd := range o.leader.reassignGroups(Input{State: o.s, Holdings: HoldingsOf(o.s)}) {
+		o.must(cmd)
+	}
+	for name, g := range o.s.Groups {
+		if g.Owner == 2 {
+			t.Errorf("%s stays with the node that is being removed", name)
+		}
+	}
+	o.checkMayStart()
+}
+
 func TestShutdownStopsWhatCannotBeSavedAndDoesNotWaitForever(t *testing.T) {
 	o := newOutage(t)
 	o.begin()

@@ -79,7 +79,7 @@ func (k keeperClient) Status(
 			Valid: d.lease.Valid(d.n.mono()), SpanMs: d.lease.Span().Milliseconds(),
 		}
 		res.LeaseMs, res.HeartbeatMs = d.conf.lease.Milliseconds(), d.conf.beat.Milliseconds()
-		res.Addresses = sorted(d.n.held)
+		res.Addresses, res.UptimeMs = sorted(d.n.held), (d.n.mono() - d.started).Milliseconds()
 		for _, name := range sorted(d.volumes) {
 			a := d.volumes[name]
 			v := &keeperpb.VolumeStatus{

@@ -34,6 +34,7 @@ type noded struct {
 	state   string
 	lease   fence.Lease
 	until   time.Duration // on the node's clock
+	started time.Duration // on the node's clock
 	leader  uint64
 	in      uint64 // the incarnation of the cluster in which it has its lease
 	volumes map[string]*attached
@@ -59,7 +60,7 @@ func (n *node) startNoded() {
 	p := n.process("noded")
 	d := &noded{
 		n: n, w: n.w, p: p, conf: n.keeping, state: "unjoined", volumes: map[string]*attached{}, unclean: map[string]*attached{},
-		admin: &lock{e: n.w.e}, coming: map[string]*lock{}, losing: &lock{e: n.w.e}, addressing: &lock{e: n.w.e},
+		admin: &lock{e: n.w.e}, coming: map[string]*lock{}, losing: &lock{e: n.w.e}, addressing: &lock{e: n.w.e}, started: n.mono(),
 	}
 	n.noded = d
 	d.killMachines() // their disks disappeared with the previous noded
