@@ -51,7 +51,7 @@ func Node(s *pb.State, n *pb.Node, vote bool) *apipb.NodeInfo {
 		Accelerator:     n.Facts.GetAccelerator(),
 		AcceleratorNote: n.Facts.GetAcceleratorNote(), MemoryMib: n.Facts.GetMemoryMib(), Cpus: n.Facts.GetCpus(),
 		CpuModel: n.Facts.GetCpuModel(), Site: n.Site, Classes: n.Classes,
-		Format: cluster.FormatOfNode(n), DiskFault: n.DiskFault,
+		Format: cluster.FormatOfNode(n), DiskFault: n.DiskFault, Bridges: bridgeNames(n.Facts.GetBridges()),
 	}
 	switch {
 	case n.State == pb.NodeState_NODE_STATE_UP && n.Unmonitored:

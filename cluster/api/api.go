@@ -66,6 +66,7 @@ type API struct {
 	instance    string
 	validations slots
 	copies      imageCopies
+	vmTraffic   trafficMeter
 	recent      struct {
 		sync.Mutex
 		facts *pb.NodeFacts // facts and at are guarded by the mutex

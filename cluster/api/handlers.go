@@ -25,6 +25,8 @@ func (h *API) Services() http.Handler {
 	opts := h.options()
 	mux.Handle(apipbconnect.NewNodeServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
+	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
+	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))
 	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.Leases, bounded.Requests(bounded.Request)))
 	return mux
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -11,7 +12,7 @@ import (
 )
 
 // Load implements the service.
-func (h *API) Load(context.Context, *connect.Request[apipb.LoadRequest]) (*connect.Response[apipb.LoadResponse], error) {
+func (h *API) Load(_ context.Context, r *connect.Request[apipb.LoadRequest]) (*connect.Response[apipb.LoadResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
@@ -20,5 +21,17 @@ func (h *API) Load(context.Context, *connect.Request[apipb.LoadRequest]) (*conne
 	if !known {
 		return nil, connect.NewError(connect.CodeUnavailable, fmt.Errorf("%s has only just started measuring its load", m.Server.Opt.Name))
 	}
-	return connect.NewResponse(answer.Load(l)), nil
+	res := answer.Load(l)
+	if r.Msg.Traffic {
+		res.Traffic = h.vmTraffic.measure(time.Now(), func() map[string]trafficCounters {
+			machines := map[string]countedMachine{}
+			for name := range l.Machines {
+				if mc, is := m.Machine(name).(countedMachine); is {
+					machines[name] = mc
+				}
+			}
+			return countTraffic(m.Ctx, machines) // other callers share the result, so this caller must not cancel it
+		})
+	}
+	return connect.NewResponse(res), nil
 }

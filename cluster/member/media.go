@@ -51,23 +51,29 @@ func (m *Member) placeFor(volume string) (agent.MediaPlace, error) {
 
 // BeginMedium starts the upload of an image.
 func (m *Member) BeginMedium(start *apipb.MediumStart) (agent.MediaPlace, *media.Upload, error) {
-	if start == nil || start.Size < 0 {
-		return agent.MediaPlace{}, nil, connect.NewError(connect.CodeInvalidArgument, errors.New("the first request must describe the image"))
-	}
-	var err error
-	if start.Name, err = media.NameOf(start.Name); err != nil {
-		return agent.MediaPlace{}, nil, MediaError(err)
-	}
-	place, err := m.placeFor(start.Volume)
+	place, err := m.prepareUpload(start)
 	if err != nil {
-		return place, nil, err
-	}
-	m.Clean(place)
-	if err := m.Replaceable(place, start); err != nil {
 		return place, nil, err
 	}
 	up, err := place.Begin(start.Name, start.Size, start.Replace)
 	return place, up, MediaError(err)
+}
+
+// prepareUpload normalizes the name of an image, and returns the directory for it.
+func (m *Member) prepareUpload(start *apipb.MediumStart) (agent.MediaPlace, error) {
+	if start == nil || start.Size < 0 {
+		return agent.MediaPlace{}, connect.NewError(connect.CodeInvalidArgument, errors.New("the first request must describe the image"))
+	}
+	var err error
+	if start.Name, err = media.NameOf(start.Name); err != nil {
+		return agent.MediaPlace{}, MediaError(err)
+	}
+	place, err := m.placeFor(start.Volume)
+	if err != nil {
+		return place, err
+	}
+	m.Clean(place)
+	return place, m.Replaceable(place, start)
 }
 
 // Clean removes the remains of uploads that a crash interrupted.

@@ -184,7 +184,8 @@ func lock(f *os.File) error {
 	return nil
 }
 
-// Clean removes uploads that were interrupted by a crash. Uploads in progress are locked.
+// Clean removes uploads that were interrupted by a crash, and resumable uploads that were abandoned. Uploads in progress are
+// locked.
 func (s Store) Clean() error {
 	dir, err := s.open()
 	if errors.Is(err, fs.ErrNotExist) {
@@ -196,6 +197,9 @@ func (s Store) Clean() error {
 	names, err := dir.Readdirnames(-1)
 	errs := []error{err}
 	for _, name := range names {
+		if strings.HasPrefix(name, partialPrefix) {
+			errs = append(errs, removeIfAbandoned(dir, name))
+		}
 		if !strings.HasPrefix(name, unfinished) {
 			continue
 		}

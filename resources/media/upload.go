@@ -219,6 +219,11 @@ func (u *Upload) finish(size int64, sum []byte) error {
 	if err := u.flush(); err != nil {
 		return err
 	}
+	return u.syncAndPublish()
+}
+
+// syncAndPublish cuts the padding off the file, and durably gives it its name.
+func (u *Upload) syncAndPublish() error {
 	if err := errors.Join(u.f.Truncate(u.size), u.f.Sync()); err != nil {
 		return fmt.Errorf("write %s: %w", u.name, err)
 	}

@@ -31,6 +31,10 @@ const (
 	NodeServiceName = "quorate.api.v1.NodeService"
 	// ClusterServiceName is the fully-qualified name of the ClusterService service.
 	ClusterServiceName = "quorate.api.v1.ClusterService"
+	// InventoryServiceName is the fully-qualified name of the InventoryService service.
+	InventoryServiceName = "quorate.api.v1.InventoryService"
+	// UploadServiceName is the fully-qualified name of the UploadService service.
+	UploadServiceName = "quorate.api.v1.UploadService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -513,6 +517,27 @@ const (
 	// ClusterServiceTrustRotateProcedure is the fully-qualified name of the ClusterService's
 	// TrustRotate RPC.
 	ClusterServiceTrustRotateProcedure = "/quorate.api.v1.ClusterService/TrustRotate"
+	// InventoryServiceVmInventoryProcedure is the fully-qualified name of the InventoryService's
+	// VmInventory RPC.
+	InventoryServiceVmInventoryProcedure = "/quorate.api.v1.InventoryService/VmInventory"
+	// InventoryServiceVmUsageProcedure is the fully-qualified name of the InventoryService's VmUsage
+	// RPC.
+	InventoryServiceVmUsageProcedure = "/quorate.api.v1.InventoryService/VmUsage"
+	// UploadServiceUploadBeginProcedure is the fully-qualified name of the UploadService's UploadBegin
+	// RPC.
+	UploadServiceUploadBeginProcedure = "/quorate.api.v1.UploadService/UploadBegin"
+	// UploadServiceUploadWriteProcedure is the fully-qualified name of the UploadService's UploadWrite
+	// RPC.
+	UploadServiceUploadWriteProcedure = "/quorate.api.v1.UploadService/UploadWrite"
+	// UploadServiceUploadFinishProcedure is the fully-qualified name of the UploadService's
+	// UploadFinish RPC.
+	UploadServiceUploadFinishProcedure = "/quorate.api.v1.UploadService/UploadFinish"
+	// UploadServiceUploadListProcedure is the fully-qualified name of the UploadService's UploadList
+	// RPC.
+	UploadServiceUploadListProcedure = "/quorate.api.v1.UploadService/UploadList"
+	// UploadServiceUploadCancelProcedure is the fully-qualified name of the UploadService's
+	// UploadCancel RPC.
+	UploadServiceUploadCancelProcedure = "/quorate.api.v1.UploadService/UploadCancel"
 )
 
 // EnrolmentServiceClient is a client for the quorate.api.v1.EnrolmentService service.
@@ -5769,4 +5794,292 @@ func (UnimplementedClusterServiceHandler) TrustShow(context.Context, *connect.Re
 
 func (UnimplementedClusterServiceHandler) TrustRotate(context.Context, *connect.Request[apipb.TrustRotateRequest], *connect.ServerStream[apipb.Progress]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.TrustRotate is not implemented"))
+}
+
+// InventoryServiceClient is a client for the quorate.api.v1.InventoryService service.
+type InventoryServiceClient interface {
+	// VmInventory lists the VMs on the volumes, also templates and VMs that are not highly available. It reads the
+	// settings file of each.
+	VmInventory(context.Context, *connect.Request[apipb.VmInventoryRequest]) (*connect.Response[apipb.VmInventoryResponse], error)
+	// VmUsage returns the use of CPU, memory, disks and network of the running VMs. It omits nodes that do not respond.
+	VmUsage(context.Context, *connect.Request[apipb.VmUsageRequest]) (*connect.Response[apipb.VmUsageResponse], error)
+}
+
+// NewInventoryServiceClient constructs a client for the quorate.api.v1.InventoryService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewInventoryServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) InventoryServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	inventoryServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("InventoryService").Methods()
+	return &inventoryServiceClient{
+		vmInventory: connect.NewClient[apipb.VmInventoryRequest, apipb.VmInventoryResponse](
+			httpClient,
+			baseURL+InventoryServiceVmInventoryProcedure,
+			connect.WithSchema(inventoryServiceMethods.ByName("VmInventory")),
+			connect.WithClientOptions(opts...),
+		),
+		vmUsage: connect.NewClient[apipb.VmUsageRequest, apipb.VmUsageResponse](
+			httpClient,
+			baseURL+InventoryServiceVmUsageProcedure,
+			connect.WithSchema(inventoryServiceMethods.ByName("VmUsage")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// inventoryServiceClient implements InventoryServiceClient.
+type inventoryServiceClient struct {
+	vmInventory *connect.Client[apipb.VmInventoryRequest, apipb.VmInventoryResponse]
+	vmUsage     *connect.Client[apipb.VmUsageRequest, apipb.VmUsageResponse]
+}
+
+// VmInventory calls quorate.api.v1.InventoryService.VmInventory.
+func (c *inventoryServiceClient) VmInventory(ctx context.Context, req *connect.Request[apipb.VmInventoryRequest]) (*connect.Response[apipb.VmInventoryResponse], error) {
+	return c.vmInventory.CallUnary(ctx, req)
+}
+
+// VmUsage calls quorate.api.v1.InventoryService.VmUsage.
+func (c *inventoryServiceClient) VmUsage(ctx context.Context, req *connect.Request[apipb.VmUsageRequest]) (*connect.Response[apipb.VmUsageResponse], error) {
+	return c.vmUsage.CallUnary(ctx, req)
+}
+
+// InventoryServiceHandler is an implementation of the quorate.api.v1.InventoryService service.
+type InventoryServiceHandler interface {
+	// VmInventory lists the VMs on the volumes, also templates and VMs that are not highly available. It reads the
+	// settings file of each.
+	VmInventory(context.Context, *connect.Request[apipb.VmInventoryRequest]) (*connect.Response[apipb.VmInventoryResponse], error)
+	// VmUsage returns the use of CPU, memory, disks and network of the running VMs. It omits nodes that do not respond.
+	VmUsage(context.Context, *connect.Request[apipb.VmUsageRequest]) (*connect.Response[apipb.VmUsageResponse], error)
+}
+
+// NewInventoryServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewInventoryServiceHandler(svc InventoryServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	inventoryServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("InventoryService").Methods()
+	inventoryServiceVmInventoryHandler := connect.NewUnaryHandler(
+		InventoryServiceVmInventoryProcedure,
+		svc.VmInventory,
+		connect.WithSchema(inventoryServiceMethods.ByName("VmInventory")),
+		connect.WithHandlerOptions(opts...),
+	)
+	inventoryServiceVmUsageHandler := connect.NewUnaryHandler(
+		InventoryServiceVmUsageProcedure,
+		svc.VmUsage,
+		connect.WithSchema(inventoryServiceMethods.ByName("VmUsage")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.InventoryService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case InventoryServiceVmInventoryProcedure:
+			inventoryServiceVmInventoryHandler.ServeHTTP(w, r)
+		case InventoryServiceVmUsageProcedure:
+			inventoryServiceVmUsageHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedInventoryServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedInventoryServiceHandler struct{}
+
+func (UnimplementedInventoryServiceHandler) VmInventory(context.Context, *connect.Request[apipb.VmInventoryRequest]) (*connect.Response[apipb.VmInventoryResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.InventoryService.VmInventory is not implemented"))
+}
+
+func (UnimplementedInventoryServiceHandler) VmUsage(context.Context, *connect.Request[apipb.VmUsageRequest]) (*connect.Response[apipb.VmUsageResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.InventoryService.VmUsage is not implemented"))
+}
+
+// UploadServiceClient is a client for the quorate.api.v1.UploadService service.
+type UploadServiceClient interface {
+	// UploadBegin checks the name and the free space, and starts an upload. If the caller has an unfinished upload with this
+	// name and size, it returns that one.
+	UploadBegin(context.Context, *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error)
+	// UploadWrite durably stores the next chunk. It is aborted if the upload does not have exactly the caller's earlier chunks.
+	UploadWrite(context.Context, *connect.Request[apipb.UploadWriteRequest]) (*connect.Response[apipb.UploadInfo], error)
+	// UploadFinish makes a complete upload an image of the library.
+	UploadFinish(context.Context, *connect.Request[apipb.UploadFinishRequest]) (*connect.Response[apipb.MediaAddResponse], error)
+	// UploadList lists the unfinished uploads.
+	UploadList(context.Context, *connect.Request[apipb.UploadListRequest]) (*connect.Response[apipb.UploadListResponse], error)
+	// UploadCancel removes an unfinished upload.
+	UploadCancel(context.Context, *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error)
+}
+
+// NewUploadServiceClient constructs a client for the quorate.api.v1.UploadService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewUploadServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) UploadServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	uploadServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("UploadService").Methods()
+	return &uploadServiceClient{
+		uploadBegin: connect.NewClient[apipb.MediumStart, apipb.UploadInfo](
+			httpClient,
+			baseURL+UploadServiceUploadBeginProcedure,
+			connect.WithSchema(uploadServiceMethods.ByName("UploadBegin")),
+			connect.WithClientOptions(opts...),
+		),
+		uploadWrite: connect.NewClient[apipb.UploadWriteRequest, apipb.UploadInfo](
+			httpClient,
+			baseURL+UploadServiceUploadWriteProcedure,
+			connect.WithSchema(uploadServiceMethods.ByName("UploadWrite")),
+			connect.WithClientOptions(opts...),
+		),
+		uploadFinish: connect.NewClient[apipb.UploadFinishRequest, apipb.MediaAddResponse](
+			httpClient,
+			baseURL+UploadServiceUploadFinishProcedure,
+			connect.WithSchema(uploadServiceMethods.ByName("UploadFinish")),
+			connect.WithClientOptions(opts...),
+		),
+		uploadList: connect.NewClient[apipb.UploadListRequest, apipb.UploadListResponse](
+			httpClient,
+			baseURL+UploadServiceUploadListProcedure,
+			connect.WithSchema(uploadServiceMethods.ByName("UploadList")),
+			connect.WithClientOptions(opts...),
+		),
+		uploadCancel: connect.NewClient[apipb.UploadCancelRequest, apipb.UploadCancelResponse](
+			httpClient,
+			baseURL+UploadServiceUploadCancelProcedure,
+			connect.WithSchema(uploadServiceMethods.ByName("UploadCancel")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// uploadServiceClient implements UploadServiceClient.
+type uploadServiceClient struct {
+	uploadBegin  *connect.Client[apipb.MediumStart, apipb.UploadInfo]
+	uploadWrite  *connect.Client[apipb.UploadWriteRequest, apipb.UploadInfo]
+	uploadFinish *connect.Client[apipb.UploadFinishRequest, apipb.MediaAddResponse]
+	uploadList   *connect.Client[apipb.UploadListRequest, apipb.UploadListResponse]
+	uploadCancel *connect.Client[apipb.UploadCancelRequest, apipb.UploadCancelResponse]
+}
+
+// UploadBegin calls quorate.api.v1.UploadService.UploadBegin.
+func (c *uploadServiceClient) UploadBegin(ctx context.Context, req *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error) {
+	return c.uploadBegin.CallUnary(ctx, req)
+}
+
+// UploadWrite calls quorate.api.v1.UploadService.UploadWrite.
+func (c *uploadServiceClient) UploadWrite(ctx context.Context, req *connect.Request[apipb.UploadWriteRequest]) (*connect.Response[apipb.UploadInfo], error) {
+	return c.uploadWrite.CallUnary(ctx, req)
+}
+
+// UploadFinish calls quorate.api.v1.UploadService.UploadFinish.
+func (c *uploadServiceClient) UploadFinish(ctx context.Context, req *connect.Request[apipb.UploadFinishRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
+	return c.uploadFinish.CallUnary(ctx, req)
+}
+
+// UploadList calls quorate.api.v1.UploadService.UploadList.
+func (c *uploadServiceClient) UploadList(ctx context.Context, req *connect.Request[apipb.UploadListRequest]) (*connect.Response[apipb.UploadListResponse], error) {
+	return c.uploadList.CallUnary(ctx, req)
+}
+
+// UploadCancel calls quorate.api.v1.UploadService.UploadCancel.
+func (c *uploadServiceClient) UploadCancel(ctx context.Context, req *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error) {
+	return c.uploadCancel.CallUnary(ctx, req)
+}
+
+// UploadServiceHandler is an implementation of the quorate.api.v1.UploadService service.
+type UploadServiceHandler interface {
+	// UploadBegin checks the name and the free space, and starts an upload. If the caller has an unfinished upload with this
+	// name and size, it returns that one.
+	UploadBegin(context.Context, *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error)
+	// UploadWrite durably stores the next chunk. It is aborted if the upload does not have exactly the caller's earlier chunks.
+	UploadWrite(context.Context, *connect.Request[apipb.UploadWriteRequest]) (*connect.Response[apipb.UploadInfo], error)
+	// UploadFinish makes a complete upload an image of the library.
+	UploadFinish(context.Context, *connect.Request[apipb.UploadFinishRequest]) (*connect.Response[apipb.MediaAddResponse], error)
+	// UploadList lists the unfinished uploads.
+	UploadList(context.Context, *connect.Request[apipb.UploadListRequest]) (*connect.Response[apipb.UploadListResponse], error)
+	// UploadCancel removes an unfinished upload.
+	UploadCancel(context.Context, *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error)
+}
+
+// NewUploadServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewUploadServiceHandler(svc UploadServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	uploadServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("UploadService").Methods()
+	uploadServiceUploadBeginHandler := connect.NewUnaryHandler(
+		UploadServiceUploadBeginProcedure,
+		svc.UploadBegin,
+		connect.WithSchema(uploadServiceMethods.ByName("UploadBegin")),
+		connect.WithHandlerOptions(opts...),
+	)
+	uploadServiceUploadWriteHandler := connect.NewUnaryHandler(
+		UploadServiceUploadWriteProcedure,
+		svc.UploadWrite,
+		connect.WithSchema(uploadServiceMethods.ByName("UploadWrite")),
+		connect.WithHandlerOptions(opts...),
+	)
+	uploadServiceUploadFinishHandler := connect.NewUnaryHandler(
+		UploadServiceUploadFinishProcedure,
+		svc.UploadFinish,
+		connect.WithSchema(uploadServiceMethods.ByName("UploadFinish")),
+		connect.WithHandlerOptions(opts...),
+	)
+	uploadServiceUploadListHandler := connect.NewUnaryHandler(
+		UploadServiceUploadListProcedure,
+		svc.UploadList,
+		connect.WithSchema(uploadServiceMethods.ByName("UploadList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	uploadServiceUploadCancelHandler := connect.NewUnaryHandler(
+		UploadServiceUploadCancelProcedure,
+		svc.UploadCancel,
+		connect.WithSchema(uploadServiceMethods.ByName("UploadCancel")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.UploadService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case UploadServiceUploadBeginProcedure:
+			uploadServiceUploadBeginHandler.ServeHTTP(w, r)
+		case UploadServiceUploadWriteProcedure:
+			uploadServiceUploadWriteHandler.ServeHTTP(w, r)
+		case UploadServiceUploadFinishProcedure:
+			uploadServiceUploadFinishHandler.ServeHTTP(w, r)
+		case UploadServiceUploadListProcedure:
+			uploadServiceUploadListHandler.ServeHTTP(w, r)
+		case UploadServiceUploadCancelProcedure:
+			uploadServiceUploadCancelHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedUploadServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedUploadServiceHandler struct{}
+
+func (UnimplementedUploadServiceHandler) UploadBegin(context.Context, *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadBegin is not implemented"))
+}
+
+func (UnimplementedUploadServiceHandler) UploadWrite(context.Context, *connect.Request[apipb.UploadWriteRequest]) (*connect.Response[apipb.UploadInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadWrite is not implemented"))
+}
+
+func (UnimplementedUploadServiceHandler) UploadFinish(context.Context, *connect.Request[apipb.UploadFinishRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadFinish is not implemented"))
+}
+
+func (UnimplementedUploadServiceHandler) UploadList(context.Context, *connect.Request[apipb.UploadListRequest]) (*connect.Response[apipb.UploadListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadList is not implemented"))
+}
+
+func (UnimplementedUploadServiceHandler) UploadCancel(context.Context, *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadCancel is not implemented"))
 }
