@@ -36,8 +36,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
-	f := &fake{hasTasks: true}
-	f.change(withSecondSite)
+	f := &fake{}
 	f.change(func(s *apipb.StatusResponse) {
 		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
 		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
@@ -51,7 +50,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range views {
 		name := map[string]string{
-			"/replica": "crm", "/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
+			"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
 		}[path]
 		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
@@ -64,10 +63,10 @@ func TestPagesAreAccessible(t *testing.T) {
 		b.Open(s.URL + path)
 		b.Accessible(axe)
 	}
-	b.Open(s.URL + "/machine?name=vWS08-SQL01")
+	b.Open(s.URL + vmPath("vWS08-SQL01", "checkpoints"))
 	b.Press("Go back")
 	b.Accessible(axe)
-	b.Open(s.URL + "/machine?name=vWS08-DC01")
+	b.Open(s.URL + vmPath("vWS08-DC01", "backups"))
 	b.Press("Restore in place")
 	b.Sees("will be lost")
 	b.Accessible(axe)
@@ -157,10 +156,10 @@ func TestPictures(t *testing.T) {
 	shots("russian-", s.URL, "/", "/machine?name=vWS08-SQL01", "/storage", "/events", "/wizard?do=machine", "/machines",
 		"/node?name=WS08R2-S1", "/networks", "/account")
 	shots("russian-large-", large.URL, "/storage")
-	b.Open(s.URL + "/machine?name=vWS08-SQL01")
+	b.Open(s.URL + vmPath("vWS08-SQL01", "checkpoints"))
 	b.Press("Вернуться")
 	b.Shots("russian-go-back")
-	b.Open(s.URL + "/machine?name=vWS08-DC01")
+	b.Open(s.URL + vmPath("vWS08-DC01", "backups"))
 	b.Press("Восстановить на месте")
 	b.Shots("russian-restore")
 }

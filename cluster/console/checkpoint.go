@@ -2,10 +2,8 @@ package console
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"connectrpc.com/connect"
 
@@ -94,57 +92,4 @@ func deleteCheckpoint(ctx context.Context, api service, machine, id string) erro
 		_, err = api.CheckpointDelete(ctx, connect.NewRequest(&apipb.CheckpointDeleteRequest{Name: machine, Checkpoints: []string{name}}))
 	}
 	return err
-}
-
-func hasCheckpoint(list *apipb.CheckpointListResponse, name string) bool {
-	return slices.ContainsFunc(list.GetCheckpoints(), func(c *apipb.CheckpointInfo) bool {
-		return c.State != "deleted" && strings.EqualFold(c.Name, name)
-	})
-}
-
-// newCheckpoint is the wizard that creates a checkpoint. It always sets a name, so that a form that is sent
-// twice creates only one checkpoint.
-var newCheckpoint = wizard{
-	title: "Make a checkpoint", intro: "You can revert the VM to the checkpoint later. A checkpoint is not a backup: " +
-		"it is stored on the VM's own volume.", operators: true,
-	fields: func(a viewRequest, in input) ([]field, error) {
-		list, _ := listCheckpoints(a.ctx, a.api, in.get("name")) // check reports any error about the VM
-		free := "checkpoint-1"
-		for n := 2; hasCheckpoint(list, free); n++ {
-			free = fmt.Sprint("checkpoint-", n)
-		}
-		return []field{
-			{Name: "name", Label: "VM", Kind: "text", Must: true},
-			{Name: "checkpoint", Label: "Name", Kind: "text", Must: true, Value: free},
-			{Name: "memory", Label: "Keep its memory too", Kind: "tick"},
-		}, nil
-	},
-	check: func(a viewRequest, in input) (plan, error) {
-		g, name := groupNamed(a.Status, in.get("name")), in.get("checkpoint")
-		if g == nil {
-			return plan{}, fault("there is no VM %q", in.get("name"))
-		}
-		list, err := listCheckpoints(a.ctx, a.api, g.Name)
-		if err != nil {
-			return plan{}, err
-		}
-		if hasCheckpoint(list, name) {
-			return plan{}, fault("there is a checkpoint %s already: choose another name", name)
-		}
-		p := plan{
-			Title:   a.T("Make a checkpoint of %s?", g.Name),
-			Facts:   []fact{{a.T("Name"), name}, {a.T("Keep its memory too"), a.yesOrNo(in.get("memory"))}},
-			Command: command("checkpoint create", shell.Quote(g.Name), "--name", shell.Quote(name)),
-		}
-		if in.get("memory") != "" {
-			p.Command += " --memory"
-		}
-		return p, nil
-	},
-	do: func(ctx context.Context, api service, in input, _ func(phrase)) (outcome, error) {
-		name := in.get("name")
-		c, err := message(api.CheckpointCreate(ctx,
-			connect.NewRequest(&apipb.CheckpointCreateRequest{Name: name, Checkpoint: in.get("checkpoint"), Memory: in.get("memory") != ""})))
-		return outcome{Text: say("%s has the checkpoint “%s” now.", name, c.GetName()), Made: name}, err
-	},
 }

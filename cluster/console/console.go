@@ -63,10 +63,10 @@ type Console struct {
 	codes    codes
 	ended    ended
 	jobs     jobs
-	tasks    slow[openTasks]
 	records  records
 	rates    rates
 	speeds   speeds
+	vms      vmCache
 	pressed  singleflight.Group // button actions in progress
 	live     chan struct{}      // semaphore for live-updated pages
 	screens  chan struct{}      // semaphore for open screens and serial consoles
@@ -90,6 +90,7 @@ func New(c Config) (*Console, error) {
 	console := &Console{
 		Config: c, live: make(chan struct{}, maxLive), pages: pages, alone: []byte(rand.Text()), screens: make(chan struct{}, maxScreens),
 	}
+	console.vms.chunks = make(chan struct{}, maxUploadChunks)
 	if c.Dir != "" {
 		if err := console.ended.load(filepath.Join(c.Dir, endedFile)); err != nil { // this error must not prevent the node from starting
 			c.Log.Error("cannot load the ended sessions; they are valid again on this node", zap.Error(err))
@@ -117,7 +118,7 @@ func (c *Console) Handler() http.Handler {
 		m.HandleFunc("GET "+path, c.signedIn(c.page))
 	}
 	// Reject cross-site requests (Fetch Metadata, RFC 6454).
-	return withSecurityHeaders(http.NewCrossOriginProtection().Handler(http.MaxBytesHandler(m, maxForm)))
+	return withSecurityHeaders(http.NewCrossOriginProtection().Handler(limitBodies(m)))
 }
 
 // maxForm limits the size of a request body, in bytes.
@@ -154,6 +155,11 @@ func (u user) caller() access.Caller {
 
 // client calls the API of this node as a user.
 func (c *Console) client(u user) apipbconnect.ClusterServiceClient {
+	return apipbconnect.NewClusterServiceClient(c.transportOf(u), "http://clusterd")
+}
+
+// transportOf returns an HTTP client that calls the API of this node as a user.
+func (c *Console) transportOf(u user) *http.Client {
 	who := func(*http.Request) (access.Caller, error) { return u.caller(), nil }
-	return apipbconnect.NewClusterServiceClient(&http.Client{Transport: local{access.Guard(c.Cluster.Services(), who)}}, "http://clusterd")
+	return &http.Client{Transport: local{access.Guard(c.Cluster.Services(), who)}}
 }

@@ -118,7 +118,7 @@ func TestPages(t *testing.T) {
 				t.Errorf("%s: status %d, and %q is not in it:\n%s", path, status, want, text)
 			}
 		}
-		if strings.Contains(text, "<img") || handler.MatchString(quoted.ReplaceAllString(text, `""`)) {
+		if strings.Contains(text, "<img src=x") || handler.MatchString(quoted.ReplaceAllString(text, `""`)) {
 			t.Errorf("%s contains unescaped user text, or an inline handler that the security policy blocks", path)
 		}
 	}

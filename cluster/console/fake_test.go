@@ -13,8 +13,6 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
-	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/cluster/access"
 	"quorate/cluster/answer"
@@ -30,8 +28,6 @@ type fake struct {
 	apipbconnect.UnimplementedClusterServiceHandler
 	mu    sync.Mutex
 	asked []string // the requests received, with their users; guarded by mu
-	// requests has the latest request of each call; guarded by mu.
-	requests map[protoreflect.Name]proto.Message
 	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.
@@ -39,7 +35,6 @@ type fake struct {
 	statuses atomic.Int64 // number of Status calls
 	busy     atomic.Bool  // another operation blocks a restore
 	plain    bool         // no harmful texts and no faults
-	hasTasks bool         // operations are in progress, so every page has the task bar
 	alone    bool         // the node is in no cluster
 	large    int          // number of extra nodes, which run 4,000 VMs
 	// changes are made to each status; guarded by mu.
@@ -48,11 +43,13 @@ type fake struct {
 	hangs chan struct{}
 	// withCertificate is the caller that a client certificate identifies.
 	withCertificate access.Caller
+	vms             fakeVMs
 }
 
 func (f *fake) Services() http.Handler {
 	m := http.NewServeMux()
-	m.Handle(apipbconnect.NewClusterServiceHandler(f, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond))))
+	m.Handle(apipbconnect.NewClusterServiceHandler(f))
+	f.handleVMServices(m)
 	return m
 }
 
@@ -197,18 +194,6 @@ func (f *fake) MigrationList(
 	}}}), nil
 }
 
-func (f *fake) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest]) (*connect.Response[apipb.VmShowResponse], error) {
-	s, err := f.Status(ctx, nil)
-	i := slices.IndexFunc(s.Msg.Groups, func(g *apipb.GroupInfo) bool { return g.Name == r.Msg.Name })
-	if err != nil || i < 0 {
-		return nil, connect.NewError(connect.CodeNotFound, errors.New("there is no machine "+r.Msg.Name))
-	}
-	return connect.NewResponse(&apipb.VmShowResponse{
-		Group: s.Msg.Groups[i], Folder: "/ClusterStorage/Volume1/" + r.Msg.Name, Settings: "name: " + r.Msg.Name, CpuModel: "x86-64-v2",
-		Disks: []*apipb.VmDiskInfo{{Path: "disk0.raw", Size: 40 << 30, Bus: "virtio"}},
-	}), nil
-}
-
 func (f *fake) say(ctx context.Context, text string, values ...any) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -234,7 +219,10 @@ func (f *fake) LiveMigrate(
 ) error {
 	f.say(ctx, "moves %s to %q", r.Msg.Vm, r.Msg.To)
 	f.change(func(s *apipb.StatusResponse) { groupNamed(s, r.Msg.Vm).Owner = cmp.Or(r.Msg.To, "WS08R2-S2") })
-	return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm})
+	if r.Msg.Vm == harmful {
+		return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm, Done: true, Result: "failed", Reason: "no node has enough memory"})
+	}
+	return out.Send(&apipb.MigrationUpdate{Vm: r.Msg.Vm, To: cmp.Or(r.Msg.To, "WS08R2-S2"), Done: true, Result: "completed"})
 }
 
 func (f *fake) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error) {
@@ -255,13 +243,8 @@ func (f *fake) ConfigList(context.Context, *connect.Request[apipb.ConfigListRequ
 	}), nil
 }
 
-func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
-	return connect.NewResponse(&apipb.MediaListResponse{
-		Media: []*apipb.MediumInfo{{Name: "debian.iso", Kind: "iso", Size: 600 << 20}, {Name: "shop.ova", Kind: "ova", Size: 3 << 30}},
-	}), nil
-}
-
 func (f *fake) VmCreate(ctx context.Context, r *connect.Request[apipb.VmCreateRequest]) (*connect.Response[apipb.VmCreateResponse], error) {
+	f.vms.record(r.Msg)
 	f.say(ctx, "creates %s with %d MiB, %d processors, %d bytes and %s", r.Msg.Name, r.Msg.MemoryMib, r.Msg.Cpus, r.Msg.DiskSize, r.Msg.Iso)
 	f.change(func(s *apipb.StatusResponse) {
 		s.Groups = append(s.Groups, &apipb.GroupInfo{Name: r.Msg.Name, Type: "vm", State: "offline"})

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"sync"
 	"time"
 
@@ -30,7 +29,6 @@ const (
 // job and show only its effects.
 type job struct {
 	id      string // ID of the form that started the job
-	user    string
 	title   string // in English
 	command string // equivalent clusterctl command
 	again   string // URL of the wizard, with the answers filled in
@@ -52,6 +50,8 @@ type outcome struct {
 	Node   string // name of a node to link to
 	Report *apipb.Report
 	Facts  []fact // results to read or copy; their names are translated
+	// Partial means that some of several operations have failed. Facts has the result of each.
+	Partial bool
 }
 
 type link struct{ Path, Text string }
@@ -91,14 +91,13 @@ func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	if c.jobs.all == nil {
 		c.jobs.all = map[string]*job{}
 	}
-	j.user, j.began, j.done = u.name, time.Now(), make(chan struct{})
+	j.began, j.done = time.Now(), make(chan struct{})
 	c.jobs.all[id] = j
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 		defer cancel()
 		end, err := do(ctx, c.client(u), j.setStep)
 		c.Log.Info("console task finished", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
-		c.forgetCaches()
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.end, j.err = &end, err
@@ -112,19 +111,6 @@ func (all *jobs) of(u user, form string) *job {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	return all.all[u.name+"/"+form]
-}
-
-// startedBy returns the jobs of a user, newest first.
-func (all *jobs) startedBy(u user) (out []*job) {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	for _, j := range all.all {
-		if j.user == u.name {
-			out = append(out, j)
-		}
-	}
-	slices.SortFunc(out, func(x, y *job) int { return y.began.Compare(x.began) })
-	return out
 }
 
 func (j *job) setStep(step phrase) {
@@ -171,6 +157,9 @@ func jobPage(a viewRequest) error {
 		a.Health = health{Sign: "bad", Title: a.T("%s: failed.", a.T(j.title)), Texts: []string{sentence(plain(a.Lang, j.err))}}
 	default:
 		a.Health = health{Sign: "well", Title: j.end.Text.in(a.Lang)}
+		if j.end.Partial {
+			a.Health.Sign = "bad"
+		}
 		if r := j.end.Report; r != nil && r.Errors+r.Warnings > 0 {
 			a.Health.Sign = "risk"
 			if r.Errors > 0 {
@@ -204,6 +193,7 @@ func (c *Console) toJob(w http.ResponseWriter, r *http.Request, j *job) {
 	defer j.mu.Unlock()
 	to := "/job?id=" + url.QueryEscape(j.id)
 	if end := j.end; j.back != "" && end != nil && j.err == nil && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
+		c.contents.forget()
 		setResultCookie(w, end.Text.in(langOf(r)))
 		to = j.back
 	}

@@ -2,13 +2,18 @@ package console
 
 import (
 	"cmp"
+	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
+	"quorate/internal/shell"
+	"quorate/resources/vm"
 )
 
 // groupRow is a VM or service in a list, with its most common actions.
@@ -16,17 +21,6 @@ type groupRow struct {
 	*apipb.GroupInfo
 	Acts []act
 }
-
-type machinesView struct {
-	list[*apipb.GroupInfo]
-	Node     string // if set, only this node's VMs are listed
-	Off      bool   // list only VMs that are off
-	Machines []groupRow
-	Others   []link // nodes and services that also match the search
-}
-
-// maxOthers limits the nodes and services shown by a search for VMs.
-const maxOthers = 10
 
 // wordsOf returns the search terms of a VM or service.
 func (p page) wordsOf(g *apipb.GroupInfo) []string {
@@ -37,105 +31,228 @@ func (p page) wordsOf(g *apipb.GroupInfo) []string {
 	return words
 }
 
-func machines(a viewRequest) error {
-	v := &machinesView{Node: a.q.Get("node"), Off: a.q.Has("off")}
-	all := slices.DeleteFunc(slices.Clone(a.Status.Groups), func(g *apipb.GroupInfo) bool {
-		return !isMachine(g) || v.Node != "" && !strings.EqualFold(g.Owner, v.Node) || v.Off && !isOff(g)
-	})
-	v.list = listed(a, all, a.wordsOf)
-	for _, g := range v.Rows {
-		row := groupRow{GroupInfo: g}
-		switch {
-		case isOff(g):
-			row.Acts = []act{groupAct(g, "start", a.T("Start"))}
-		case g.State == "online" && g.MigratingTo == "" && len(a.Status.Nodes) > 1:
-			row.Acts = []act{groupAct(g, "migrate", a.T("Live migrate"))}
-		}
-		v.Machines = append(v.Machines, row)
-	}
-	a.Health = a.worst(a.T("%d VMs", v.All), "machine")
-	if v.Find != "" {
-		a.Health = health{Sign: "well", Title: a.T("%d of %d VMs", v.Found, v.All)}
-		v.Others = othersNamed(a.Status, v.Find)
-	}
-	a.offer("machine", "import", "protect")
-	a.View = v
-	return nil
+// vmDetails is a VM or a template.
+type vmDetails struct {
+	*apipb.VmShowResponse
+	Name   string
+	Tags   []string
+	Config vm.Settings // what its next start uses
+	// Unreadable is why Config is not known, or nil.
+	Unreadable error
 }
 
-// othersNamed returns the nodes and services whose names contain text.
-func othersNamed(s *apipb.StatusResponse, text string) (out []link) {
-	has := func(name string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(text)) }
-	for _, n := range s.Nodes {
-		if has(n.Name) {
-			out = append(out, link{"/node?name=" + escape(n.Name), n.Name})
+// loadVM reads a VM. A highly available VM is returned even if its volume cannot be read.
+func (a viewRequest) loadVM(name string) (*vmDetails, error) {
+	g := groupNamed(a.Status, name)
+	if name == "" || g != nil && !isMachine(g) {
+		return nil, fault("there is no VM %q", name)
+	}
+	m := &vmDetails{VmShowResponse: &apipb.VmShowResponse{Group: g}, Unreadable: fault("There is no quorum.")}
+	if g == nil || !a.Status.Stale {
+		res, err := message(a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name})))
+		if m.Unreadable = err; err == nil {
+			m.VmShowResponse = res
+			if m.Config, err = vm.Parse([]byte(res.Settings)); m.Config.MemoryMiB == 0 { // a form can mend other invalid values
+				m.Unreadable = err
+			}
+		} else if g == nil {
+			return nil, err
 		}
 	}
-	for _, g := range s.Groups {
-		if !isMachine(g) && has(g.Name) {
-			out = append(out, link{"/group?name=" + escape(g.Name), g.Name})
-		}
+	if m.Name, m.Tags = name, m.Config.Tags; m.Group != nil {
+		m.Name, m.Tags = m.Group.Name, m.Group.Tags
 	}
-	return out[:min(maxOthers, len(out))]
+	return m, nil
+}
+
+// Runs reports whether the VM has a process whose screen can be shown.
+func (m *vmDetails) Runs() bool {
+	return slices.Contains([]string{"online", "paused", "stopping"}, m.Group.GetState())
+}
+
+// isStopped reports whether the VM is off and has no saved state.
+func (m *vmDetails) isStopped() bool { return m.Group == nil || m.Group.State == "offline" }
+
+// Wizard returns the path of a wizard for this VM, with further names and values of its query.
+func (m *vmDetails) Wizard(name string, pairs ...string) string {
+	path := "/wizard?do=" + name + "&name=" + escape(m.Name)
+	for pair := range slices.Chunk(pairs, 2) {
+		path += "&" + pair[0] + "=" + escape(pair[1])
+	}
+	return path
+}
+
+// vmPath returns the path of a tab of a VM's page. The overview has no name.
+func vmPath(name, tab string) string {
+	if tab == "" {
+		return "/machine?name=" + escape(name)
+	}
+	return "/machine?name=" + escape(name) + "&tab=" + tab
 }
 
 type machineView struct {
-	*apipb.VmShowResponse
-	Why    *apipb.ExplainResponse
-	Events []*apipb.Event
-	Move   *moveView
-	Charts []chart
-	// Checkpoints and Backups are nil without quorum.
-	Checkpoints *checkpointsView
-	Backups     *backupsView
-	Replica     *apipb.ReplicaInfo // nil if the VM is not replicated
+	*vmDetails
+	Tab  string
+	Tabs []menuItem
+	// Operates and Administers report which buttons the user gets. Both are false without quorum.
+	Operates, Administers bool
+	Acts, MoreActs        []act
+	Forms                 []form // in the menu, after MoreActs
+
+	// The overview.
+	Move       *moveView
+	Charts     []vmChart
+	Day        bool // the charts cover a day instead of an hour
+	LastBackup *apipb.BackupStanding
+	Replica    *apipb.ReplicaInfo // nil if the VM is not replicated
+	Why        *apipb.ExplainResponse
+	Places     []*apipb.NodeVerdict // the nodes on which it does not run now, the best first
+
+	Sections    []vmSection
+	Pending     []vmPendingChange
+	Checkpoints *checkpointsView // nil without quorum
+	Backups     *backupsView     // nil without quorum
+	Events      []*apipb.Event
+	ShowsLog    bool
+	Log         string // the end of the serial console's output, or why it cannot be read
 }
 
 // LagSeconds returns the replica's lag in seconds.
 func (v *machineView) LagSeconds() int64 { return v.Replica.GetLagMs() / 1000 }
 
-func machine(a viewRequest) (err error) {
-	name := a.q.Get("name")
-	v := &machineView{VmShowResponse: &apipb.VmShowResponse{Group: groupNamed(a.Status, name)}}
-	a.View = v
-	if v.Group == nil || !a.Status.Stale { // without quorum, the VM's volume cannot be read
-		res, err := a.api.VmShow(a.ctx, connect.NewRequest(&apipb.VmShowRequest{Name: name}))
-		if err != nil && v.Group == nil {
-			return err
-		}
-		if err == nil {
-			v.VmShowResponse = res.Msg
-		}
-	}
-	g := v.Group
-	if g == nil {
-		a.Health = health{Sign: "well", Title: a.T("%s is not highly available.", name)}
-		a.offer("protect&name="+escape(name), "delete&name="+escape(name))
-		return nil
-	}
-	if v.Why, err = a.why(g.Name); err != nil {
+func machine(a viewRequest) error {
+	m, err := a.loadVM(a.q.Get("name"))
+	if err != nil {
 		return err
 	}
-	a.Health = machineHealth(a.page, g, v.Why)
-	a.explain(g.Name, "machine")
-	if isOff(g) {
-		a.offer("delete&name=" + escape(g.Name))
+	v := &machineView{
+		vmDetails: m, Operates: a.OperatesVM(m.Tags) && !a.Status.Stale, Administers: a.AdministersVM(m.Tags) && !a.Status.Stale,
+		Pending: a.vmPendingChanges(m.Waits),
 	}
-	if len(a.Status.Volumes) > 1 && g.MigratingTo == "" {
-		a.offer("move&name=" + escape(g.Name))
+	a.View = v
+	v.chooseTab(a)
+	g := m.Group
+	if g != nil && v.Tab == "" {
+		v.fillOverview(a)
 	}
-	v.Events, err = a.history(g.Name)
-	if err == nil && g.MigratingTo != "" && !a.Status.Stale {
-		v.Move, err = moveOf(a, g.Name)
+	switch {
+	case g != nil:
+		a.Health = machineHealth(a.page, g, v.Why)
+		a.explain(g.Name, "machine")
+		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
+	case m.Template:
+		a.Health = health{Sign: "well", Title: a.T("%s is a template.", m.Name)}
+	default:
+		a.Health = health{Sign: "well", Title: a.T("%s is not highly available.", m.Name)}
 	}
-	v.Charts = a.console.records.charts(a.page, "vm/"+g.Name, uint64(g.Cpus), g.MemoryMib)
-	if !a.Status.Stale {
-		v.Checkpoints, v.Backups = checkpointsOf(a, g), backupsOf(a, g)
+	v.fillMenu(a)
+	switch {
+	case v.Tab == "settings":
+		v.Sections = a.vmSections(m, v.Administers)
+	case v.Tab == "history":
+		v.readLog(a)
+		v.Events, err = a.history(m.Name)
+	case a.Status.Stale:
+	case v.Tab == "checkpoints":
+		v.Checkpoints = checkpointsOf(a, g)
+	case v.Tab == "backups":
+		v.Backups = backupsOf(a, g)
 	}
+	return err
+}
+
+func (v *machineView) chooseTab(a viewRequest) {
+	tabs := []option{{Text: a.T("Overview")}, {Value: "settings", Text: a.T("Settings")}}
+	if v.Group != nil {
+		tabs = append(tabs, option{Value: "checkpoints", Text: a.T("Checkpoints")}, option{Value: "backups", Text: a.T("Backups")},
+			option{Value: "history", Text: a.T("History")})
+	}
+	if asked := a.q.Get("tab"); (field{Options: tabs}).offers(asked) {
+		v.Tab = asked
+	}
+	for _, t := range tabs {
+		v.Tabs = append(v.Tabs, menuItem{Path: vmPath(v.Name, t.Value), Name: t.Text, Current: t.Value == v.Tab})
+	}
+}
+
+// fillOverview leaves out the parts that cannot be read.
+func (v *machineView) fillOverview(a viewRequest) {
+	g := v.Group
+	var cancel context.CancelFunc
+	a.ctx, cancel = context.WithTimeout(a.ctx, partTime)
+	defer cancel()
+	if g.MigratingTo != "" && !a.Status.Stale {
+		v.Move, _ = moveOf(a, g.Name)
+	}
+	if v.Why, _ = a.why(g.Name); v.Why != nil {
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: v.Why.Best, Why: v.Why.Why}}, v.Why.Nodes...),
+			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs() })
+	}
+	var usage *apipb.VmUsageInfo
+	if v.Runs() {
+		usage = a.console.vmUsage()[g.Name]
+	}
+	v.Day = a.q.Get("range") == "day"
+	v.Charts, v.LastBackup = a.vmCharts(g, usage, v.Day), a.console.vmBackupStanding(g.Name)
 	if i := slices.IndexFunc(a.Status.Replicas, func(r *apipb.ReplicaInfo) bool { return r.Machine == g.Name }); i >= 0 {
 		v.Replica = a.Status.Replicas[i]
 	}
-	return err
+}
+
+// fillMenu adds the actions that are needed less often.
+func (v *machineView) fillMenu(a viewRequest) {
+	offer := func(allowed bool, wizard, says string) {
+		if allowed {
+			v.Forms = append(v.Forms, form{v.Wizard(wizard), says})
+		}
+	}
+	g, admin := v.Group, v.Administers
+	settled := g != nil && g.MigratingTo == "" && g.StorageTo == ""
+	online := settled && g.State == "online"
+	if online {
+		restart, reset := groupAct(g, "vm-restart", a.T("Restart")), groupAct(g, "vm-reset", a.T("Reset"))
+		restart.Loses = a.T("This shuts %s down and starts it again, with its current settings.", g.Name)
+		reset.Loses = a.T("This presses the reset button of %s. Data that it has not written to its disks is lost.", g.Name)
+		v.MoreActs = []act{restart, reset, groupAct(g, "vm-pause", a.T("Pause the VM")), groupAct(g, "save", a.T("Save"))}
+	}
+	if g.GetStorageTo() != "" {
+		v.Acts = append(v.Acts, groupAct(g, "vm-move-cancel", a.T("Cancel the move to %s", g.StorageTo)))
+		v.Acts[len(v.Acts)-1].Same = command("vm move-storage", shell.Quote(g.Name), "--cancel")
+	}
+	if g.GetSavedMs() != 0 {
+		discard := groupAct(g, "vm-discard", a.T("Discard the saved state"))
+		discard.Loses = a.T("%s boots at its next start, as after a power failure. Data that is only in its saved memory is lost.", g.Name)
+		v.MoreActs = append(v.MoreActs, discard)
+	}
+	offer(online && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with a check"))
+	offer(settled && isOff(g) && len(a.Status.Nodes) > 1, "vm-owner", a.T("Change the owner"))
+	offer(settled && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
+	offer(online, "vm-keys", a.T("Send keys"))
+	offer(admin && g == nil && !v.Template, "protect", a.T("Make it highly available"))
+	offer(admin && (v.isStopped() || g.Checkpoints > 0), "vm-clone", a.T("Clone"))
+	offer(admin && v.isStopped(), "vm-rename", a.T("Rename"))
+	offer(admin && v.isStopped() && !v.Template, "vm-template", a.T("Convert to a template"))
+	offer(admin && v.Template, "vm-template", a.T("Convert to a VM"))
+	offer(admin && g != nil && isOff(g), "vm-remove", a.T("Remove from the cluster"))
+	offer(admin && (g == nil || isOff(g)), "delete", a.T("Delete this VM"))
+}
+
+// maxLogBytes is how much of a serial console's output the page shows.
+const maxLogBytes = 16 << 10
+
+// terminalControls matches control sequences (ECMA-48) and control characters other than tabs and line feeds.
+var terminalControls = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]|[^\t\n\P{Cc}]`)
+
+func (v *machineView) readLog(a viewRequest) {
+	if v.ShowsLog = a.q.Has("log"); !v.ShowsLog {
+		return
+	}
+	ctx, cancel := context.WithTimeout(a.ctx, partTime)
+	defer cancel()
+	res, err := message(a.api.VmShow(ctx, connect.NewRequest(&apipb.VmShowRequest{Name: v.Name, Console: true, ConsoleBytes: maxLogBytes})))
+	if v.Log = terminalControls.ReplaceAllString(strings.ToValidUTF8(string(res.GetConsole()), "\uFFFD"), ""); err != nil {
+		v.Log = sentence(plain(a.Lang, err))
+	}
 }
 
 // maxNamed is the number of target nodes up to which each gets its own button. With more, the user chooses
@@ -176,7 +293,7 @@ func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) heal
 	case g.State == "online":
 		h.Title = p.T("%s runs on %s.", g.Name, g.Owner)
 		h.Acts = moves(p, g, "migrate", p.T("Live migrate to the best node"), p.T("Live migrate to %s"))
-		h.Acts = append(h.Acts, groupAct(g, "stop", p.T("Shut down")), groupAct(g, "save", p.T("Save")), off)
+		h.Acts = append(h.Acts, groupAct(g, "stop", p.T("Shut down")), off)
 	case isOff(g):
 		h.Title = p.T("%s is off.", g.Name)
 		if g.State == "saved" {
@@ -186,6 +303,10 @@ func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) heal
 			h.Texts = []string{p.T("It would start on %s.", best)}
 		}
 		h.Acts = []act{start}
+	case g.State == "paused" && g.Detail == cluster.PausedOnRequest:
+		h.Sign, h.Title = "risk", p.T("%s is paused.", g.Name)
+		h.Acts = []act{groupAct(g, "vm-resume", p.T("Resume the VM")), off}
+		h.Acts[0].First = true
 	default:
 		h.Title = fmt.Sprintf("%s: %s.", g.Name, p.Word(g.State))
 		h.Acts = []act{off}

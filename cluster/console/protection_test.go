@@ -53,7 +53,7 @@ func (f *fake) CheckpointRevert(
 func (f *fake) BackupTargetList(
 	context.Context, *connect.Request[apipb.BackupTargetListRequest],
 ) (*connect.Response[apipb.BackupTargetListResponse], error) {
-	targets := []*apipb.BackupTargetInfo{{Name: "nas", Directory: "nfs://nas/backup", Size: 8 << 40, Free: 5 << 40, AtOnce: 2}}
+	targets := []*apipb.BackupTargetInfo{{Name: "nas"}}
 	if f.hangs != nil {
 		targets = append(targets, &apipb.BackupTargetInfo{Name: "far"})
 	}
@@ -67,7 +67,6 @@ func (f *fake) BackupList(
 		<-f.hangs
 		return connect.NewResponse(&apipb.BackupListResponse{Faults: []string{"the share is not mounted"}}), nil
 	}
-	r.Msg.Machine = cmp.Or(r.Msg.Machine, "vWS08-OLD") // the list of all VMs has a deleted one
 	return connect.NewResponse(&apipb.BackupListResponse{Points: []*apipb.BackupPointInfo{
 		{
 			Machine: r.Msg.Machine, Id: "p1", Target: "nas", AtMs: pointMs, Full: true, Stored: 12 << 30, VerifiedMs: pointMs + 3_600_000,
@@ -83,9 +82,7 @@ func (f *fake) BackupList(
 
 func (*fake) BackupShow(_ context.Context, r *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	p := r.Msg.Point
-	return connect.NewResponse(&apipb.BackupPointInfo{
-		Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30, Encrypted: p.Point == "p1",
-	}), nil
+	return connect.NewResponse(&apipb.BackupPointInfo{Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30}), nil
 }
 
 func (*fake) BackupJobs(
@@ -119,7 +116,7 @@ func (f *fake) BackupRestore(
 	ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
 	p := r.Msg.Point
-	if f.keepRequest("BackupRestore", r.Msg); r.Msg.AfterStop && f.busy.Load() {
+	if r.Msg.AfterStop && f.busy.Load() {
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New("its storage move is in progress (task 17)"))
 	}
 	if !r.Msg.Check {
@@ -149,7 +146,8 @@ func TestProtectionIsShownByRole(t *testing.T) {
 	buttons := []string{"Make a checkpoint", "Delete…", "Cancel the backup", "Verify…", "Go back…", "Restore in place…", "Restore as new…"}
 	for name, allowed := range map[string]int{"rita": 0, "oleg": 4, "anna": len(buttons)} {
 		b := browser(t, c, s, name)
-		page := pageWith(t, b, s.URL+"/machine?name="+protected, "not verified")
+		page := pageWith(t, b, s.URL+vmPath(protected, "backups"), "not verified") +
+			pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "merged") + pageWith(t, b, s.URL+vmPath(protected, ""), "Replica")
 		hasAll(t, page, "incremental, 612\u00a0MiB", "damaged:", "10\u00a0GiB of 40\u00a0GiB are read.", "1\u00a0GiB of 3\u00a0GiB are copied.",
 			"sends to site-b", "The lag is 42 s.")
 		for i, button := range buttons {
@@ -184,8 +182,8 @@ func pageWith(t *testing.T, b *http.Client, address, text string) string {
 func TestHungTargetDoesNotBlockPage(t *testing.T) {
 	f := &fake{hangs: make(chan struct{})}
 	c, s := serve(t, f)
-	b, at := browser(t, c, s, "anna"), s.URL+"/machine?name="+protected
-	hasAll(t, pageWith(t, b, at, "The target far does not respond."), "runs on WS08R2-S1", "Where it can run", "612\u00a0MiB, nas")
+	b, at := browser(t, c, s, "anna"), s.URL+vmPath(protected, "backups")
+	hasAll(t, pageWith(t, b, at, "The target far does not respond."), "runs on WS08R2-S1", "612\u00a0MiB, nas")
 	close(f.hangs)
 	pageWith(t, b, at, "The target far cannot be read: the share is not mounted")
 }
@@ -194,8 +192,8 @@ func TestButtonsOfCheckpointsAndJobs(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
-	page := pageWith(t, b, s.URL+"/machine?name="+protected, "Go back…")
-	send(t, b, s.URL+"/do", formOf(t, page, "Cancel the backup"))
+	page := pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "Go back…")
+	send(t, b, s.URL+"/do", formOf(t, pageWith(t, b, s.URL+vmPath(protected, "backups"), "Cancel the backup"), "Cancel the backup"))
 	back := formOf(t, page, "Go back…")
 	send(t, b, s.URL+"/do", back)
 	back.Set("to", "1")
@@ -212,7 +210,7 @@ func TestRestoreInPlace(t *testing.T) {
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	ask := func(machine string) string {
-		click := formOf(t, pageWith(t, b, s.URL+"/machine?name="+machine, "Restore in place"), "Restore in place")
+		click := formOf(t, pageWith(t, b, s.URL+vmPath(machine, "backups"), "Restore in place"), "Restore in place")
 		click.Set("do", "restore")
 		return send(t, b, s.URL+"/wizard", click)
 	}

@@ -19,7 +19,6 @@ var russianCommon = map[string]string{
 		"Предупреждений: %d.",
 	"%d to %d of %d":                                "%d–%d из %d",
 	"%q is less than 1 MiB of memory":               "%q — это меньше 1 MiB памяти",
-	"%q is not a number of CPUs: enter 1 or more":   "%q — не число процессоров: введите 1 или больше",
 	"%s cannot move: %s. Choose what to do with it": "%s не может переехать: %s. Выберите, что с ней сделать",
 	"%s free":                     "%s свободно",
 	"%s got another coordinator.": "У тома %s сменился координатор.",
@@ -79,16 +78,15 @@ var russianCommon = map[string]string{
 		"При отказе узла он переходит к другому.",
 	"Each square is a VM. The number is the share of the node's memory assigned to its VMs.": "Квадрат — это машина. " +
 		"Число — доля памяти узла, отданная его машинам.",
-	"about":                                  "о",
-	"About":                                  "Объект",
-	"Actions":                                "Действия",
-	"Activity":                               "Что происходит",
-	"Add a node":                             "Добавить узел",
-	"Add a shared volume":                    "Добавить общий том",
-	"Add media with `clusterctl media add`.": "Носители добавляет команда `clusterctl media add`.",
-	"Address":                                "Адрес",
-	"Addresses":                              "Адреса",
-	"All %d":                                 "Все %d",
+	"about":               "о",
+	"About":               "Объект",
+	"Actions":             "Действия",
+	"Activity":            "Что происходит",
+	"Add a node":          "Добавить узел",
+	"Add a shared volume": "Добавить общий том",
+	"Address":             "Адрес",
+	"Addresses":           "Адреса",
+	"All %d":              "Все %d",
 	"all disks of the cluster are in use: add one with `clusterctl disk add`": "Все диски кластера заняты: " +
 		"добавьте диск командой `clusterctl disk add`",
 	"All events":                            "Все события",
@@ -98,8 +96,7 @@ var russianCommon = map[string]string{
 	"All networks are healthy.": "Все сети в порядке.",
 	"All nodes can read and write a shared volume at the same time. It stores the disks of VMs.": "Все узлы читают и пишут его " +
 		"одновременно. На нём лежат диски машин.",
-	"All settings": "Все настройки",
-	"All tests":    "Все проверки",
+	"All tests": "Все проверки",
 	"All data that %s wrote since this restore point will be lost, and so will later changes to its settings.": "Будет потеряно всё, " +
 		"что %s записала после этой копии, а также более поздние изменения настроек.",
 	"All data on %s will be lost.":                      "Всё, что есть на %s, будет потеряно.",
@@ -194,15 +191,12 @@ var russianCommon = map[string]string{
 	"Directory of the file share":   "Папка общего ресурса",
 	"For a VM whose directory is on a shared volume, and that the cluster does not manage yet.": "Для машины, чья папка лежит на общем томе " +
 		"и которой кластер ещё не управляет.",
-	"forecast": "прогноз",
-	"free":     "свободно",
-	"From":     "Откуда",
-	"From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl " +
-		"media add`.": "Из VMware, Hyper-V, VirtualBox или KVM: OVA или диски. Сначала скопируйте файлы на том командой `clusterctl media add`.",
+	"forecast":                         "прогноз",
+	"free":                             "свободно",
+	"From":                             "Откуда",
 	"full":                             "полная",
 	"Full screen":                      "Во весь экран",
 	"Go back":                          "Вернуться",
-	"Hardware":                         "Оборудование",
 	"has its latest backup from":       "— последняя копия:",
 	"has no backup":                    "— копий нет",
 	"History":                          "История",
@@ -289,7 +283,6 @@ var russianCommon = map[string]string{
 	"Name":                                    "Имя",
 	"Name of the new VM":                      "Имя новой машины",
 	"Name, node, state or resource":           "Имя, узел, состояние или ресурс",
-	"Name, node, state or volume":             "Имя, узел, состояние или том",
 	"Name, state or address":                  "Имя, состояние или адрес",
 	"Network":                                 "Сеть",
 	"Networks":                                "Сети",
@@ -488,8 +481,6 @@ var russianCommon = map[string]string{
 	"there is no such page":          "Такой страницы нет",
 	"there is nothing to change: enter a name, or choose what the network is for": "Менять нечего: " +
 		"введите имя или выберите назначение сети",
-	"there is nothing to import: copy the files to a volume with `clusterctl media add FILE`": "Импортировать нечего: " +
-		"скопируйте файлы на том командой `clusterctl media add FILE`",
 	"There is not enough spare capacity to survive a node failure.": "На случай отказа узла не хватает места.",
 	"this button is unknown: reload the page":                       "Эта кнопка неизвестна: обновите страницу",
 	"This cluster is the primary, and sends to %s.": "Этот кластер — основной и передаёт " +
@@ -508,6 +499,8 @@ var russianCommon = map[string]string{
 	"This page cannot be shown.": "Эту страницу нельзя показать.",
 	"this restore point is damaged: %s. Choose another one": "Эта копия повреждена: %s. " +
 		"Выберите другую",
+	"this restore point is encrypted: restore it with `clusterctl backup restore --key-file`": "Эта копия зашифрована: " +
+		"восстановите её командой `clusterctl backup restore --key-file`",
 	"this server is in no cluster": "Этот сервер не входит в кластер",
 	"This server is in no cluster. To join an existing cluster, add the server from that cluster.": "Этот сервер не входит в кластер. " +
 		"Если он должен войти в имеющийся, добавьте его там.",
@@ -593,6 +586,4 @@ var russianWords = map[string]string{
 	"passed": "пройдено", "warning": "предупреждение", "skipped": "пропущено",
 	"first-copy": "первое копирование", "current": "актуальна", "late": "отстаёт", "leaving": "передаётся", "ended": "завершена",
 	"conflict": "конфликт",
-	"waiting":  "ожидает", "running": "выполняется", "cancelling": "отменяется", "done": "готово", "cancelled": "отменено",
-	"missed": "пропущено", "all": "все",
 }

@@ -52,6 +52,7 @@ type remoteView struct {
 	Path    string // key in remotes
 	Machine string
 	There   bool   // the JavaScript libraries are embedded in this binary
+	Allowed bool   // the user operates the VM
 	Command string // equivalent clusterctl command
 }
 
@@ -75,8 +76,25 @@ func (a viewRequest) remote(path string) error {
 		}
 	}
 	_, err = fs.Stat(files, remotes[path].needs)
-	a.View = &remoteView{path, name, err == nil, "clusterctl " + remotes[path].command + " " + shell.Quote(name)}
+	a.View = &remoteView{path, name, err == nil, a.OperatesVM(res.Msg.Group.GetTags()), "clusterctl " + remotes[path].command + " " + shell.Quote(name)}
 	return nil
+}
+
+// screenshot serves the current screen of a VM as a PNG image.
+func (c *Console) screenshot(w http.ResponseWriter, r *http.Request, u user) {
+	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
+	defer cancel()
+	res, err := message(c.client(u).VmScreenshot(ctx, connect.NewRequest(&apipb.VmScreenshotRequest{Name: r.URL.Query().Get("name")})))
+	if err != nil {
+		status := http.StatusNotFound
+		if connect.CodeOf(err) == connect.CodePermissionDenied {
+			status = http.StatusForbidden
+		}
+		http.Error(w, plain(langOf(r), err), status)
+		return
+	}
+	w.Header().Set("Content-Type", "image/png")
+	_, _ = w.Write(res.Png) // fails only if the browser has disconnected
 }
 
 // policyOf returns the Content-Security-Policy of a page, which allows only content from this server.

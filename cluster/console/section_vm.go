@@ -13,6 +13,7 @@ import (
 var vmViews = map[string]view{
 	"/machines": {"machines.html", machines},
 	"/machine":  {"machine.html", machine},
+	"/media":    {"media.html", mediaPage},
 	"/screen":   {"remote.html", screen},
 	"/serial":   {"remote.html", serial},
 }
@@ -22,6 +23,10 @@ func (c *Console) vmRoutes(m *http.ServeMux) {
 	for path, to := range remotes {
 		m.HandleFunc("GET "+path+"/data", c.join(to))
 	}
+	m.HandleFunc("GET /machine/screenshot", c.signedIn(c.screenshot))
+	m.HandleFunc("POST "+uploadBeginPath, c.uploadRoute(c.beginUpload))
+	m.HandleFunc("POST "+uploadChunkPath, c.uploadRoute(c.writeUpload))
+	m.HandleFunc("POST "+uploadFinishPath, c.uploadRoute(c.finishUpload))
 }
 
 func vmWizards() map[string]wizard {
@@ -32,6 +37,17 @@ func vmWizards() map[string]wizard {
 		"delete":     deleteMachine,
 		"move":       moveStorage,
 		"checkpoint": newCheckpoint,
+
+		"vm-size": setVMSize, "vm-notes": setVMNotes, "vm-boot": setVMBoot, "vm-firmware": setVMFirmware, "vm-cd": changeVMCD,
+		"vm-failover": setVMFailover, "vm-watch": setVMWatch,
+		"vm-disk-add": addVMDisk, "vm-disk-grow": growVMDisk, "vm-disk-set": setVMDisk, "vm-disk-remove": removeVMDisk,
+		"vm-nic-add": addVMNIC, "vm-nic-set": setVMNIC, "vm-nic-remove": removeVMNIC,
+		"vm-clone": cloneVM, "vm-rename": renameVM, "vm-template": convertVMTemplate, "vm-remove": removeVM,
+		"vm-migrate": migrateVM, "vm-owner": changeVMOwner, "vm-keys": sendVMKeys,
+		"vm-revert": revertVM, "vm-checkpoints-delete": deleteVMCheckpoints,
+		"vms-start": startSelectedVMs, "vms-stop": stopSelectedVMs, "vms-migrate": migrateSelectedVMs, "vms-backup": backUpSelectedVMs,
+		"vms-tag":      tagSelectedVMs,
+		"media-remove": removeMedium, "upload-discard": discardUpload,
 	}
 }
 
@@ -56,4 +72,22 @@ var vmActs = map[string]action{
 	"backup-cancel":     {"backup cancel", "The backup of %s was cancelled.", ofAny, cancelBackup},
 	"checkpoint-revert": {"checkpoint revert", "%s was reverted to the checkpoint.", ofGroup, revertCheckpoint},
 	"checkpoint-delete": {"checkpoint delete", "The checkpoint of %s was deleted.", ofGroup, deleteCheckpoint},
+	"vm-restart":        {"vm restart", "%s was told to restart.", ofGroup, controlVM("restart")},
+	"vm-reset":          {"vm reset", "%s was told to reset.", ofGroup, controlVM("reset")},
+	"vm-pause":          {"vm pause", "%s was told to pause.", ofGroup, controlVM("pause")},
+	"vm-resume":         {"vm resume", "%s was told to resume.", ofGroup, controlVM("resume")},
+	"vm-discard":        {"vm discard-state", "The saved state of %s was discarded.", ofGroup, discardSavedState},
+	"vm-move-cancel":    {"vm move-storage", "The move of %s was cancelled.", ofGroup, cancelStorageMove},
+}
+
+func controlVM(operation string) func(ctx context.Context, api service, on, _ string) error {
+	return func(ctx context.Context, api service, on, _ string) error {
+		_, err := api.VmControl(ctx, connect.NewRequest(&apipb.VmControlRequest{Name: on, Operation: operation}))
+		return err
+	}
+}
+
+func discardSavedState(ctx context.Context, api service, on, _ string) error {
+	_, err := api.VmDiscardState(ctx, connect.NewRequest(&apipb.VmDiscardStateRequest{Name: on}))
+	return err
 }

@@ -47,6 +47,7 @@ func (c *Console) Serve(o options.Console) (stop func()) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		go c.record(ctx)
+		go c.recordVMs(ctx)
 		return s.ServeTLS(netutil.LimitListener(l, maxConnections), "", "")
 	})
 }

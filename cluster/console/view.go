@@ -35,12 +35,11 @@ func (a viewRequest) offer(names ...string) {
 // signOf returns the status icon for a state, or "" for a normal state.
 func signOf(state string) string {
 	switch state {
-	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving":
+	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing":
 		return "busy"
-	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing",
-		"late", "missed":
+	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing":
 		return "risk"
-	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict":
+	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced":
 		return "bad"
 	}
 	return ""

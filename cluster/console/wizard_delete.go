@@ -11,7 +11,7 @@ import (
 )
 
 var deleteMachine = wizard{
-	title: "Delete a VM", intro: "The VM's disks are deleted too. The VM must be off.",
+	title: "Delete a VM", intro: "The VM's disks are deleted too. The VM must be off.", byTag: true,
 	fields: func(_ viewRequest, in input) ([]field, error) {
 		return []field{
 			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")},

@@ -1,13 +1,14 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/quantity"
@@ -16,90 +17,73 @@ import (
 
 var importMachine = wizard{
 	title: "Import a VM",
-	intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First copy the files to a volume with `clusterctl media add`.",
+	intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First upload the files under Media.",
 	fields: func(a viewRequest, _ input) ([]field, error) {
-		files, err := mediaOf(a, "ova", "tar", "vmdk", "vhdx", "vpc", "vhd", "qcow2", "raw", "vdi", "ovf")
+		library, err := a.mediaLibrary()
+		files := libraryOptions(library, isImportable)
 		if err == nil && len(files) == 0 {
-			err = fault("there is nothing to import: copy the files to a volume with `clusterctl media add FILE`")
+			err = fault("there is nothing to import: upload the files under Media")
 		}
-		volumes := volumesOf(a)
-		if err == nil && len(volumes) == 0 {
+		if err == nil && len(volumesOf(a)) == 0 {
 			err = errNoVolume
 		}
-		return []field{
+		return append([]field{
 			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
-			choose(field{Name: "volume", Label: "Volume"}, volumes...),
-			{Name: "memory", Label: "Memory", Hint: "Empty: as in the files.", Kind: "text"},
-			{Name: "cpus", Label: "CPUs", Hint: "Empty: as in the files.", Kind: "text"},
-			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
-			choose(field{Name: "os", Label: "System"}, option{Text: a.T("as the files say")}, option{Value: "linux", Text: "Linux"},
-				option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
-		}, err
+		}, fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{}))...), err
 	},
-	check: func(a viewRequest, in input) (plan, error) {
-		r, err := importOf(in)
+	prepare: func(a viewRequest, in input) (plan, error) {
+		r := &apipb.VmImportRequest{Name: in.get("name"), Files: in.all("files")}
+		flags, _, err := readSettings(a.page, importSettings(a, r), in, nil)
 		if err != nil {
 			return plan{}, err
 		}
-		r.Check, r.SkipManifest = true, true // reading all disks takes long, and the import does it
-		res, err := a.api.VmImport(a.ctx, connect.NewRequest(r))
+		check := proto.CloneOf(r)
+		check.Check, check.SkipManifest = true, true // reading all disks takes long, and the import does it
+		m, err := message(a.api.VmImport(a.ctx, connect.NewRequest(check)))
 		if err != nil {
 			return plan{}, err
 		}
-		m := res.Msg
 		if len(m.Needs) > 0 {
 			return plan{}, errors.New(strings.Join(m.Needs, "; "))
 		}
-		p := plan{Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Facts: []fact{
-			{a.T("Memory"), quantity.Text(m.MemoryMib << 20)},
-			{a.T("CPUs"), strconv.Itoa(int(m.Cpus))},
-			{a.T("System"), m.Os},
-			{a.T("Directory"), m.Folder},
-		}}
-		words := []string{"vm import"}
-		for _, f := range r.Files {
-			words = append(words, shell.Quote(f))
-		}
-		words = append(words, "--name", shell.Quote(m.Name), "--volume", shell.Quote(m.Volume))
-		if r.MemoryMib > 0 {
-			words = append(words, "--memory", exactSize(r.MemoryMib<<20))
-		}
-		if r.Cpus > 0 {
-			words = append(words, "--cpus", strconv.Itoa(int(r.Cpus)))
-		}
-		words = append(words, flagged("--network", in.get("network"), "--os", r.Os)...)
-		p.Command = command(words...) + "\n" + protectCommands(m.Name, m.Volume, false)
-		return p, nil
-	},
-	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		r, err := importOf(in)
-		if err != nil {
-			return outcome{}, err
-		}
-		tell(say("The disks are being copied."))
-		res, err := api.VmImport(ctx, connect.NewRequest(r))
-		if err != nil {
-			return outcome{}, err
-		}
-		return protect(ctx, api, res.Msg.Name, res.Msg.Volume, false, tell)
+		line := command(slices.Concat([]string{"vm import", quotedWords(r.Files), "--name", shell.Quote(m.Name)}, flags)...)
+		return plan{
+			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line + "\n" + protectCommands(m.Name, m.Volume, false),
+			Facts: []fact{
+				{a.T("Memory"), quantity.Text(m.MemoryMib << 20)}, {a.T("CPUs"), strconv.Itoa(int(m.Cpus))}, {a.T("System"), m.Os},
+				{a.T("Firmware"), m.Firmware}, {a.T("Directory"), m.Folder},
+			},
+			run: func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+				tell(say("The disks are being copied."))
+				stop := reportCopy(ctx, api, m.Name, tell)
+				res, err := message(api.VmImport(ctx, connect.NewRequest(r)))
+				if stop(); err != nil {
+					return outcome{}, err
+				}
+				return protect(ctx, api, &apipb.VmAddRequest{Name: res.Name, Volume: res.Volume}, false, tell)
+			},
+		}, nil
 	},
 }
 
-func importOf(in input) (*apipb.VmImportRequest, error) {
-	r := &apipb.VmImportRequest{Name: in.get("name"), Volume: in.get("volume"), Files: in.all("files"), Os: in.get("os")}
-	if network := in.get("network"); network != "" {
-		r.Networks = []*apipb.ImportNetwork{{Network: network}}
+// importSettings returns the settings of an import, which write to r.
+func importSettings(a viewRequest, r *apipb.VmImportRequest) []vmSetting {
+	unchanged := a.T("as the files say")
+	return []vmSetting{
+		textSetting(choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), storeIn(&r.Volume)),
+		memorySetting(field{Name: "memory", Label: "Memory", Hint: "Empty: as in the files."}, storeIn(&r.MemoryMib)),
+		numberSetting(field{Name: "cpus", Label: "CPUs", Hint: "Empty: as in the files."}, "0", func(n int64) { r.Cpus = int32(n) }),
+		textSetting(choose(field{Name: "network", Label: "Network"}, orDefault(unchanged, a.nicNetworks()...)...),
+			func(network string) { r.Networks = []*apipb.ImportNetwork{{Network: network}} }),
+		textSetting(choose(field{Name: "os", Label: "System"}, orDefault(unchanged, a.systemOptions()...)...), storeIn(&r.Os)),
+		textSetting(choose(field{Name: "firmware", Label: "Firmware"}, orDefault(unchanged, firmwareOptions...)...), storeIn(&r.Firmware)),
+		textSetting(field{Name: "vm", Label: "VM of the appliance", Hint: "Needed if the appliance has several.", Advanced: true}, storeIn(&r.Vm)),
+		textSetting(field{Name: "boot-disk", Label: "File of the boot disk", Hint: "Empty: as in the files.", Advanced: true},
+			storeIn(&r.BootDisk)),
+		booleanSetting(tick(field{Name: "discard-state", Label: "Import a suspended VM without its memory", Advanced: true}, false),
+			storeIn(&r.DiscardState)),
+		booleanSetting(tick(field{Name: "skip-manifest", Label: "Do not compare the files with their manifest", Advanced: true}, false),
+			storeIn(&r.SkipManifest)),
 	}
-	if in.get("memory") == "" && in.get("cpus") == "" {
-		return r, nil
-	}
-	memory, cpus, err := sizeOf(cmp.Or(in.get("memory"), "1 MiB"), cmp.Or(in.get("cpus"), "1"))
-	if in.get("memory") != "" {
-		r.MemoryMib = memory
-	}
-	if in.get("cpus") != "" {
-		r.Cpus = cpus
-	}
-	return r, err
 }

@@ -1,100 +1,176 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"strconv"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
-	"quorate/internal/quantity"
+	"quorate/internal/cloudinit"
 	"quorate/internal/shell"
 )
 
 var newMachine = wizard{
-	title: "New VM", intro: "The VM gets a disk on a shared volume. If it is highly available, the cluster keeps it running.",
-	fields: func(a viewRequest, _ input) ([]field, error) {
-		volumes := volumesOf(a)
-		if len(volumes) == 0 {
-			return nil, errNoVolume
-		}
-		isos, err := mediaOf(a, "iso")
-		if err != nil {
-			return nil, err
-		}
-		images, err := mediaOf(a, "qcow2", "raw", "vmdk", "vhdx")
-		none := option{Text: a.T("none")}
-		return []field{
-			{Name: "name", Label: "Name", Kind: "text", Must: true},
-			choose(field{Name: "os", Label: "System", Hint: "Determines the hardware defaults."}, option{Value: "linux", Text: "Linux"},
-				option{Value: "windows", Text: "Windows"}, option{Value: "other", Text: a.T("another one")}),
-			choose(field{Name: "volume", Label: "Volume"}, volumes...),
-			{Name: "memory", Label: "Memory", Kind: "text", Value: "4 GiB", Must: true},
-			{Name: "cpus", Label: "CPUs", Kind: "text", Value: "2", Must: true},
-			{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Kind: "text", Value: "40 GiB", Must: true},
-			choose(field{Name: "iso", Label: "ISO image", Hint: "Add media with `clusterctl media add`."}, append([]option{none}, isos...)...),
-			choose(field{Name: "image", Label: "Image for the disk"}, append([]option{none}, images...)...),
-			choose(field{Name: "network", Label: "Network"}, networksOf(a)...),
-			{Name: "protect", Label: "Make it highly available", Kind: "tick", Value: "yes"},
-			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
-		}, err
+	title: "New VM", intro: "The VM gets a disk on a shared volume. If it is highly available, the cluster keeps it running.", byTag: true,
+	fields: func(a viewRequest, in input) ([]field, error) {
+		basic, advanced, err := newMachineSettings(a, &apipb.VmCreateRequest{Hardware: &apipb.VmHardware{}})
+		fields := slices.Concat([]field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic), protectFields(true))
+		return slices.Concat(fields, advancedFields(fieldsOfSettings(advanced)...), cloudInitFields(in)), err
 	},
-	check: func(a viewRequest, in input) (plan, error) {
-		r, err := machineOf(in)
+	prepare: func(a viewRequest, in input) (plan, error) {
+		r := &apipb.VmCreateRequest{Name: in.get("name"), Hardware: &apipb.VmHardware{}}
+		basic, advanced, err := newMachineSettings(a, r)
+		if err = cmp.Or(checkNewVMName(a.Status, r.Name), err); err != nil {
+			return plan{}, err
+		}
+		flags, facts, err := readSettings(a.page, slices.Concat(basic, advanced), in, nil)
 		if err != nil {
 			return plan{}, err
 		}
-		for _, g := range a.Status.Groups {
-			if strings.EqualFold(g.Name, r.Name) {
-				return plan{}, fault("there is a VM or group %s already: choose another name", g.Name)
-			}
+		if i := slices.Index(flags, "--disk"); i >= 0 {
+			flags[i] = "--disk-size"
 		}
-		words := []string{
-			"vm create", shell.Quote(r.Name), "--os", r.Hardware.Os, "--volume", shell.Quote(r.Volume), "--memory", exactSize(r.MemoryMib << 20),
-			"--cpus", strconv.Itoa(int(r.Cpus)), "--disk-size", exactSize(r.DiskSize),
+		seed, seedFlags, err := cloudInitOf(in, len(r.Networks))
+		if r.CloudInit = seed; seed != nil {
+			facts = append(facts, fact{"cloud-init", a.T("yes")})
 		}
-		facts := []fact{
-			{a.T("Memory"), quantity.Text(r.MemoryMib << 20)},
-			{a.T("CPUs"), strconv.Itoa(int(r.Cpus))},
-			{a.T("Disk"), quantity.Text(r.DiskSize) + ", " + r.Volume},
+		p := plan{
+			Title: a.T("Create %s?", r.Name), Facts: facts, Command: command(slices.Concat([]string{"vm create", shell.Quote(r.Name)}, flags, seedFlags)...),
 		}
-		for _, x := range []struct{ label, flag, value string }{
-			{"ISO image", "--iso", r.Iso}, {"Image for the disk", "--image", r.Image}, {"Network", "--network", in.get("network")},
-		} {
-			if x.value != "" {
-				words = append(words, x.flag, shell.Quote(x.value))
-				facts = append(facts, fact{a.T(x.label), x.value})
-			}
-		}
-		text := command(words...)
-		if in.get("protect") != "" {
-			text += "\n" + protectCommands(r.Name, r.Volume, in.get("start") != "")
-		} else if in.get("start") != "" {
-			return plan{}, fault("the cluster starts only VMs that are highly available: choose both, or do not start it")
-		}
-		facts = append(facts, fact{a.T("Make it highly available"), a.yesOrNo(in.get("protect"))},
-			fact{a.T("Start it"), a.yesOrNo(in.get("start"))})
-		return plan{Title: a.T("Create %s?", r.Name), Facts: facts, Command: text}, nil
+		err = cmp.Or(err, p.creates(a, in, r.Name, r.Volume, func(ctx context.Context, api service) (string, error) {
+			res, err := message(api.VmCreate(ctx, connect.NewRequest(r)))
+			return res.GetVolume(), err
+		}))
+		return p, err
 	},
-	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		r, err := machineOf(in)
-		if err != nil {
-			return outcome{}, err
+}
+
+// newMachineSettings returns the settings of a new VM, which write to r.
+func newMachineSettings(a viewRequest, r *apipb.VmCreateRequest) (basic, advanced []vmSetting, err error) {
+	volumes := volumesOf(a)
+	if len(volumes) == 0 {
+		return nil, nil, errNoVolume
+	}
+	library, err := a.mediaLibrary()
+	h, none, usual := r.Hardware, a.T("none"), a.T("as usual for the system")
+	isos := orDefault(none, libraryOptions(library, isISO)...)
+	basic = []vmSetting{
+		textSetting(choose(field{Name: "os", Label: "System", Hint: "Determines the hardware defaults."}, a.systemOptions()...), storeIn(&h.Os)),
+		textSetting(choose(field{Name: "volume", Label: "Volume"}, volumes...), storeIn(&r.Volume)),
+		memorySetting(field{Name: "memory", Label: "Memory", Value: "4 GiB", Must: true}, storeIn(&r.MemoryMib)),
+		numberSetting(field{Name: "cpus", Label: "CPUs", Value: "2", Must: true}, "0", func(n int64) { r.Cpus = int32(n) }),
+		diskSizeSetting(field{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB", Must: true}, storeIn(&r.DiskSize)),
+		textSetting(choose(field{Name: "iso", Label: "ISO image", Hint: "Upload images under Media."}, isos...), storeIn(&r.Iso)),
+		textSetting(choose(field{Name: "drivers", Label: "Drivers CD", Hint: "A second CD drive, as for virtio-win.iso."}, isos...),
+			storeIn(&h.Drivers)),
+	}
+	if a.Administers() {
+		images := orDefault(none, libraryOptions(library, isDiskImage)...)
+		basic = append(basic, textSetting(choose(field{Name: "image", Label: "Image for the disk"}, images...), storeIn(&r.Image)))
+	}
+	basic = append(basic,
+		textSetting(choose(field{Name: "network", Label: "Network"}, orDefault(none, a.nicNetworks()...)...),
+			func(network string) { r.Networks = []string{network} }),
+		tagsSetting(field{Hint: "Separate them with commas.", Must: !a.Administers()}, a.tagsOfNewVM(), storeIn(&h.Tags)))
+	choice := func(f field, options ...option) field { return choose(f, orDefault(usual, options...)...) }
+	return basic, []vmSetting{
+		textSetting(field{Name: "description", Label: "Description", Kind: "lines"}, storeIn(&h.Description)),
+		textSetting(choice(field{Name: "firmware", Label: "Firmware"}, firmwareOptions...), storeIn(&h.Firmware)),
+		booleanSetting(choice(field{Name: "secure-boot", Label: "Secure Boot"}, a.booleanOptions()...), into(&h.SecureBoot)),
+		booleanSetting(choice(field{Name: "tpm", Label: "TPM"}, a.booleanOptions()...), into(&h.Tpm)),
+		textSetting(choice(field{Name: "disk-bus", Label: "Bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
+		textSetting(choice(field{Name: "card", Label: "NIC model"}, nicModelOptions...), storeIn(&h.CardModel)),
+		textSetting(choice(field{Name: "boot", Label: "Boot from"}, a.bootOptions()...), storeIn(&h.Boot)),
+		memorySetting(field{Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs."},
+			storeIn(&h.MaxMemoryMib)),
+		numberSetting(field{Name: "max-cpus", Label: "Maximum CPUs", Hint: "Empty: none can be added while the VM runs."}, "none",
+			func(n int64) { h.MaxCpus = int32(n) }),
+	}, err
+}
+
+// tagsOfNewVM returns the tag that a VM needs if an administrator by tag creates it.
+func (p page) tagsOfNewVM() []string {
+	for _, g := range p.User.grants.All() {
+		if tags := []string{g.Tag}; !p.Administers() && p.AdministersVM(tags) {
+			return tags
 		}
-		tell(say("%s is being created.", r.Name))
-		if _, err := api.VmCreate(ctx, connect.NewRequest(r)); err != nil {
-			return outcome{}, err
-		}
-		if in.get("protect") == "" {
+	}
+	return nil
+}
+
+func advancedFields(fields ...field) []field {
+	for i := range fields {
+		fields[i].Advanced = true
+	}
+	return fields
+}
+
+func protectFields(start bool) []field {
+	return []field{tick(field{Name: "protect", Label: "Make it highly available"}, true), tick(field{Name: "start", Label: "Start it"}, start)}
+}
+
+// creates completes the plan of a new VM by what protectFields ask for. create returns the VM's volume.
+func (p *plan) creates(a viewRequest, in input, name, volume string, create func(context.Context, service) (string, error)) error {
+	if in.ticked("protect") {
+		p.Command += "\n" + protectCommands(name, volume, in.ticked("start"))
+	} else if in.ticked("start") {
+		return fault("the cluster starts only VMs that are highly available: choose both, or do not start it")
+	}
+	p.Facts = append(p.Facts, fact{a.T("Make it highly available"), a.yesOrNo(in.get("protect"))},
+		fact{a.T("Start it"), a.yesOrNo(in.get("start"))})
+	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+		tell(say("%s is being created.", name))
+		stop := reportCopy(ctx, api, name, tell)
+		volume, err := create(ctx, api)
+		if stop(); err != nil || !in.ticked("protect") {
 			return outcome{
-				Text: say("%s was created on %s.", r.Name, r.Volume),
-				Next: []link{{"/wizard?do=protect&name=" + escape(r.Name), "Make a VM highly available"}},
-			}, nil
+				Text: say("%s was created on %s.", name, volume), Made: name,
+				Next: []link{{"/wizard?do=protect&name=" + escape(name), "Make a VM highly available"}},
+			}, err
 		}
-		return protect(ctx, api, r.Name, r.Volume, in.get("start") != "", tell)
-	},
+		return protect(ctx, api, &apipb.VmAddRequest{Name: name, Volume: volume}, in.ticked("start"), tell)
+	}
+	return nil
+}
+
+// cloudInitFields asks for a cloud-config only in the last step, because it may contain passwords.
+func cloudInitFields(in input) []field {
+	fields := advancedFields(
+		field{Kind: "heading", Label: "cloud-init", Hint: "Configures a cloud image at its first boot. Leave it empty for other guests."},
+		field{Name: "ssh-keys", Label: "Public SSH keys", Hint: "One on each line.", Kind: "lines"},
+		field{Name: "hostname", Label: "Host name", Hint: "Empty: the name of the VM.", Kind: "text"},
+		field{Name: "address", Label: "Static address", Hint: "As in 192.0.2.10/24. Empty: DHCP.", Kind: "text"},
+		field{Name: "gateway", Label: "Gateway", Kind: "text"},
+		field{Name: "dns", Label: "DNS servers", Hint: "Separate them with commas.", Kind: "text"},
+		tick(field{Name: "with-user-data", Label: "Enter a #cloud-config on the next page"}, false),
+	)
+	if in.ticked("with-user-data") {
+		fields = append(fields, field{Name: "user-data", Label: "#cloud-config", Kind: "secret-lines", Must: true})
+	}
+	return fields
+}
+
+// cloudInitOf returns what cloudInitFields were given, or nil, and the flags for the same.
+func cloudInitOf(in input, nics int) (*apipb.CloudInit, []string, error) {
+	c := cloudinit.Config{
+		Keys: []byte(in.get("ssh-keys")), Hostname: in.get("hostname"), Address: in.get("address"), Gateway: in.get("gateway"), DNS: in.list("dns"),
+	}
+	flags := flagged("--hostname", c.Hostname, "--address", c.Address, "--gateway", c.Gateway, "--dns", strings.Join(c.DNS, ","))
+	if len(c.Keys) > 0 {
+		flags = append(flags, "--ssh-key", "KEYS-FILE")
+	}
+	if in.ticked("with-user-data") {
+		c.UserData, flags = []byte(strings.ReplaceAll(in.secret("user-data"), "\r\n", "\n")), append(flags, "--cloud-init", "FILE")
+	}
+	if c.Empty() {
+		return nil, flags, nil
+	}
+	return &apipb.CloudInit{UserData: c.UserData, SshKeys: c.Keys, Hostname: c.Hostname, Address: c.Address, Gateway: c.Gateway, Dns: c.DNS},
+		flags, c.Check(nics)
 }
 
 // exactSize formats a size for a command, in the largest unit that is exact.
@@ -108,40 +184,4 @@ func exactSize(bytes int64) string {
 		}
 	}
 	return fmt.Sprint(bytes, "B")
-}
-
-// machineOf builds the request for a new VM from the form.
-func machineOf(in input) (*apipb.VmCreateRequest, error) {
-	memory, cpus, err := sizeOf(in.get("memory"), in.get("cpus"))
-	if err != nil {
-		return nil, err
-	}
-	disk, err := quantity.Size(in.get("disk"), quantity.Disk)
-	if err != nil {
-		return nil, err
-	}
-	r := &apipb.VmCreateRequest{
-		Name: in.get("name"), Volume: in.get("volume"), MemoryMib: memory, Cpus: cpus, DiskSize: disk,
-		Iso: in.get("iso"), Image: in.get("image"), Hardware: &apipb.VmHardware{Os: in.get("os")},
-	}
-	if network := in.get("network"); network != "" {
-		r.Networks = []string{network}
-	}
-	return r, nil
-}
-
-// sizeOf parses a VM's memory, in MiB, and its number of vCPUs.
-func sizeOf(memory, cpus string) (memoryMiB int64, count int32, err error) {
-	size, err := quantity.Size(memory, quantity.Memory)
-	if err == nil && size < 1<<20 {
-		err = fault("%q is less than 1 MiB of memory", memory)
-	}
-	if err != nil {
-		return 0, 0, err
-	}
-	n, err := strconv.ParseInt(cpus, 10, 32)
-	if err != nil || n < 1 {
-		return 0, 0, fault("%q is not a number of CPUs: enter 1 or more", cpus)
-	}
-	return size >> 20, int32(n), nil
 }

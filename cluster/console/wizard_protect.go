@@ -11,9 +11,10 @@ import (
 )
 
 // protect makes a VM highly available.
-func protect(ctx context.Context, api service, name, volume string, start bool, tell func(phrase)) (outcome, error) {
+func protect(ctx context.Context, api service, r *apipb.VmAddRequest, start bool, tell func(phrase)) (outcome, error) {
+	name := r.Name
 	tell(say("%s is being made highly available.", name))
-	res, err := api.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume}))
+	res, err := api.VmAdd(ctx, connect.NewRequest(r))
 	if err != nil {
 		return outcome{}, fault("%s is on its volume, but is not highly available: %s", name, err)
 	}
@@ -41,12 +42,17 @@ func protectCommands(name, volume string, start bool) string {
 
 var protectMachine = wizard{
 	title: "Make a VM highly available", intro: "For a VM whose directory is on a shared volume, and that the cluster does not manage yet.",
+	byTag: true,
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
 		return []field{
 			{Name: "name", Label: "Name", Kind: "text", Must: true},
 			choose(field{Name: "volume", Label: "Volume"}, volumes...),
 			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
+			{
+				Name: "new-identity", Label: "Give it a new UUID and new MAC addresses", Hint: "For a directory that is a copy of another VM.",
+				Kind: "tick", Advanced: true,
+			},
 		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
@@ -60,13 +66,18 @@ var protectMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
+		lines := protectCommands(name, in.get("volume"), in.ticked("start"))
+		if in.ticked("new-identity") {
+			lines = strings.Replace(lines, "vm add", "vm add --new-identity", 1)
+		}
 		return plan{
 			Title: a.T("Make %s highly available?", name), Facts: []fact{
 				{a.T("Directory"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))},
-			}, Command: protectCommands(name, in.get("volume"), in.get("start") != ""),
+			}, Command: lines,
 		}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		return protect(ctx, api, in.get("name"), in.get("volume"), in.get("start") != "", tell)
+		r := &apipb.VmAddRequest{Name: in.get("name"), Volume: in.get("volume"), NewIdentity: in.ticked("new-identity")}
+		return protect(ctx, api, r, in.ticked("start"), tell)
 	},
 }

@@ -3,9 +3,6 @@ package console
 import (
 	"strings"
 
-	"connectrpc.com/connect"
-
-	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/internal/quantity"
 )
@@ -25,31 +22,6 @@ func volumesOf(a viewRequest) (out []option) {
 }
 
 var errNoVolume = fault("there is no shared volume that is online: add one under Storage")
-
-// mediaOf returns the uploaded images of the given kinds.
-func mediaOf(a viewRequest, kinds ...string) ([]option, error) {
-	res, err := a.api.MediaList(a.ctx, connect.NewRequest(&apipb.MediaListRequest{}))
-	if err != nil {
-		return nil, err
-	}
-	var out []option
-	for _, m := range res.Msg.Media {
-		for _, kind := range kinds {
-			if strings.EqualFold(m.Kind, kind) {
-				out = append(out, option{Value: m.Name, Text: m.Name, Hint: quantity.Text(m.Size)})
-			}
-		}
-	}
-	return out, nil
-}
-
-func networksOf(a viewRequest) []option {
-	out := []option{{Text: a.T("none")}}
-	for _, n := range a.Status.VirtualNetworks {
-		out = append(out, option{Value: n.Name, Text: n.Name})
-	}
-	return out
-}
 
 // typedName confirms an irreversible action: it fails unless the user typed the object's name.
 func typedName(in input, name string) error {

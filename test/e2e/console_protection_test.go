@@ -31,13 +31,22 @@ func (c webConsole) pressBeside(checkpoint, button string) {
 })()`)
 }
 
+// openTab opens a tab of a VM's page. The navigation may have a link with the same text.
+func (c webConsole) openTab(name string) {
+	c.b.Open(c.b.Run(`[...document.querySelectorAll(".vm-tabs a")].find(e => e.textContent === "` + name + `").href`))
+}
+
 // checkpoints creates two checkpoints, reverts to the first while the VM runs, and deletes both.
 func (c webConsole) checkpoints(machine string) {
 	b := c.b
 	b.Press("VMs")
-	c.wizard(machine, "Make a checkpoint", map[string]string{"Name": "first"}, machine+" has the checkpoint “first” now.")
+	b.Press(machine)
+	c.openTab("Checkpoints")
+	c.wizard("", "Make a checkpoint", map[string]string{"Name": "first"}, machine+" has the checkpoint “first” now.")
 	c.s.Must("s1", "checkpoint", "create", machine, "--name", "second")
-	b.Press("Show " + machine)
+	b.Press("VMs") // a job that is not quick ends on its own page
+	b.Press(machine)
+	c.openTab("Checkpoints")
 	b.Press("Start")
 	b.Sees(machine + " runs on")
 	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written ` +
@@ -66,18 +75,21 @@ func (c webConsole) checkpoints(machine string) {
 // checkpoint.
 func (c webConsole) backups(machine, target string) {
 	b := c.b
+	c.openTab("Backups")
 	b.Sees("clusterctl backup target add")
 	b.Press("Summary")
 	b.Sees(machine + " has no backup")
 	c.s.Must("s1", "backup", "target", "add", target)
 	c.mark(machine, "earlier")
 	b.Press(machine)
+	c.openTab("Backups")
 	b.Press("Back up now")
 	b.Sees("not verified")
 	c.mark(machine, "spoilt")
 
 	c.confirm("Verify…", "Verify this backup of "+machine+"?", "The backup of "+machine+" is intact.")
 	b.Press("Show " + machine)
+	c.openTab("Backups")
 	b.Sees("verified:")
 	c.confirm("Restore as new…", "Nothing: "+machine+" stays as it is.", machine+"-restored was restored, and is off.")
 	c.hasMark(machine+"-restored", "earlier")
@@ -87,12 +99,14 @@ func (c webConsole) backups(machine, target string) {
 	b.Press(machine)
 	b.Press("Start")
 	b.Sees(machine + " runs on")
+	c.openTab("Backups")
 	c.confirm("Restore in place…", "Its power is cut", machine+" was restored, and was told to start.")
 	b.Press("Show " + machine)
 	b.Sees(machine + " runs on")
 	c.s.Must("s1", "vm", "stop", "--hard", machine)
 	c.hasMark(machine, "earlier")
 	c.s.Must("s1", "checkpoint", "create", machine, "--name", "before the update")
+	c.openTab("Checkpoints")
 	b.Sees("before the update")
 	b.Shots("machine-protected")
 	c.s.Tell("%s was backed up, verified, and restored beside itself and in place", machine)

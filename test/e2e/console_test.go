@@ -43,14 +43,16 @@ func TestWebConsole(t *testing.T) {
 	c.wizard("", "Make a VM highly available", nil, "web1 runs on")
 	c.wizard("VMs", "Import a VM", map[string]string{image: "yes", "Name": "copy1", "Memory": "128 MiB", "CPUs": "1"},
 		"copy1 is highly available")
-	c.wizard("Show copy1", "Delete this VM", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
+	b.Press("Show copy1")
+	c.wizard("More actions", "Delete this VM", map[string]string{"Type its name once more": "copy1"}, "copy1 was deleted")
 	c.wizard("VMs", "New VM", map[string]string{"Name": "shop", "Memory": "128 MiB", "Disk": "1 GiB", "Start it": ""},
 		"shop is highly available")
 
 	c.movedToS2("web1")
 	c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume2"}, "Volume2 is there")
 	b.Press("VMs")
-	c.wizard("web1", "Move to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
+	b.Press("web1")
+	c.wizard("More actions", "Move to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
 	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
 	c.buttons()
 	c.everyPage()
@@ -136,7 +138,7 @@ func (c webConsole) everyPage() {
 	for _, page := range []struct{ press, shot, says string }{
 		{"Summary", "summary", "of them may still fail"},
 		{"VMs", "machines", "2 VMs"},
-		{"web1", "machine", "Where it can run"},
+		{"web1", "machine", "Other nodes"},
 		{"Services", "services", "2 services"},
 		{"Files", "service", "192.168.100.60"},
 		{"Nodes", "nodes", "2 of 2 nodes are up"},
