@@ -151,7 +151,7 @@ func (c *Console) press(ctx context.Context, u user, a act) phrase {
 		return say("%s has changed since the button was shown, so nothing more was done.", a.On)
 	}
 	err = how.do(ctx, api, a.On, a.To)
-	c.contents.forget() // otherwise the next page would show the old state, with stale buttons
+	c.forgetCaches() // otherwise the next page would show the old state, with stale buttons
 	c.Log.Info("console action", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To),
 		zap.Error(err))
 	switch {

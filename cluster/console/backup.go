@@ -56,7 +56,7 @@ func backupsOf(a viewRequest, g *apipb.GroupInfo) *backupsView {
 			v.Failed = last
 		}
 	}
-	list := a.console.backups.targets.get("", func(ctx context.Context) (*apipb.BackupTargetListResponse, error) {
+	list := a.console.backups.targets.get(a.User.rightsKey(), func(ctx context.Context) (*apipb.BackupTargetListResponse, error) {
 		return message(a.api.BackupTargetList(ctx, connect.NewRequest(&apipb.BackupTargetListRequest{})))
 	})
 	switch {
@@ -83,14 +83,15 @@ func backupsOf(a viewRequest, g *apipb.GroupInfo) *backupsView {
 	return v
 }
 
-// readPoints queries each target separately, so that a hung target does not hide the restore points of the
-// others.
-func (v *backupsView) readPoints(a viewRequest, machine string, targets []*apipb.BackupTargetInfo) {
+// readAllPoints reads the restore points of one VM, or of all VMs. It queries each target separately, so that a hung
+// target does not hide the restore points of the others.
+func (v *backupsView) readAllPoints(a viewRequest, machine string, targets []*apipb.BackupTargetInfo) {
 	found := make([]reading[*apipb.BackupListResponse], len(targets))
 	var work sync.WaitGroup
 	for i, t := range targets {
 		work.Go(func() {
-			found[i] = a.console.backups.points.get(strconv.Quote(t.Name)+machine, func(ctx context.Context) (*apipb.BackupListResponse, error) {
+			key := a.User.rightsKey() + strconv.Quote(t.Name) + machine
+			found[i] = a.console.backups.points.get(key, func(ctx context.Context) (*apipb.BackupListResponse, error) {
 				return message(a.api.BackupList(ctx, connect.NewRequest(&apipb.BackupListRequest{Machine: machine, Target: t.Name})))
 			})
 		})
@@ -118,16 +119,24 @@ func (v *backupsView) readPoints(a viewRequest, machine string, targets []*apipb
 	}
 	slices.Reverse(v.Points)
 	slices.SortStableFunc(v.Points, func(x, y *apipb.BackupPointInfo) int { return cmp.Compare(y.AtMs, x.AtMs) })
+}
+
+// readPoints reads the restore points that the page of a VM lists.
+func (v *backupsView) readPoints(a viewRequest, machine string, targets []*apipb.BackupTargetInfo) {
+	v.readAllPoints(a, machine, targets)
 	if v.All = len(v.Points); a.q.Get("points") != "all" {
 		v.Points = v.Points[:min(maxPoints, v.All)]
 	}
 	if i := slices.IndexFunc(v.Points, func(p *apipb.BackupPointInfo) bool { return p.Encrypted }); i >= 0 {
-		v.Decrypt = pointCommand("restore", v.Points[i], "--as NAME --key-file FILE")
+		v.Decrypt = pointCommand("restore", v.Points[i], "--as NAME")
 	}
 }
 
 // pointCommand returns a `clusterctl backup` command for a restore point.
 func pointCommand(verb string, p *apipb.BackupPointInfo, flags ...string) string {
+	if p.Encrypted {
+		flags = slices.Concat(flags, []string{"--key-file FILE"})
+	}
 	return command(append([]string{"backup", verb, shell.Quote(p.Machine + "@" + p.Id), "--target", shell.Quote(p.Target)}, flags...)...)
 }
 
@@ -191,7 +200,7 @@ func summarizeBackups(a viewRequest) *backupSummary {
 	if !a.Status.Stale {
 		jobs, _ := a.backupJobs("") // the summary is shown even if this call fails
 		v.Jobs = a.activeJobs(jobs)
-		all := a.console.backups.standings.get("", func(ctx context.Context) (*apipb.BackupStatusResponse, error) {
+		all := a.console.backups.standings.get(a.User.rightsKey(), func(ctx context.Context) (*apipb.BackupStatusResponse, error) {
 			return message(a.api.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
 		})
 		listed := map[string]bool{}

@@ -36,7 +36,8 @@ func TestPagesAreAccessible(t *testing.T) {
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
-	f := &fake{}
+	f := &fake{hasTasks: true}
+	f.change(withSecondSite)
 	f.change(func(s *apipb.StatusResponse) {
 		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
 		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
@@ -50,7 +51,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range views {
 		name := map[string]string{
-			"/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
+			"/replica": "crm", "/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
 		}[path]
 		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)

@@ -63,6 +63,7 @@ type Console struct {
 	codes    codes
 	ended    ended
 	jobs     jobs
+	tasks    slow[openTasks]
 	records  records
 	rates    rates
 	speeds   speeds

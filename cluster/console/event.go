@@ -62,7 +62,7 @@ func event(a viewRequest) error {
 		return fault("there is no event %q among the latest ones: look for it in the journal of clusterd", a.q.Get("id"))
 	}
 	e := all[i]
-	v := &eventView{Event: e, Subject: pageOf(a.Status, e.Subject)}
+	v := &eventView{Event: e, Subject: a.pageOf(e.Subject)}
 	v.Events = slices.DeleteFunc(all[max(0, i-maxAround):min(len(all), i+maxAround+1)], func(x *apipb.Event) bool {
 		return max(x.AtMs-e.AtMs, e.AtMs-x.AtMs) > around.Milliseconds()
 	})
@@ -74,11 +74,13 @@ func event(a viewRequest) error {
 	return nil
 }
 
-// pageOf returns the URL of the page for the named object, or "" if there is none.
-func pageOf(s *apipb.StatusResponse, name string) string {
+// pageOf returns the URL of the page for the named object, or "" if the user can open none.
+func (p page) pageOf(name string) string {
+	s := p.Status
 	switch g := groupNamed(s, name); {
 	case g != nil && isMachine(g):
 		return "/machine?name=" + escape(name)
+	case !p.ReadsCluster():
 	case g != nil:
 		return "/group?name=" + escape(name)
 	case nodeNamed(s, name) != nil:

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/cluster/access"
 	"quorate/cluster/answer"
@@ -28,6 +30,8 @@ type fake struct {
 	apipbconnect.UnimplementedClusterServiceHandler
 	mu    sync.Mutex
 	asked []string // the requests received, with their users; guarded by mu
+	// requests has the latest request of each call; guarded by mu.
+	requests map[protoreflect.Name]proto.Message
 	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.
@@ -35,6 +39,7 @@ type fake struct {
 	statuses atomic.Int64 // number of Status calls
 	busy     atomic.Bool  // another operation blocks a restore
 	plain    bool         // no harmful texts and no faults
+	hasTasks bool         // operations are in progress, so every page has the task bar
 	alone    bool         // the node is in no cluster
 	large    int          // number of extra nodes, which run 4,000 VMs
 	// changes are made to each status; guarded by mu.
@@ -48,8 +53,8 @@ type fake struct {
 
 func (f *fake) Services() http.Handler {
 	m := http.NewServeMux()
-	m.Handle(apipbconnect.NewClusterServiceHandler(f))
 	f.handleVMServices(m)
+	m.Handle(apipbconnect.NewClusterServiceHandler(f, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond))))
 	return m
 }
 

@@ -1,11 +1,14 @@
 package console
 
 import (
+	"cmp"
 	"net/url"
 	"slices"
 	"strconv"
 	"strings"
 	"unicode"
+
+	"quorate/internal/quantity"
 )
 
 // field is an input of a wizard.
@@ -15,6 +18,7 @@ type field struct {
 	//
 	//   - text, with Options as suggestions; lines
 	//   - number: a whole number from Min to Max
+	//   - duration, as in 1h30m; rate, as in 100MiB/s
 	//   - choice: one of Options; several: any of Options, with Values as the default
 	//   - tick
 	//   - secret, secret-lines: asked for in the last step only, so that no page or link has to carry the value
@@ -27,6 +31,8 @@ type field struct {
 	Must     bool
 	// Advanced puts the field into a collapsed part at the end of the form.
 	Advanced bool
+	// IsSubject shows the value of a hidden field in the heading of the form.
+	IsSubject bool
 }
 
 type option struct{ Value, Text, Hint string }
@@ -72,6 +78,14 @@ func (f field) refusal(p *page, in input) string {
 			if chosen = strings.TrimSpace(chosen); chosen != "" && !f.offers(chosen) {
 				return p.T("%s: %s cannot be chosen now.", p.T(f.Label), chosen)
 			}
+		}
+	case "duration":
+		if _, err := quantity.Time(cmp.Or(value, "0")); err != nil {
+			return p.T("%s: type a time as in 90s, 30m, 1h30m or 2d, not %q.", p.T(f.Label), value)
+		}
+	case "rate":
+		if _, err := quantity.Rate(cmp.Or(value, "0")); err != nil {
+			return p.T(f.Label) + ": " + sentence(plain(p.Lang, err))
 		}
 	case "number":
 		n, err := parseNumber(value)
@@ -120,6 +134,18 @@ func (in input) number(name string) int64 {
 	return n
 }
 
+// millis returns the value of a duration field in milliseconds, or 0 if it is empty.
+func (in input) millis(name string) int64 {
+	d, _ := quantity.Time(in.get(name)) // the wizard has refused every invalid value but the empty one
+	return d.Milliseconds()
+}
+
+// rate returns the value of a rate field in bytes per second, or 0 if it is empty.
+func (in input) rate(name string) uint64 {
+	n, _ := quantity.Rate(in.get(name)) // the wizard has refused every invalid value but the empty one
+	return uint64(n)
+}
+
 // list splits a value at commas, semicolons and white space.
 func (in input) list(name string) []string {
 	return strings.FieldsFunc(in.get(name), func(r rune) bool { return r == ',' || r == ';' || unicode.IsSpace(r) })
@@ -138,6 +164,37 @@ func (in input) lines(name string) (out []string) {
 // carried returns a hidden field that passes a value of the wizard's link on to the next step.
 func carried(in input, name string) field {
 	return field{Name: name, Kind: "hidden", Value: in.get(name)}
+}
+
+// subjectField is carried for the name of the object that the form is about.
+func subjectField(in input, name string) field {
+	return field{Name: name, Kind: "hidden", Value: in.get(name), IsSubject: true}
+}
+
+// carrying returns the fields of a wizard that asks nothing, and gets its subject from its link.
+func carrying(names ...string) func(viewRequest, input) ([]field, error) {
+	return func(_ viewRequest, in input) (out []field, _ error) {
+		for _, name := range names {
+			out = append(out, carried(in, name))
+		}
+		return out, nil
+	}
+}
+
+// durationField turns a field into a duration with a default in milliseconds. A default of 0 leaves it empty.
+func durationField(f field, ms int64) field {
+	if f.Kind = "duration"; ms > 0 {
+		f.Value = durationValue(ms)
+	}
+	return f
+}
+
+// rateField turns a field into a limit with a default in bytes per second.
+func rateField(f field, rate uint64) field {
+	if f.Kind, f.Hint = "rate", say("As in 100MiB/s or 1Gbit/s. Empty: no limit.").text; rate > 0 {
+		f.Value = rateValue(rate)
+	}
+	return f
 }
 
 // choose turns a field into a choice among options, with the first as the default.

@@ -51,7 +51,7 @@ func (p page) worst(well string, kinds ...string) health {
 	first, more := all[0], all[1:]
 	h := health{Sign: "risk", Title: sentence(first.Text), Texts: []string{first.Means, first.Remedy}}
 	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
-	if path := pageOf(p.Status, first.Subject); path != "" && path != p.Path {
+	if path := p.pageOf(first.Subject); path != "" && path != p.Path {
 		h.About = link{path, first.Subject}
 	}
 	if first.Severity == answer.Critical {

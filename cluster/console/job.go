@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,7 @@ const (
 // job and show only its effects.
 type job struct {
 	id      string // ID of the form that started the job
+	user    string
 	title   string // in English
 	command string // equivalent clusterctl command
 	again   string // URL of the wizard, with the answers filled in
@@ -91,13 +93,14 @@ func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	if c.jobs.all == nil {
 		c.jobs.all = map[string]*job{}
 	}
-	j.began, j.done = time.Now(), make(chan struct{})
+	j.user, j.began, j.done = u.name, time.Now(), make(chan struct{})
 	c.jobs.all[id] = j
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 		defer cancel()
 		end, err := do(ctx, c.client(u), j.setStep)
 		c.Log.Info("console task finished", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
+		c.forgetCaches()
 		j.mu.Lock()
 		defer j.mu.Unlock()
 		j.end, j.err = &end, err
@@ -111,6 +114,19 @@ func (all *jobs) of(u user, form string) *job {
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	return all.all[u.name+"/"+form]
+}
+
+// startedBy returns the jobs of a user, newest first.
+func (all *jobs) startedBy(u user) (out []*job) {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	for _, j := range all.all {
+		if j.user == u.name {
+			out = append(out, j)
+		}
+	}
+	slices.SortFunc(out, func(x, y *job) int { return y.began.Compare(x.began) })
+	return out
 }
 
 func (j *job) setStep(step phrase) {
@@ -193,7 +209,6 @@ func (c *Console) toJob(w http.ResponseWriter, r *http.Request, j *job) {
 	defer j.mu.Unlock()
 	to := "/job?id=" + url.QueryEscape(j.id)
 	if end := j.end; j.back != "" && end != nil && j.err == nil && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
-		c.contents.forget()
 		setResultCookie(w, end.Text.in(langOf(r)))
 		to = j.back
 	}

@@ -15,7 +15,8 @@ import (
 // liveInterval is the refresh interval of open pages.
 const liveInterval = time.Second
 
-// updates sends the content of a page whenever it has changed (WHATWG HTML, "Server-sent events").
+// updates sends the content of a page, and its task bar, whenever they have changed (WHATWG HTML, "Server-sent events").
+// A page on which the user types names no page, and gets only the task bar.
 func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 	at, err := url.Parse(r.URL.Query().Get("page"))
 	if err != nil {
@@ -45,7 +46,7 @@ func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 			if !more {
 				return
 			}
-			_, err = fmt.Fprintf(w, "data: %s\n\n", text)
+			_, err = fmt.Fprint(w, text)
 		case <-tick.C:
 			_, err = fmt.Fprint(w, "event: same\ndata:\n\n")
 		}
@@ -55,28 +56,40 @@ func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 	}
 }
 
-// follow sends the content of a page as JSON whenever it has changed. It closes the channel when the session is
-// over, or the user is revoked.
+// follow sends an event with JSON for each part of a page that has changed. It closes the channel when the session
+// is over, or the user is revoked.
 func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.URL, changes chan<- string) {
 	defer close(changes)
 	tick := time.NewTicker(liveInterval)
 	defer tick.Stop()
-	for before := ""; ; {
+	sent := map[string]string{} // by the event's header
+	send := func(header, now string, err error) bool {
+		if before, is := sent[header]; err != nil || is && now == before {
+			return err == nil
+		}
+		sent[header] = now
+		text, _ := json.Marshal(now) // marshaling a string cannot fail
+		select {
+		case changes <- fmt.Sprintf("%sdata: %s\n\n", header, text):
+			return true
+		case <-ctx.Done():
+			return false
+		}
+	}
+	for {
 		if _, err := c.authenticate(r); err != nil {
 			return
 		}
-		now, err := c.content(r, u, at)
-		if err != nil {
-			return
-		}
-		if now != before {
-			text, _ := json.Marshal(now) // marshaling a string cannot fail
-			select {
-			case changes <- string(text):
-			case <-ctx.Done():
+		if at.Path != "" {
+			if text, err := c.content(r, u, at); !send("", text, err) {
 				return
 			}
-			before = now
+		}
+		p := page{Lang: langOf(r), User: u, Path: at.String()}
+		p.Tasks = c.taskBarOf(p)
+		var bar strings.Builder
+		if err := c.pages.ExecuteTemplate(&bar, "task-bar", p); !send("event: tasks\n", bar.String(), err) {
+			return
 		}
 		select {
 		case <-ctx.Done():
@@ -93,7 +106,15 @@ type contents struct {
 	all map[string]*content
 }
 
-// forget clears the cache after a change to the cluster.
+// forgetCaches makes the next pages show the effect of a change to the cluster.
+func (c *Console) forgetCaches() {
+	c.contents.forget()
+	c.tasks.expire()
+	c.backups.targets.expire()
+	c.backups.points.expire()
+	c.backups.standings.expire()
+}
+
 func (c *contents) forget() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -107,12 +128,12 @@ type content struct {
 	err  error
 }
 
-// content renders the dynamic part of a page. All users with the same rights share it, except for the job and
-// account pages.
+// content renders the dynamic part of a page. All users with the same rights share it, except for the pages
+// that show the user's own jobs or account.
 func (c *Console) content(r *http.Request, u user, at *url.URL) (string, error) {
 	lang, now := langOf(r), time.Now()
-	key := fmt.Sprintf("%d %#v %s %s", u.role, u.grants.All(), lang, at.RequestURI())
-	if at.Path == "/job" || at.Path == "/account" {
+	key := u.rightsKey() + lang + " " + at.RequestURI()
+	if at.Path == "/job" || at.Path == "/tasks" || at.Path == "/account" {
 		key += " " + u.name
 	}
 	c.contents.mu.Lock()

@@ -34,6 +34,8 @@ type page struct {
 	Status *apipb.StatusResponse
 	Health health
 	View   any
+	// Tasks is nil if nothing is in progress.
+	Tasks *taskBar
 }
 
 // viewRequest holds the inputs for building a view.
@@ -157,6 +159,7 @@ func (c *Console) page(w http.ResponseWriter, r *http.Request, u user) {
 
 // render buffers the whole page before writing it, so that a template error does not leave half a page.
 func (c *Console) render(w http.ResponseWriter, file string, p page) {
+	p.Tasks = c.taskBarOf(p)
 	var b strings.Builder
 	if err := c.pages.ExecuteTemplate(&b, file, p); err != nil {
 		c.Log.Error("cannot render a page", zap.String("template", file), zap.Error(err))

@@ -53,7 +53,7 @@ func (f *fake) CheckpointRevert(
 func (f *fake) BackupTargetList(
 	context.Context, *connect.Request[apipb.BackupTargetListRequest],
 ) (*connect.Response[apipb.BackupTargetListResponse], error) {
-	targets := []*apipb.BackupTargetInfo{{Name: "nas"}}
+	targets := []*apipb.BackupTargetInfo{{Name: "nas", Directory: "nfs://nas/backup", Size: 8 << 40, Free: 5 << 40, AtOnce: 2}}
 	if f.hangs != nil {
 		targets = append(targets, &apipb.BackupTargetInfo{Name: "far"})
 	}
@@ -67,6 +67,7 @@ func (f *fake) BackupList(
 		<-f.hangs
 		return connect.NewResponse(&apipb.BackupListResponse{Faults: []string{"the share is not mounted"}}), nil
 	}
+	r.Msg.Machine = cmp.Or(r.Msg.Machine, "vWS08-OLD") // the list of all VMs has a deleted one
 	return connect.NewResponse(&apipb.BackupListResponse{Points: []*apipb.BackupPointInfo{
 		{
 			Machine: r.Msg.Machine, Id: "p1", Target: "nas", AtMs: pointMs, Full: true, Stored: 12 << 30, VerifiedMs: pointMs + 3_600_000,
@@ -82,7 +83,9 @@ func (f *fake) BackupList(
 
 func (*fake) BackupShow(_ context.Context, r *connect.Request[apipb.BackupShowRequest]) (*connect.Response[apipb.BackupPointInfo], error) {
 	p := r.Msg.Point
-	return connect.NewResponse(&apipb.BackupPointInfo{Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30}), nil
+	return connect.NewResponse(&apipb.BackupPointInfo{
+		Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30, Encrypted: p.Point == "p1",
+	}), nil
 }
 
 func (*fake) BackupJobs(
@@ -116,7 +119,7 @@ func (f *fake) BackupRestore(
 	ctx context.Context, r *connect.Request[apipb.BackupRestoreRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
 	p := r.Msg.Point
-	if r.Msg.AfterStop && f.busy.Load() {
+	if f.keepRequest("BackupRestore", r.Msg); r.Msg.AfterStop && f.busy.Load() {
 		return connect.NewError(connect.CodeFailedPrecondition, errors.New("its storage move is in progress (task 17)"))
 	}
 	if !r.Msg.Check {

@@ -499,8 +499,6 @@ var russianCommon = map[string]string{
 	"This page cannot be shown.": "Эту страницу нельзя показать.",
 	"this restore point is damaged: %s. Choose another one": "Эта копия повреждена: %s. " +
 		"Выберите другую",
-	"this restore point is encrypted: restore it with `clusterctl backup restore --key-file`": "Эта копия зашифрована: " +
-		"восстановите её командой `clusterctl backup restore --key-file`",
 	"this server is in no cluster": "Этот сервер не входит в кластер",
 	"This server is in no cluster. To join an existing cluster, add the server from that cluster.": "Этот сервер не входит в кластер. " +
 		"Если он должен войти в имеющийся, добавьте его там.",
@@ -586,4 +584,6 @@ var russianWords = map[string]string{
 	"passed": "пройдено", "warning": "предупреждение", "skipped": "пропущено",
 	"first-copy": "первое копирование", "current": "актуальна", "late": "отстаёт", "leaving": "передаётся", "ended": "завершена",
 	"conflict": "конфликт",
+	"waiting":  "ожидает", "running": "выполняется", "cancelling": "отменяется", "done": "готово", "cancelled": "отменено",
+	"missed": "пропущено", "all": "все",
 }

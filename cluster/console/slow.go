@@ -21,8 +21,8 @@ const (
 )
 
 // slow caches the results of calls that may be slow, such as those to a file server, so that no page blocks
-// on them. At most one fetch per key is in progress. All users share the result, so every role must be
-// allowed to read it.
+// on them. At most one fetch per key is in progress. Users share the results, so each key must begin with
+// user.rightsKey.
 type slow[T any] struct {
 	mu  sync.Mutex
 	all map[string]*question[T]
@@ -32,6 +32,8 @@ type question[T any] struct {
 	last  reading[T]
 	since time.Time     // when the fetch started, or when it finished
 	open  chan struct{} // closed when the fetch finishes; nil if none is in progress
+	// expired means that the cluster has changed since the last fetch began.
+	expired bool
 }
 
 // reading is the latest result of a fetch.
@@ -53,8 +55,8 @@ func (s *slow[T]) get(key string, ask func(context.Context) (T, error)) reading[
 		s.all[key] = &question[T]{}
 	}
 	q := s.all[key]
-	if q.open == nil && time.Since(q.since) > slowFresh {
-		q.since, q.open = time.Now(), make(chan struct{})
+	if q.open == nil && (q.expired || time.Since(q.since) > slowFresh) {
+		q.since, q.open, q.expired = time.Now(), make(chan struct{}), false
 		go s.answer(q, ask)
 	}
 	if open, left := q.open, slowWait-time.Since(q.since); open != nil && left > 0 {
@@ -68,6 +70,15 @@ func (s *slow[T]) get(key string, ask func(context.Context) (T, error)) reading[
 	out := q.last
 	out.late = q.open != nil && time.Since(q.since) > slowLate
 	return out
+}
+
+// expire makes the next page fetch again, after a change to the cluster.
+func (s *slow[T]) expire() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, q := range s.all {
+		q.expired = true
+	}
 }
 
 func (s *slow[T]) answer(q *question[T], ask func(context.Context) (T, error)) {

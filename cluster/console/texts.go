@@ -36,12 +36,14 @@ func langOf(r *http.Request) string {
 // singular has the English texts for when their first value is 1. The Russian ones fit every number.
 var singular = map[string]string{
 	"%d events": "%d event", "%d VMs": "%d VM", "%d services": "%d service",
+	"%d tasks in progress": "%d task in progress", "%d VMs are replicated.": "%d VM is replicated.",
+	"%d entries are in the trash.": "%d entry is in the trash.", "%d of %d VMs have a backup.": "%d of %d VMs has a backup.",
 	"%d of all events are errors.":                   "%d of all events is an error.",
 	"%d of %d nodes are up.":                         "%d of %d nodes is up.",
 	"%d of %d votes are present, and %d are needed.": "%d of %d votes is present, and %d are needed.",
 }
 
-// translated returns a text in a language, with its values. Errors among them are translated too.
+// translated returns a text in a language, with its values. Errors and phrases among them are translated too.
 func translated(lang, text string, values ...any) string {
 	if lang == "ru" {
 		text = cmp.Or(russian[text], text)
@@ -55,6 +57,8 @@ func translated(lang, text string, values ...any) string {
 	for i, v := range values {
 		if err, is := v.(error); is {
 			values[i] = plain(lang, err)
+		} else if inner, is := v.(phrase); is {
+			values[i] = inner.in(lang)
 		}
 	}
 	return fmt.Sprintf(text, values...)

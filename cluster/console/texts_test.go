@@ -31,6 +31,11 @@ func TestEveryTextIsTranslated(t *testing.T) {
 				FindAllStringSubmatch(string(text), -1) {
 				used[m[1]] = true
 			}
+			for _, call := range regexp.MustCompile(`\.headings\([^)]*\)`).FindAllString(string(text), -1) {
+				for _, heading := range quoted.FindAllString(call, -1) {
+					used[strings.Trim(heading, `"`)] = true
+				}
+			}
 		}
 	}
 	for _, a := range acts {

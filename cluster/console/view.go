@@ -35,11 +35,12 @@ func (a viewRequest) offer(names ...string) {
 // signOf returns the status icon for a state, or "" for a normal state.
 func signOf(state string) string {
 	switch state {
-	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing":
+	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving":
 		return "busy"
-	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing":
+	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing",
+		"late", "missed":
 		return "risk"
-	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced":
+	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict":
 		return "bad"
 	}
 	return ""

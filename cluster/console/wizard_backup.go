@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,14 +13,17 @@ import (
 	"quorate/internal/shell"
 )
 
-// pointFields returns the fields that identify a restore point. The buttons beside a restore point submit
-// them, and so lead straight to the confirmation.
-func pointFields() []field {
-	return []field{
-		{Name: "name", Label: "VM", Kind: "text", Must: true},
-		{Name: "point", Label: "Restore point", Kind: "text", Must: true},
-		{Name: "target", Label: "Backup target", Kind: "text", Must: true},
+// pointFields returns the fields that identify a restore point, and the one for its private key if it is encrypted.
+func pointFields(a viewRequest, in input) []field {
+	fields := []field{subjectField(in, "name"), carried(in, "point"), carried(in, "target")}
+	// The plan reports an error of this call.
+	if p, _ := readWithin(a, panelTime, service.BackupShow, &apipb.BackupShowRequest{Point: in.point()}); p.GetEncrypted() {
+		fields = append(fields, field{
+			Name: "key", Label: "Private key", Kind: "secret-lines", Must: true,
+			Hint: "The restore point is encrypted. Paste the content of the key file. The cluster does not store it.",
+		})
 	}
+	return fields
 }
 
 func (in input) point() *apipb.BackupChoice {
@@ -53,26 +57,6 @@ func followPoint(stream *connect.ServerStreamForClient[apipb.BackupUpdate], tell
 	return nil, fault("the task has ended without a result")
 }
 
-var verifyPoint = wizard{
-	title: "Verify a backup", intro: "All data of the restore point is read and verified against its checksums. The VM is not affected.",
-	operators: true,
-	fields:    func(viewRequest, input) ([]field, error) { return pointFields(), nil },
-	check: func(a viewRequest, in input) (plan, error) {
-		point, p, err := pointPlan(a, in)
-		if err == nil {
-			p.Title, p.Command = a.T("Verify this backup of %s?", point.Machine), pointCommand("verify", point)
-		}
-		return p, err
-	},
-	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		stream, err := api.BackupVerify(ctx, connect.NewRequest(&apipb.BackupVerifyRequest{Point: in.point()}))
-		if err == nil {
-			_, err = followPoint(stream, tell)
-		}
-		return outcome{Text: say("The backup of %s is intact.", in.get("name")), Made: in.get("name")}, err
-	},
-}
-
 func restore(ctx context.Context, api service, r *apipb.BackupRestoreRequest, tell func(phrase)) (*apipb.BackupUpdate, error) {
 	stream, err := api.BackupRestore(ctx, connect.NewRequest(r))
 	if err != nil {
@@ -83,8 +67,8 @@ func restore(ctx context.Context, api service, r *apipb.BackupRestoreRequest, te
 
 // checkRestore performs a dry run of a restore.
 func checkRestore(a viewRequest, point *apipb.BackupPointInfo, r *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
-	if point.Encrypted { // a form would expose the private key in pages and URLs
-		return nil, fault("this restore point is encrypted: restore it with `clusterctl backup restore --key-file`")
+	if point.Encrypted && r.Key == "" { // the key is asked for in the last step, which checks again
+		return &apipb.BackupUpdate{Name: cmp.Or(r.NewName, point.Machine), Volume: r.Volume}, nil
 	}
 	r.Check = true
 	return restore(a.ctx, a.api, r, func(phrase) {})
@@ -106,35 +90,51 @@ func (p page) CopyName(machine string) string { return copyName(p.Status, machin
 
 var restoreCopy = wizard{
 	title: "Restore as a new VM", intro: "The new VM gets its own UUID and MAC addresses, and is off.",
+	byTag: true, back: backToNamed("/points"), prepare: prepareRestore,
 	fields: func(a viewRequest, in input) ([]field, error) {
-		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)
-		return append(pointFields(),
+		return append(pointFields(a, in),
 			field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
-			choose(field{Name: "volume", Label: "Volume"}, volumes...)), nil
+			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...)), nil
 	},
-	check: func(a viewRequest, in input) (plan, error) {
-		point, p, err := pointPlan(a, in)
-		if err != nil {
-			return p, err
-		}
-		to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), NewName: in.get("as"), Volume: in.get("volume")})
-		if err != nil {
-			return p, err
-		}
+}
+
+var restoreDeleted = wizard{
+	title: "Restore a deleted VM", intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available, and off.",
+	back: backToNamed("/points"), prepare: prepareRestore,
+	fields: func(a viewRequest, in input) ([]field, error) {
+		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...)), nil
+	},
+}
+
+// prepareRestore plans a restore that replaces nothing.
+func prepareRestore(a viewRequest, in input) (plan, error) {
+	point, p, err := pointPlan(a, in)
+	if err != nil {
+		return p, err
+	}
+	request := func() *apipb.BackupRestoreRequest {
+		return &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume")}
+	}
+	to, err := checkRestore(a, point, request())
+	if err != nil {
+		return p, err
+	}
+	p.Title, p.Facts = a.T("Restore %s from this backup?", point.Machine), append(p.Facts, fact{a.T("Volume"), to.Volume})
+	if in.get("as") != "" {
 		p.Title = a.T("Restore %s as the new VM %s?", point.Machine, to.Name)
-		p.Facts = append(p.Facts, fact{a.T("Volume"), to.Volume}, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
-		p.Command = pointCommand("restore", point, flagged("--as", to.Name, "--to", in.get("volume"))...)
-		return p, nil
-	},
-	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), NewName: in.get("as"), Volume: in.get("volume")}, tell)
+		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
+	}
+	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...)
+	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+		to, err := restore(ctx, api, request(), tell)
 		return restored(to), err
-	},
+	}
+	return p, nil
 }
 
 func restored(to *apipb.BackupUpdate) outcome {
 	if to.GetWarning() != "" {
-		return outcome{Text: say("%s was restored, but: %s", to.Name, to.Warning), Made: to.Name}
+		return outcome{Text: say("%s was restored, but: %s", to.Name, reported(to.Warning)), Made: to.Name}
 	}
 	return outcome{Text: say("%s was restored, and is off.", to.GetName()), Made: to.GetName()}
 }
@@ -142,10 +142,9 @@ func restored(to *apipb.BackupUpdate) outcome {
 var restoreInPlace = wizard{
 	title: "Restore a VM", intro: "The VM's disks and settings are replaced with those of the restore point.",
 	fields: func(a viewRequest, in input) ([]field, error) {
-		return append(pointFields(), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))}), nil
+		return append(pointFields(a, in), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))}), nil
 	},
-	check: checkReplace,
-	do:    replace,
+	byTag: true, back: backToNamed("/points"), prepare: checkReplace,
 }
 
 func checkReplace(a viewRequest, in input) (plan, error) {
@@ -172,7 +171,10 @@ func checkReplace(a viewRequest, in input) (plan, error) {
 		p.Warning += " " + a.T("Its power is cut, and it starts again.")
 		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command + "\n" + command("vm start", shell.Quote(g.Name))
 	}
-	to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), Replace: true, AfterStop: !isOff(g)})
+	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
+		return replace(ctx, api, in, tell)
+	}
+	to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g)})
 	if disks := to.GetDroppedDisks(); len(disks) > 0 {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
 	}
@@ -202,7 +204,7 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 	if ran {
 		// Another operation may have started since the confirmation. Do not cut the power for a restore that
 		// would be refused.
-		check := &apipb.BackupRestoreRequest{Point: in.point(), Replace: true, Check: true, AfterStop: true}
+		check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, Check: true, AfterStop: true}
 		if _, err := restore(ctx, api, check, func(phrase) {}); err != nil {
 			return outcome{}, err
 		}
@@ -210,7 +212,7 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 			return outcome{}, err
 		}
 	}
-	to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), Replace: true}, tell)
+	to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true}, tell)
 	if err != nil && ran {
 		return outcome{}, fault("%s is switched off, and was not restored: %s", g.Name, err)
 	}

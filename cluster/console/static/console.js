@@ -106,6 +106,20 @@ function update(main, html) {
 }
 
 /**
+ * followTasks keeps the bar with the tasks in progress up to date.
+ * @param {EventSource} updates
+ */
+function followTasks(updates) {
+  const bar = document.getElementById("task-bar")
+  if (!bar) return
+  updates.addEventListener("tasks", ({ data }) => {
+    const next = /** @type {Element} */ (bar.cloneNode())
+    next.innerHTML = JSON.parse(data)
+    patch(bar, next)
+  })
+}
+
+/**
  * follow keeps a page up to date, even if the node that serves it fails.
  * @param {Element} main
  * @param {Element} said
@@ -126,6 +140,7 @@ function follow(main, said) {
     asked = Date.now()
     updates = new EventSource("/live?page=" + encodeURIComponent(page))
     updates.addEventListener("same", here)
+    followTasks(updates)
     updates.onmessage = message => { update(main, JSON.parse(message.data)); here() }
     // An EventSource does not report why it was refused. If the session has expired, any page redirects to the sign-in.
     updates.onerror = () => {
@@ -164,6 +179,11 @@ function follow(main, said) {
 localize(document.body)
 const main = document.querySelector("main[data-page]"), said = document.querySelector(".said")
 if (main && said) follow(main, said)
+else if (document.getElementById("task-bar")) followTasks(new EventSource("/live"))
+
+// A new backup schedule gets the time zone of the user.
+const zone = document.querySelector("form:not(:has([role=alert])) #f-zone")
+if (zone instanceof HTMLInputElement && !zone.value) zone.value = Intl.DateTimeFormat().resolvedOptions().timeZone
 
 // The key "/" focuses the search field: the list's filter, if the page has one.
 addEventListener("keydown", event => {
