@@ -306,6 +306,9 @@ func (c *cmdCheckpointDelete) waitForMerge(ctx context.Context, cl *client.Clien
 	for {
 		res, err := cl.Cluster.CheckpointList(ctx, connect.NewRequest(&apipb.CheckpointListRequest{Name: c.req.Name}))
 		switch {
+		case connect.CodeOf(err) == connect.CodeNotFound: // its exit status would say that nothing was deleted
+			return fmt.Errorf("the checkpoints are deleted, but %s was renamed or removed before their merge had ended: "+
+				"see `clusterctl task list`", c.req.Name)
 		case err != nil:
 			return err
 		case !res.Msg.Merging:
