@@ -38,6 +38,7 @@ func TestPagesAreAccessible(t *testing.T) {
 	}
 	f := &fake{hasTasks: true}
 	f.change(withSecondSite)
+	f.change(withPolicies)
 	f.change(func(s *apipb.StatusResponse) {
 		groupNamed(s, "vWS08-EX01").MigratingTo = "WS08R2-S1"
 		s.Volumes = append(s.Volumes, &apipb.VolumeInfo{Name: "Volume2", State: "online", Size: 1 << 40})
@@ -51,7 +52,8 @@ func TestPagesAreAccessible(t *testing.T) {
 	paths := []string{"/signin", "/machine?name=vWS08-EX01", "/node?name=nobody", "/event?id=3"}
 	for path := range views {
 		name := map[string]string{
-			"/replica": "crm", "/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
+			"/replica": "crm", "/volume": "Volume1", "/failover": "&id=3", "/what-if": "&node=WS08R2-S1",
+			"/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
 		}[path]
 		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)
@@ -192,8 +194,7 @@ func TestPicturesOfTrouble(t *testing.T) {
 	b.Press("Sign in")
 	b.Sees("The code is wrong")
 	b.Shots("trouble-signin")
-	b.Open(s.URL + "/wizard?do=network")
-	b.Fill("Name", "Office")
+	b.Open(s.URL + "/wizard?do=resume")
 	b.Press("Next")
 	b.Press("Do it")
 	b.Sees("not implemented") // the fake does not implement this call

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -40,12 +41,12 @@ var protectionForms = []formCase{
 	{"backup-run&name=vWS08-DC01", "", "backup run vWS08-DC01 --target nas", `BackupRun machines: "vWS08-DC01" target: "nas"`},
 	{"backups-cancel", "", "backup cancel --all", `BackupCancel all: true`},
 	{
-		"verify&name=vWS08-DC01&point=p1&target=nas", "boot=yes&key=AGE-SECRET-KEY-1", "backup verify vWS08-DC01@p1 --target nas --boot --key-file",
-		`BackupVerify point {machine: "vWS08-DC01" point: "p1" target: "nas"} boot: true key: "AGE-SECRET-KEY-1"`,
+		"verify&name=vWS08-DC01&point=p1&target=nas", "boot=yes&key=AGE-HUSH-KEY-1", "backup verify vWS08-DC01@p1 --target nas --boot --key-file",
+		`BackupVerify point {machine: "vWS08-DC01" point: "p1" target: "nas"} boot: true key: "AGE-HUSH-KEY-1"`,
 	},
 	{
-		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-SECRET-KEY-1", "backup restore gone@p1 --target nas --to Volume1",
-		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-SECRET-KEY-1"`,
+		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1", "backup restore gone@p1 --target nas --to Volume1",
+		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1"`,
 	},
 	{
 		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "", "backup restore vWS08-DC01@p3 --target nas --as vWS08-DC01-restored",
@@ -79,6 +80,100 @@ var protectionForms = []formCase{
 	{"peer-confirm&peer=site-b", "", "replica peer confirm site-b", `PeerConfirm name: "site-b"`},
 	{"trash-restore&entry=t1&volume=Volume1", "", "trash restore t1 --volume Volume1", `TrashRestore entry: "t1" volume: "Volume1"`},
 	{"trash-keep", "keep=2 weeks", "trash set --keep 14d", `TrashSet keep_ms: 1209600000`},
+}
+
+var placementForms = []formCase{
+	{
+		"placement", "cpus=400 %25", "placement set --memory 90% --processors 400% --reserve 1 --refuse-starts=false",
+		`PlacementSet memory_percent: 90 cpu_percent: 400 reserve: 1 refuse: false`,
+	},
+	{
+		"rule&rule=mail", "kind=together", "rule set mail --together vWS08-DC01 vWS08-EX01 --strict",
+		`RuleSet rule {name: "mail" kind: "together" strict: true groups: ["vWS08-DC01", "vWS08-EX01"]}`,
+	},
+	{"rule-remove&rule=mail", "", "rule remove mail", `RuleRemove name: "mail"`},
+	{"balance", "level=high", "balance set --level high --hours 22-6 --rules none", `BalanceSet level: "high" hours: "22-6" rules: ""`},
+	{"balance-run", "", "balance run --apply", `BalanceRun apply: true`},
+	{
+		"migration-limits", "out=4&bandwidth=100MiB", "migration set --out 4 --in 2 --node-bandwidth 0 --bandwidth 100MiB/s",
+		`MigrationSet out: 4 in: 2 node_bandwidth: 0
+		options {streams: 0 compression: "auto" bandwidth: 104857600 max_bandwidth: 0 remedies: "pause,bandwidth,throttle" max_pause_ms: 0}`,
+	},
+}
+
+var clusterForms = []formCase{
+	{
+		"notify-mail", "mail=a@example.com%3B b@example.com&server=mx&user=q&password= HUSH",
+		"notify add mail --mail a@example.com,b@example.com --server mx --user q --password-file FILE --severity warning",
+		`NotifyAdd name: "mail" mail: ["a@example.com", "b@example.com"] server: "mx" user: "q" secret: " HUSH" severity: "warning"`,
+	},
+	{
+		"notify-webhook", "url=https://example.com/HUSH&kinds=node-down", "notify add webhook --webhook URL --severity warning --kind node-down",
+		`NotifyAdd name: "webhook" webhook: "https://example.com/HUSH" severity: "warning" kinds: "node-down"`,
+	},
+	{"notify-test&name=ops", "", "notify test ops", `NotifyTest name: "ops"`},
+	{"notify-remove&name=ops", "", "notify remove ops", `NotifyRemove name: "ops"`},
+	{"note", "text=new switch", "events add 'new switch' --level info", `EventAdd text: "new switch" level: "info"`},
+	{"node-set&name=WS08R2-S1", "classes=big, gpu", "node set WS08R2-S1 --class big,gpu", `NodeSet node: "WS08R2-S1" classes {names: ["big", "gpu"]}`},
+	{
+		"fence&node=WS08R2-S1", "timeout=3 min", "fence set WS08R2-S1 fence_ipmilan --always --stay-off=false --agent-timeout 3m",
+		`FenceSet node: "WS08R2-S1" agent: "fence_ipmilan" always: true stay_off: false timeout_ms: 180000`,
+	},
+	{"fence-remove&node=WS08R2-S1", "", "fence remove WS08R2-S1", `FenceSet node: "WS08R2-S1"`},
+	{"fence-test", "", "fence test", "FenceTest"},
+	{"fence-now&node=WS08R2-S2", "confirm=WS08R2-S2", "fence now WS08R2-S2", `FenceNow node: "WS08R2-S2"`},
+	{"disarm", "why=switch", "disarm --for 30m --why switch", `Disarm for_ms: 1800000 why: "switch"`},
+	{"arm", "", "arm", "Arm"},
+	{"shutdown", "how=stop&confirm=ws08r2-cl01", "cluster shutdown --stop", `Shutdown stop: true`},
+	{"shutdown-cancel", "", "cluster shutdown --cancel", "ShutdownCancel"},
+	{"update-cancel", "", "update cancel", "UpdateCancel"},
+	{"cluster", "ip=&name=main", "cluster set --ip none\nclusterctl cluster rename main", `ClusterSet ip: "" name: "main"`},
+	{"cpu-model", "model=x86-64-v2", "cluster cpu set x86-64-v2", `ClusterCpuSet model: "x86-64-v2"`},
+	{"upgrade", "", "cluster upgrade", "ClusterUpgrade"},
+}
+
+var storageForms = []formCase{
+	{"volume-directory", "path=/mnt/nfs", "csv add --path /mnt/nfs", `CsvAdd path: "/mnt/nfs"`},
+	{"volume-grow&name=Volume1", "", "csv grow Volume1", `CsvGrow volume: "Volume1"`},
+	{"volume-check&name=Volume1", "repair=yes", "csv check Volume1 --repair", `CsvCheck volume: "Volume1" repair: true`},
+	{"volume-close&name=Volume1", "vms=save", "csv maintenance on Volume1 --save", `CsvMaintenance volume: "Volume1" on: true save: true`},
+	{"volume-open&name=Volume1", "", "csv maintenance off Volume1", `CsvMaintenance volume: "Volume1"`},
+	{"volume-remove&name=Volume1", "", "csv remove Volume1", `CsvRemove volume: "Volume1"`},
+	{"volume-warn&name=Volume1", "warn=70 %25, 85%25", "csv set Volume1 --warn 70,85", `CsvSet volume: "Volume1" warn_at: [70, 85]`},
+	{"volume-unmap&name=Volume1", "on=yes", "csv unmap on Volume1", `CsvUnmap volume: "Volume1" on: true`},
+	{"disk-add&lun=naa.6004", "", "disk add naa.6004", `DiskAdd disk: "naa.6004"`},
+	{"san-login", "portal=san", "san login san", `SanLogin portal: "san"`},
+	{
+		"san-login", "portal=san&user=s1&password=HUSH", "san login san --chap-user s1 --chap-password-file FILE",
+		`SanLogin portal: "san" chap {user: "s1" password: "HUSH"}`,
+	},
+	{"network", "order=1", "network set 192.168.100.0/24 --migration-order 1", `NetworkSet network: "192.168.100.0/24" migration_order: 1`},
+	{
+		"vnet", "name=Lab&bridge=br0&vlan=20&nodes=ws08r2-s2 = br1", "vnet add Lab --bridge br0 --bridge WS08R2-S2=br1 --vlan 20",
+		`VirtualNetworkSet name: "Lab" add: true bridge: "br0" vlan: 20 nodes {key: "WS08R2-S2" value: "br1"}`,
+	},
+	{"vnet&network=Clients", "trunk=10-12, 40", "vnet set Clients --trunk 10-12,40", `VirtualNetworkSet name: "Clients" trunk: "10-12,40"`},
+	{"vnet-remove&network=Clients", "", "vnet remove Clients", `VirtualNetworkRemove name: "Clients"`},
+}
+
+var serviceForms = []formCase{
+	{"group", "name=shop", "group create shop", `GroupCreate name: "shop"`},
+	{"group-remove&name=Files", "", "group remove Files", `VmRemove name: "Files"`},
+	{
+		"group-policy&name=Files", "preferred=WS08R2-S2&failovers=0", "group set Files --preferred WS08R2-S2 --failovers unlimited",
+		`GroupSet name: "Files" preferred {names: "WS08R2-S2"} max_failovers: 0`,
+	},
+	{
+		"resource&name=Files&type=name", "setting-host=files.example.com&setting-key=k:HUSH&needs=ip",
+		"resource add Files name --type name host=files.example.com key=",
+		`ResourceSet group: "Files" name: "name" add: true type: "name" wait: true needs {all: "ip"}
+		settings {key: "host" value: "files.example.com"} settings {key: "key" value: "k:HUSH"}`,
+	},
+	{
+		"resource&name=Files&resource=smb", "restarts=3&timeout=1m", "resource set Files smb --restarts 3 --timeout 1m",
+		`ResourceSet group: "Files" name: "smb" wait: true restarts: 3 timeout_ms: 60000`,
+	},
+	{"resource-remove&name=Files&resource=smb", "", "resource remove Files smb", `ResourceRemove group: "Files" name: "smb"`},
 }
 
 var (
@@ -121,18 +216,19 @@ func fillIn(t *testing.T, b *http.Client, address, link, typed, step string) (ur
 func equippedFake() *fake {
 	f := &fake{plain: true, hasTasks: true}
 	f.change(withSecondSite)
+	f.change(withPolicies)
 	return f
 }
 
 // TestFormsSendWhatTheirCommandsSay checks the command that each form shows, and the request that it then sends.
 func TestFormsSendWhatTheirCommandsSay(t *testing.T) {
-	for _, test := range protectionForms {
+	for _, test := range slices.Concat(protectionForms, placementForms, clusterForms, storageForms, serviceForms) {
 		t.Run(test.link, func(t *testing.T) {
 			f := equippedFake()
 			c, s := serve(t, f)
 			b := browser(t, c, s, "anna")
 			form, page := fillIn(t, b, s.URL, test.link, test.typed, "check")
-			if hasAll(t, page, test.command); strings.Contains(page, "SECRET") {
+			if hasAll(t, page, test.command); strings.Contains(page, "HUSH") {
 				t.Errorf("the plan contains a secret:\n%s", page)
 			}
 			form.Set("step", "do")
@@ -173,6 +269,20 @@ func TestFormsRefuseBadInput(t *testing.T) {
 		{"replica-failover&name=crm", "confirm=erp", "Type crm to confirm"},
 		{"replica-failover&name=crm", "confirm=crm&point=r1", "a planned failover loses nothing"},
 		{"replica-test&name=crm", "as=vWS08-DC01", "is taken"},
+		{"placement", "cpus=4", `"4" is not a percentage`},
+		{"rule", "name=one&groups=Files", "at least two"},
+		{"rule", "name=mail&groups=Files&groups=vWS08-DC01", "is taken"},
+		{"migration-limits", "max-pause=90d", "90d is too long"},
+		{"fence-now&node=WS08R2-S2", "confirm=WS08R2-S1", "Type WS08R2-S2 to confirm"},
+		{"fence-now&node=WS08R2-S2", "confirm=WS08R2-S2&was=up/7", "has changed since"},
+		{"shutdown", "confirm=yes", "Type WS08R2-CL01 to confirm"},
+		{"cluster", "", "No setting was changed"},
+		{"volume-close&name=Volume1", "", "Choose what to do with them"},
+		{"volume-warn&name=Volume1", "warn=full", `"full"`},
+		{"vnet", "name=Lab&bridge=br0&vlan=5000", "from 1 to 4094"},
+		{"vnet", "name=Lab&nodes=br1", "write NODE=BRIDGE"},
+		{"group-remove&name=vWS08-DC01", "", `no service "vWS08-DC01"`},
+		{"resource&name=Files&resource=smb", "", "No setting was changed"},
 	} {
 		_, page := fillIn(t, b, s.URL, test[0], test[1], "do")
 		hasAll(t, page, test[2])

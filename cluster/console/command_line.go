@@ -25,6 +25,16 @@ func (c commandLine) with(flag, value string) commandLine {
 	return slices.Concat(c, flagged(flag, value))
 }
 
+// withValue adds a flag, even if its value is empty.
+func (c commandLine) withValue(flag, value string) commandLine {
+	return c.when(true, flag, shell.Quote(value))
+}
+
+// withSwitch adds a flag that switches a setting on or off.
+func (c commandLine) withSwitch(flag string, on bool) commandLine {
+	return c.when(on, flag).when(!on, flag+"=false")
+}
+
 // withEach repeats a flag for each value.
 func (c commandLine) withEach(flag string, values []string) commandLine {
 	for _, value := range values {

@@ -23,6 +23,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 )
 
@@ -64,6 +65,7 @@ type Console struct {
 	ended    ended
 	jobs     jobs
 	tasks    slow[openTasks]
+	luns     slow[*apipb.SanListResponse]
 	records  records
 	rates    rates
 	speeds   speeds

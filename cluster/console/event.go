@@ -86,7 +86,7 @@ func (p page) pageOf(name string) string {
 	case nodeNamed(s, name) != nil:
 		return "/node?name=" + escape(name)
 	case slices.ContainsFunc(s.Volumes, func(v *apipb.VolumeInfo) bool { return v.Name == name }):
-		return "/storage"
+		return "/volume?name=" + escape(name)
 	}
 	return ""
 }

@@ -67,6 +67,7 @@ func events(a viewRequest) error {
 	if bad > 0 {
 		a.Health.Texts = []string{a.T("%d of all events are errors.", bad)}
 	}
+	a.offer("note")
 	a.View = v
 	return err
 }

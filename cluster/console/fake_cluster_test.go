@@ -40,6 +40,40 @@ var fixedResponses = map[protoreflect.Name]string{
 		entries {id: "t1" volume: "Volume1" kind: "deleted" machine: "vWS08-OLD" at_ms: WHEN expires_ms: 1796121481000 bytes: 21474836480}
 		entries {id: "t2" volume: "Volume1" kind: "disk" machine: "vWS08-DC01" disk: TEXT at_ms: WHEN expires_ms: 1796121481000 bytes: 1048576}`,
 	"TrashRestore": `name: "vWS08-OLD" entry {kind: "deleted" at_ms: WHEN}`, "TrashSet": "",
+	"PlacementShow": `memory_percent: 90 reserve: 1
+		nodes {node: "WS08R2-S1" state: "up" memory_mib: 22118 memory_given_mib: 10240 cpus_given: 6 machines: 3}
+		nodes {node: "WS08R2-S2" state: "up" memory_mib: 22118 memory_given_mib: 6144 cpus_given: 4 machines: 2}`,
+	"BalanceRun":   `moves {group: "vWS08-DC01" from: "WS08R2-S1" to: "WS08R2-S2" why: TEXT}`,
+	"PlacementSet": "", "RuleSet": "", "RuleRemove": "", "BalanceSet": "",
+	"MigrationSet": `settings {out: 2 in: 2 options {compression: "auto" remedies: "pause,bandwidth,throttle"}}`,
+	"FailoverList": `failovers {id: 3 node: "WS08R2-S2" reason: "its lease has expired" heard_ms: 1795516676000 found_ms: WHEN count: 1
+		proofs {at_ms: WHEN text: TEXT} groups {name: "vWS08-EX01" to: "WS08R2-S1" online_ms: WHEN}
+		parts {part: "detect" took_ms: 5100 target_ms: 6000} parts {part: "fence" took_ms: 2300 target_ms: 2000}
+		parts {part: "place" group: "vWS08-EX01" took_ms: 40 target_ms: 500} parts {part: "start" group: "vWS08-EX01" took_ms: 900}
+		parts {part: "whole" group: "vWS08-EX01" took_ms: 8340 target_ms: 12000}}`,
+	"NotifyList": `targets {name: "ops" mail: "ops@example.com" server: "mail.example.com:587" severity: "warning"}
+		targets {name: "chat" webhook: "https://chat.example.com/…" severity: "info" kinds: "backup-*" failing: TEXT waiting: 3}`,
+	"NotifyTest": `results {node: "WS08R2-S1"} results {node: "WS08R2-S2" error: "connection refused"}`,
+	"NotifyAdd":  "", "NotifyRemove": "", "EventAdd": "",
+	"FenceList": `nodes {node: "WS08R2-S1" agent: "fence_ipmilan" options {key: "ip" value: TEXT} always: true} nodes {node: "WS08R2-S2"}`,
+	"FenceTest": `results {node: "WS08R2-S1" from: "WS08R2-S2" on: true}`, "FenceSet": "", "FenceNow": "", "NodeSet": "",
+	"ShutdownPlan": `estimate_ms: 42000 longest_ms: 340000 waves {saved: ["vWS08-SQL01", "vWS08-EX01"] stopped: "Files"}
+		waves {saved: "vWS08-DC01"}`,
+	"UpdateShow": `id: 2 state: "stopped" why: TEXT command: "apt-get -y upgrade" since_ms: WHEN
+		nodes {node: "WS08R2-S1" step: "command" since_ms: WHEN exit: 100 output: TEXT} nodes {node: "WS08R2-S2" step: "waits"}`,
+	"Shutdown": "", "ShutdownCancel": "", "Disarm": "", "Arm": "", "UpdateCancel": "",
+	"ClusterCpu": `model: "x86-64-v3" auto: true baseline: "x86-64-v3" models: ["x86-64-v2", "x86-64-v3"]
+		nodes {name: "WS08R2-S1" processor: "AMD EPYC 7313" accelerator: "kvm" most: "x86-64-v3"}`,
+	"TrustShow": `authorities {id: 1 since_ms: WHEN shown: true fingerprint: "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"}
+		nodes {name: "WS08R2-S1" signs: true}`,
+	"ClusterSet": "", "ClusterCpuSet": "", "ClusterUpgrade": "",
+	"CsvCheck": `files: 12 findings {what: TEXT}`, "CsvGrow": `from: 1099511627776 to: 2199023255552`,
+	"CsvMaintenance": "", "CsvRemove": "", "CsvSet": "", "CsvUnmap": "", "DiskAdd": `added {name: "Cluster Disk 4"}`,
+	"SanList": `targets {iqn: "iqn.2026-01.com.example:san" luns {id: "naa.6001" url: "iscsi://192.168.0.1/iqn.2026-01.com.example:san/1"
+		size: 524288000} luns {id: "naa.6004" url: "iscsi://192.168.0.1/iqn.2026-01.com.example:san/4" size: 1099511627776 holds: TEXT}}`,
+	"SanDiscover": `targets {iqn: "iqn.2026-01.com.example:san"}`, "SanLogin": "", "Describe": `bridges {bridges {name: "br0" up: true}}`,
+	"NetworkSet": "", "VirtualNetworkSet": "", "VirtualNetworkRemove": "",
+	"GroupCreate": "", "GroupSet": "", "VmRemove": "", "ResourceSet": "", "ResourceRemove": "",
 }
 
 // recordAndRespond records each request, and responds to the calls in fixedResponses.
@@ -90,6 +124,19 @@ func withSecondSite(s *apipb.StatusResponse) {
 			Machine: "crm", Peer: "site-b", Role: "standby", State: "current", Point: "r2", PointMs: pointMs, LagMs: 95_000,
 			EveryMs: 300_000, KeepMs: 86_400_000,
 		},
+	}
+}
+
+// withPolicies adds a placement rule, a failover policy, and a database that can be upgraded.
+func withPolicies(s *apipb.StatusResponse) {
+	s.Cluster.Format, s.Cluster.FormatReachable, s.Profile = 15, 16, &apipb.Profile{Name: "normal", LeaseMs: 5000}
+	s.Rules = []*apipb.RuleInfo{{Name: "mail", Kind: "apart", Strict: true, Groups: []string{"vWS08-DC01", "vWS08-EX01"}}}
+	s.Volumes[0].Disk, s.Volumes[0].Path, s.Volumes[0].WarnAt = "Cluster Disk 2", "/ClusterStorage/Volume1", []uint32{80, 90, 95, 99}
+	files := groupNamed(s, "Files")
+	files.Policy = &apipb.PolicyInfo{Priority: "medium", MaxFailovers: 1, FailoverPeriodMs: 21_600_000, Failback: "never"}
+	files.Resources = []*apipb.ResourceInfo{
+		{Name: "ip", Type: "address", State: "online", Settings: map[string]string{"ip": "192.168.100.60"}, Restarts: 1, TimeoutMs: 180_000},
+		{Name: "smb", Type: "service", State: "online", Settings: map[string]string{"unit": "smbd.service"}, Needs: []string{"ip"}, Restarts: 1},
 	}
 }
 

@@ -54,7 +54,9 @@ type fake struct {
 func (f *fake) Services() http.Handler {
 	m := http.NewServeMux()
 	f.handleVMServices(m)
-	m.Handle(apipbconnect.NewClusterServiceHandler(f, connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond))))
+	fixed := connect.WithInterceptors(connect.UnaryInterceptorFunc(f.recordAndRespond))
+	m.Handle(apipbconnect.NewClusterServiceHandler(f, fixed))
+	m.Handle(apipbconnect.NewNodeServiceHandler(apipbconnect.UnimplementedNodeServiceHandler{}, fixed))
 	return m
 }
 
@@ -313,9 +315,10 @@ func (f *fake) Validate(
 
 func (f *fake) BalanceShow(context.Context, *connect.Request[apipb.BalanceShowRequest]) (*connect.Response[apipb.BalanceInfo], error) {
 	return connect.NewResponse(&apipb.BalanceInfo{
+		Level: "medium", Hours: "22-6",
 		Nodes: []*apipb.NodeLoad{
 			{
-				Node: "WS08R2-S1", Known: true, Load: &apipb.LoadResponse{
+				Node: "WS08R2-S1", Known: true, Cpus: 16, MemoryMib: 24 << 10, Loaded: 500, Load: &apipb.LoadResponse{
 					Used:     &apipb.Use{CpuMilli: 4000, MemoryMib: 12 << 10},
 					Machines: map[string]*apipb.Use{"vWS08-SQL01": {CpuMilli: 700, MemoryMib: 2 << 10}},
 				},

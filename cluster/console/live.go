@@ -110,6 +110,7 @@ type contents struct {
 func (c *Console) forgetCaches() {
 	c.contents.forget()
 	c.tasks.expire()
+	c.luns.expire()
 	c.backups.targets.expire()
 	c.backups.points.expire()
 	c.backups.standings.expire()

@@ -29,8 +29,14 @@ var sections = []struct {
 		{path: "/trash", name: say("Trash")},
 	}},
 	{say("Services"), []place{{path: "/groups", name: say("Services"), opens: page.ReadsCluster, below: []string{"/group"}}}},
-	{say("Nodes"), []place{{path: "/nodes", name: say("Nodes"), opens: page.ReadsCluster, below: []string{"/node"}}}},
-	{say("Storage"), []place{{path: "/storage", name: say("Storage"), opens: page.ReadsCluster, below: []string{"/volume"}}}},
+	{say("Nodes"), []place{
+		{path: "/nodes", name: say("Nodes"), opens: page.ReadsCluster, below: []string{"/node"}},
+		{path: "/fencing", name: say("Fencing"), opens: page.ReadsCluster},
+	}},
+	{say("Storage"), []place{
+		{path: "/storage", name: say("Storage"), opens: page.ReadsCluster, below: []string{"/volume"}},
+		{path: "/san", name: say("SAN"), opens: page.ReadsCluster},
+	}},
 	{say("Networks"), []place{{path: "/networks", name: say("Networks"), opens: page.ReadsCluster}}},
 	{say("Backups"), []place{
 		{path: "/backups", name: say("Backups")},
@@ -40,12 +46,12 @@ var sections = []struct {
 	{say("Events"), []place{
 		{path: "/events", name: say("Events"), below: []string{"/event"}},
 		{path: "/tasks", name: say("Tasks"), below: []string{"/job"}},
-		{path: "/failovers", name: say("Failovers"), opens: page.ReadsCluster},
+		{path: "/failovers", name: say("Failovers"), opens: page.ReadsCluster, below: []string{"/failover"}},
 		{path: "/notifications", name: say("Notifications"), opens: page.ReadsCluster},
 	}},
 	{say("Cluster"), []place{
 		{path: "/settings", name: say("Settings"), opens: page.ReadsCluster},
-		{path: "/maintenance", name: say("Maintenance"), opens: page.ReadsCluster},
+		{path: "/maintenance", name: say("Maintenance"), opens: page.ReadsCluster, below: []string{"/what-if"}},
 		{path: "/users", name: say("Users"), opens: page.Administers, below: []string{"/user"}},
 	}},
 }
@@ -78,4 +84,16 @@ func (p page) Navigation() (out []menuItem) {
 		}
 	}
 	return out
+}
+
+// mayOpen reports whether the user may open a page. A page that is in no section checks that itself.
+func (p page) mayOpen(path string) bool {
+	for _, s := range sections {
+		for _, to := range s.places {
+			if to.path == path || slices.Contains(to.below, path) {
+				return to.opens == nil || to.opens(p)
+			}
+		}
+	}
+	return true
 }

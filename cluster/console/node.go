@@ -4,11 +4,12 @@ import (
 	"cmp"
 	"fmt"
 
-	"connectrpc.com/connect"
-
 	"quorate/cluster/api/apipb"
 	"quorate/internal/shell"
 )
+
+// nodeProblems are the kinds of the problems of a node.
+var nodeProblems = []string{"node", "version", "watchdog", "disk", "kvm"}
 
 // nodeRow is a node in the list, with the totals of its VMs.
 type nodeRow struct {
@@ -33,7 +34,7 @@ func nodes(a viewRequest) error {
 		}
 	}
 	up := len(upNodesExcept(a.Status, ""))
-	a.Health = a.worst(a.T("%d of %d nodes are up.", up, len(rows)), "node", "version", "watchdog")
+	a.Health = a.worst(a.T("%d of %d nodes are up.", up, len(rows)), nodeProblems...)
 	if up < len(rows) && a.Health.Sign == "well" {
 		a.Health.Sign = "risk"
 	}
@@ -54,6 +55,9 @@ type nodeView struct {
 // PlanCommand returns the command that shows the effect of the node's failure.
 func (v *nodeView) PlanCommand() string { return command("plan --kill", shell.Quote(v.Name)) }
 
+// EvictCommand returns the command that removes the node from the cluster.
+func (v *nodeView) EvictCommand() string { return command("node evict", shell.Quote(v.Name)) }
+
 // maxOnNode limits the VMs and groups listed on a node's page.
 const maxOnNode = 20
 
@@ -71,7 +75,7 @@ func node(a viewRequest) (err error) {
 	v.Groups, v.More = v.Groups[:min(maxOnNode, len(v.Groups))], max(0, len(v.Groups)-maxOnNode)
 	a.Health = health{Sign: cmp.Or(signOf(n.State), "well"), Title: fmt.Sprintf("%s: %s.", n.Name, a.Word(n.State))}
 	if n.Reason != "" {
-		a.Health.Texts = []string{sentence(n.Reason)}
+		a.Health.Texts = []string{sentence(a.reportedText(n.Reason))}
 	}
 	switch n.State {
 	case "up":
@@ -82,14 +86,10 @@ func node(a viewRequest) (err error) {
 	case "quarantined":
 		a.Health.Acts = []act{{Name: "clear", On: n.Name, Was: nodeState(n), Says: a.T("End the quarantine")}}
 	}
-	a.explain(n.Name, "node", "version", "watchdog")
+	a.offerButtons(a.opener("node-set", a.T("Change"), "name", n.Name))
+	a.explain(n.Name, nodeProblems...)
 	if n.State != "down" && n.State != "fencing" && !a.Status.Stale {
-		plan, err := a.api.Plan(a.ctx, connect.NewRequest(&apipb.PlanRequest{Lost: []string{n.Name}}))
-		if err == nil {
-			v.Plan = plan.Msg
-		} else { // for example, this is the last node that is up
-			v.Plan = &apipb.PlanResponse{Quorum: sentence(plain(a.Lang, err))}
-		}
+		v.Plan = a.failurePlan(n.Name)
 	}
 	v.Charts = a.console.records.charts(a.page, "node/"+n.Name, n.Cpus, n.MemoryMib)
 	v.Events, err = a.history(n.Name)

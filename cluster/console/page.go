@@ -106,6 +106,9 @@ func (c *Console) show(ctx context.Context, u user, path string, q url.Values, l
 	if err != nil {
 		return p, "", err
 	}
+	if !p.mayOpen(path) {
+		return p, "", errRole
+	}
 	return p, v.file, v.make(a)
 }
 

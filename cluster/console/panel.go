@@ -23,6 +23,7 @@ type panel struct {
 	ID, Title string
 	Buttons   []form
 	Acts      []act
+	Links     []link // to other pages
 	Faults    []string
 	Facts     []panelFact
 	Columns   []string

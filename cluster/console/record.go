@@ -145,7 +145,8 @@ func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []ch
 		c.CPU, c.Memory = strings.TrimSpace(cpu.String()), strings.TrimSpace(memory.String())
 		now := s.hour[len(s.hour)-1]
 		c.CPUNow, c.CPUMost = percent(float64(now.cpu)/10/float64(cpus)), percent(most)
-		c.MemoryNow = percent(100 * float64(now.memory) / float64(memoryMiB))
+		// What a VM uses on its node includes QEMU's own memory, and so can exceed the memory of the guest.
+		c.MemoryNow = percent(min(100, 100*float64(now.memory)/float64(memoryMiB)))
 		out = append(out, c)
 	}
 	return out

@@ -19,13 +19,25 @@ var clusterViews = map[string]view{
 	"/job":      {"job.html", jobPage},
 	"/groups":   {"groups.html", groups},
 	"/group":    {"group.html", group},
-	"/networks": {"networks.html", networks},
+	"/networks": {"panels.html", networks},
 	"/tasks":    {"panels.html", tasksPage},
 	"/backups":  {"panels.html", backupsPage},
 	"/points":   {"panels.html", pointsPage},
 	"/replicas": {"panels.html", replicasPage},
 	"/replica":  {"panels.html", replicaPage},
 	"/trash":    {"panels.html", trashPage},
+
+	"/placement":     {"panels.html", placementPage},
+	"/migrations":    {"panels.html", migrationsPage},
+	"/failovers":     {"panels.html", failoversPage},
+	"/failover":      {"panels.html", failoverPage},
+	"/notifications": {"panels.html", notificationsPage},
+	"/fencing":       {"panels.html", fencingPage},
+	"/maintenance":   {"panels.html", maintenancePage},
+	"/settings":      {"panels.html", clusterSettingsPage},
+	"/volume":        {"panels.html", volumePage},
+	"/san":           {"panels.html", sanPage},
+	"/what-if":       {"what_if.html", whatIfPage},
 }
 
 func clusterWizards() map[string]wizard {
@@ -59,6 +71,54 @@ func clusterWizards() map[string]wizard {
 		"peer-confirm":     confirmPeer,
 		"trash-restore":    restoreFromTrash,
 		"trash-keep":       setTrashTime,
+
+		"placement":        setPlacement,
+		"rule":             setRule,
+		"rule-remove":      removeRule,
+		"balance":          setBalance,
+		"balance-run":      runBalance,
+		"migration-limits": setMigrationLimits,
+
+		"notify-mail":    notifyByMail,
+		"notify-webhook": notifyByWebhook,
+		"notify-test":    testNotification,
+		"notify-remove":  removeNotification,
+		"note":           addNote,
+
+		"node-set":     setNode,
+		"fence":        setFence,
+		"fence-remove": removeFence,
+		"fence-test":   testFences,
+		"fence-now":    fenceNow,
+
+		"disarm":          disarmCluster,
+		"arm":             armCluster,
+		"shutdown":        shutDownCluster,
+		"shutdown-cancel": cancelShutdown,
+		"update-cancel":   cancelUpdate,
+		"cluster":         setCluster,
+		"cpu-model":       setClusterCPU,
+		"upgrade":         upgradeCluster,
+
+		"volume-directory": addDirectoryVolume,
+		"volume-grow":      growVolume,
+		"volume-check":     checkVolume,
+		"volume-close":     closeVolume,
+		"volume-open":      openVolume,
+		"volume-remove":    removeVolume,
+		"volume-warn":      setVolumeWarnings,
+		"volume-unmap":     setVolumeUnmap,
+		"san-login":        logInToSAN,
+		"disk-add":         addDisks,
+
+		"vnet":        setVirtualNetwork,
+		"vnet-remove": removeVirtualNetwork,
+
+		"group":           createGroup,
+		"group-remove":    removeGroup,
+		"group-policy":    setGroupPolicy,
+		"resource":        setResource,
+		"resource-remove": removeResource,
 	}
 }
 

@@ -69,7 +69,7 @@ func storage(a viewRequest) error {
 		well = a.T("There is no shared volume yet.")
 	}
 	a.Health = a.worst(well, "volume", "path", "san-path", "space", "witness")
-	a.offer("volume", "quorum")
+	a.offer("volume", "volume-directory", "quorum")
 	a.View = v
 	return nil
 }

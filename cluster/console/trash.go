@@ -91,7 +91,7 @@ var restoreFromTrash = wizard{
 			run: reporting(service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) outcome {
 				end := outcome{Text: say("%s was restored.", res.Name), Made: res.Name}
 				for _, text := range res.Warnings {
-					end.Facts = append(end.Facts, fact{say("Warning").text, a.reportedText(text)})
+					end.Facts = append(end.Facts, fact{a.T("Warning"), a.reportedText(text)})
 				}
 				return end
 			}),
@@ -119,7 +119,7 @@ var setTrashTime = wizard{
 		keep := in.millis("keep")
 		return plan{
 			Title: a.T("Keep entries for %s?", a.spanText(keep)), Command: clusterctl("trash set").with("--keep", durationValue(keep)).String(),
-			run: calling(service.TrashSet, &apipb.TrashSetRequest{KeepMs: &keep}, say("The settings were changed.")),
+			run: calling(service.TrashSet, &apipb.TrashSetRequest{KeepMs: &keep}, settingsChanged),
 		}, nil
 	},
 }

@@ -38,7 +38,7 @@ func signOf(state string) string {
 	case "starting", "stopping", "saving", "draining", "joining", "pending", "closing", "cancelling", "first-copy", "leaving":
 		return "busy"
 	case "unmonitored", "quarantined", "drained", "redirected", "path-lost", "maintenance", "silent", "partitioned", "removing",
-		"late", "missed":
+		"late", "missed", "unreached":
 		return "risk"
 	case "down", "fencing", "failed", "paused", "lost", "unavailable", "fenced", "conflict":
 		return "bad"

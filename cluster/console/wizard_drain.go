@@ -25,7 +25,7 @@ var drainNode = wizard{
 				option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}, option{
 					Value: "wait", Text: a.T("wait for them"),
 				}),
-			{Name: "why", Label: "Reason", Hint: "Other users see it.", Kind: "text"},
+			reasonField(),
 		}, nil
 	},
 	check: func(a viewRequest, in input) (plan, error) {
@@ -43,11 +43,11 @@ var drainNode = wizard{
 				text += " → " + d.To
 			}
 			if d.Why != "" {
-				text += ": " + d.Why
+				text += ": " + a.reportedText(d.Why)
 			}
 			p.Facts = append(p.Facts, fact{d.Name, text})
 			if d.How == "cannot" && r.Force == "" {
-				return plan{}, fault("%s cannot move: %s. Choose what to do with it", d.Name, d.Why)
+				return plan{}, fault("%s cannot move: %s. Choose what to do with it", d.Name, reported(d.Why))
 			}
 		}
 		return p, nil

@@ -22,7 +22,7 @@ var newVolume = wizard{
 			}
 		}
 		if len(disks) == 0 {
-			return nil, fault("all disks of the cluster are in use: add one with `clusterctl disk add`")
+			return nil, fault("all disks of the cluster are in use: add a LUN under Storage, SAN")
 		}
 		return []field{
 			choose(field{Name: "disk", Label: "Disk"}, disks...),
@@ -60,19 +60,23 @@ var newVolume = wizard{
 		return p, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		if _, err := api.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
-			return outcome{}, err
-		}
-		tell(say("The volume is being created and mounted on every node."))
-		res, err := api.CsvAdd(ctx, connect.NewRequest(volumeOf(in)))
-		if err != nil {
-			return outcome{}, err
-		}
-		return outcome{
-			Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()),
-			Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New VM"}},
-		}, nil
+		return addVolume(ctx, api, volumeOf(in), tell)
 	},
+}
+
+func addVolume(ctx context.Context, api service, r *apipb.CsvAddRequest, tell func(phrase)) (outcome, error) {
+	if _, err := api.CsvEnable(ctx, connect.NewRequest(&apipb.CsvEnableRequest{Enabled: true})); err != nil {
+		return outcome{}, err
+	}
+	tell(say("The volume is being created and mounted on every node."))
+	res, err := api.CsvAdd(ctx, connect.NewRequest(r))
+	if err != nil {
+		return outcome{}, err
+	}
+	return outcome{
+		Text: say("%s is there: %s.", res.Msg.Volume.GetName(), res.Msg.Volume.GetPath()),
+		Next: []link{{"/storage", "Storage"}, {"/wizard?do=machine", "New VM"}},
+	}, nil
 }
 
 func volumeOf(in input) *apipb.CsvAddRequest {
