@@ -15,6 +15,7 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyCluster,
 	(*Database).applyNotify,
 	(*Database).applyTrust,
+	(*Database).applyAccount,
 	(*Database).applyAffinity,
 	(*Database).applyBackup,
 	(*Database).applyCheckpoint,

@@ -145,6 +145,7 @@ var lists = map[string]string{
 	"backup schedule": "`clusterctl backup schedule list`",
 	"backup target":   "`clusterctl backup target list`",
 	"group":           "`clusterctl group list`; make a new VM highly available with `clusterctl vm add`",
+	"directory":       "`clusterctl directory list`",
 	"disk":            "`clusterctl disk list`",
 	"network":         "`clusterctl network list`",
 	"target":          "`clusterctl notify list`",

@@ -223,6 +223,8 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_GroupVolumes, *pb.Command_TrashSet, *pb.Command_DirectorySeen:
 		return nil, false
+	case *pb.Command_AccountSignIn, *pb.Command_AccountRecheck:
+		return nil, false
 	case *pb.Command_GroupTags, *pb.Command_GroupGuest:
 		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:

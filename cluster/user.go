@@ -16,6 +16,9 @@ var UserRoles = []string{
 
 // UserRoleWord returns the name of a user role.
 func UserRoleWord(role pb.UserRole) string {
+	if role == pb.UserRole_USER_ROLE_NONE {
+		return "none"
+	}
 	if int(role) < len(UserRoles) && role >= 0 {
 		return UserRoles[role]
 	}
@@ -33,7 +36,11 @@ func CanHaveRole(s *pb.State, role pb.UserRole) error {
 	if role == pb.UserRole_USER_ROLE_ADMIN {
 		return nil
 	}
-	if err := Has(s, MachineFormat); err != nil {
+	needs := uint32(MachineFormat)
+	if role == pb.UserRole_USER_ROLE_NONE {
+		needs = accountFormat
+	}
+	if err := Has(s, needs); err != nil {
 		return err
 	}
 	if !listsUsers(s.GetCluster().GetTrust()) {
@@ -64,5 +71,6 @@ func RoleOfUser(s *pb.State, user string, certificate []byte) (pb.UserRole, erro
 }
 
 func revoked(user string) error {
-	return fmt.Errorf("the certificate of %s was revoked: get another with `clusterctl user add` as root on a node", user)
+	return fmt.Errorf("the certificate of %s was revoked: get another with `clusterctl user add` as root on a node, "+
+		"or with `clusterctl login` if you have a password", user)
 }

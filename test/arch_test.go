@@ -169,7 +169,8 @@ var layers = []string{
 	"cluster/listen",
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
-	"cluster/notifier", "cluster/member", "cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
+	"cluster/notifier", "cluster/member", "cluster/internal/signin",
+	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }
 

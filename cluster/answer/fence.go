@@ -46,6 +46,12 @@ func Secrets(s *pb.State) (out []string) {
 	for _, p := range s.Peers {
 		out = append(out, p.OwnKey)
 	}
+	for _, a := range s.Accounts {
+		out = append(out, a.PasswordHash, a.SecondFactor.GetKey())
+	}
+	for _, d := range s.UserDirectories {
+		out = append(out, d.Secret)
+	}
 	out = append(out, s.Invitation.GetPeer().GetOwnKey())
 	for _, t := range s.Notify {
 		out = append(out, t.Secret, t.Webhook)

@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/signin"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/member"
 	"quorate/cluster/peer"
@@ -54,6 +55,8 @@ type Config struct {
 	Leases keeperpbconnect.LeaseServiceHandler
 	// Console is set before the first request.
 	Console Console
+	// SignIn checks the passwords of users.
+	SignIn *signin.Service
 }
 
 // API implements the services of apipb.

@@ -227,26 +227,28 @@ func (h *API) UserAuthorities() *x509.CertPool {
 	return pool
 }
 
-// RoleOf returns the current role of a user who signed in to the console with a certificate, given by its
-// SHA-256. A user without a certificate is root on a node.
-func (h *API) RoleOf(user string, certificate []byte) (access.Role, error) {
+// RoleOf returns the current role for the whole cluster of a user who signed in to the console. credential is the SHA-256
+// of the user's certificate, or the stamp of the user's account. A user without either is root on a node.
+func (h *API) RoleOf(user string, credential []byte) (access.Role, error) {
+	caller, err := h.SessionCaller(user, credential)
+	return caller.Role, err
+}
+
+// SessionCaller is like RoleOf, and also returns the user's roles by tag.
+func (h *API) SessionCaller(user string, credential []byte) (caller access.Caller, err error) {
 	m, err := h.member()
 	if err != nil {
-		return access.Stranger, err
+		return caller, err
 	}
-	role := access.Stranger
 	m.DB.View(func(s *pb.State) {
-		if name, is := strings.CutPrefix(user, "root@"); is && len(certificate) == 0 {
-			role = access.Administrator
-			if !slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == name }) {
-				role, err = access.Stranger, fmt.Errorf("%s is no longer in the cluster", name)
-			}
-			return
-		}
-		var of pb.UserRole
-		if of, err = cluster.RoleOfUser(s, user, certificate); err == nil {
-			role = callerRoles[of]
+		switch node, isRoot := strings.CutPrefix(user, "root@"); {
+		case !isRoot || len(credential) > 0:
+			caller, err = callerFor(s, user, credential)
+		case slices.ContainsFunc(cluster.SortedNodes(s), func(n *pb.Node) bool { return n.Name == node }):
+			caller = access.Caller{Role: access.Administrator, User: user}
+		default:
+			err = fmt.Errorf("%s is no longer in the cluster", node)
 		}
 	})
-	return role, err
+	return caller, err
 }

@@ -22,7 +22,11 @@ func (h *API) Services() http.Handler {
 	mux := http.NewServeMux()
 	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest))
 	mux.Handle(enrolPath, http.MaxBytesHandler(enrol, maxEnrolRequest))
+	loginPath, login := apipbconnect.NewLoginServiceHandler(accountService{h}, bounded.Requests(maxEnrolRequest),
+		connect.WithInterceptors(errorCodes()))
+	mux.Handle(loginPath, http.MaxBytesHandler(login, maxEnrolRequest))
 	opts := h.options()
+	mux.Handle(apipbconnect.NewAccountServiceHandler(accountService{h}, opts))
 	mux.Handle(apipbconnect.NewNodeServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
@@ -97,7 +101,7 @@ const (
 	// more than it saves.
 	compressFrom = 4 << 10
 	// maxEnrolRequest is the maximum size of an unauthenticated request, in bytes. Such a request has two
-	// nonces and a proof of 32 bytes each.
+	// nonces and a proof of 32 bytes each, or a password and a signing request.
 	maxEnrolRequest = 16 << 10
 	// maxRecordingRequest is the maximum size of a load-balancing recording, in bytes. clusterctl sends up to
 	// 64 MiB, which grow by a third as JSON.

@@ -52,7 +52,8 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 		*apipb.MigrationListRequest, *apipb.BackupStatusRequest, *apipb.BackupTargetListRequest, *apipb.ReplicaListRequest,
 		*apipb.TrashListRequest, *apipb.TaskListRequest, *apipb.BackupJobsRequest, *apipb.BackupListRequest:
 		return nil
-	case *apipb.UserRenewRequest, *apipb.ConsoleLoginRequest: // about the caller
+	case *apipb.UserRenewRequest, *apipb.ConsoleLoginRequest, *apipb.OwnAccountRequest, *apipb.OwnPasswordSetRequest,
+		*apipb.OwnSecondFactorSetRequest: // about the caller
 		return nil
 	case *apipb.VmShowRequest, *apipb.VmStartRequest, *apipb.VmStopRequest, *apipb.VmControlRequest, *apipb.VmSaveRequest,
 		*apipb.VmDiscardStateRequest, *apipb.VmMoveRequest, *apipb.VmMoveStorageRequest, *apipb.VmScreenshotRequest, *apipb.VmSendKeysRequest,

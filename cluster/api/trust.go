@@ -13,6 +13,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
 	"quorate/cluster/trust"
 )
 
@@ -20,27 +21,34 @@ import (
 func (h *API) ConfigExport(
 	ctx context.Context, r *connect.Request[apipb.ConfigExportRequest],
 ) (*connect.Response[apipb.ConfigExportResponse], error) {
-	return h.accessFile(ctx, r.Msg.User, pb.UserRole_USER_ROLE_ADMIN)
+	return h.accessFile(ctx, &pb.Administrator{User: r.Msg.User, Role: pb.UserRole_USER_ROLE_ADMIN})
 }
 
 // accessFile creates the credentials with which a user reaches the cluster from another computer.
-func (h *API) accessFile(ctx context.Context, user string, role pb.UserRole) (*connect.Response[apipb.ConfigExportResponse], error) {
+func (h *API) accessFile(ctx context.Context, user *pb.Administrator) (*connect.Response[apipb.ConfigExportResponse], error) {
 	m, err := h.member()
 	if err != nil {
 		return nil, err
 	}
-	if err := m.MayBeUser(user); err != nil {
+	if err := m.MayBeUser(user.User); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
 	csr, key, err := trust.NewRequest()
 	if err != nil {
 		return nil, err
 	}
-	cert, err := m.AddUser(ctx, csr, user, role)
+	cert, err := m.AddCertificate(ctx, csr, user)
 	if err != nil {
 		return nil, err
 	}
-	res := &apipb.ConfigExportResponse{Ca: trust.EncodeCertificates(m.ID.Authorities()...), Certificate: cert, Key: key}
+	res := accessWith(m, cert)
+	res.Key = key
+	return connect.NewResponse(res), nil
+}
+
+// accessWith returns the content of an access file for a certificate, except for the key.
+func accessWith(m *member.Member, cert []byte) *apipb.ConfigExportResponse {
+	res := &apipb.ConfigExportResponse{Ca: trust.EncodeCertificates(m.ID.Authorities()...), Certificate: cert}
 	m.DB.View(func(s *pb.State) {
 		res.Cluster = s.Cluster.Name
 		for _, n := range cluster.SortedNodes(s) {
@@ -50,7 +58,7 @@ func (h *API) accessFile(ctx context.Context, user string, role pb.UserRole) (*c
 			res.Address = net.JoinHostPort(s.Cluster.Address, strconv.FormatUint(s.Nodes[m.ID.NodeID].GetApiPort(), 10))
 		}
 	})
-	return connect.NewResponse(res), nil
+	return res
 }
 
 // ConfigList implements the service.
@@ -73,7 +81,7 @@ func (h *API) ConfigList(
 		if a.UntilMs > time.Now().UnixMilli() && (a.RevokedMs == 0 || r.Msg.Revoked) {
 			res.Administrators = append(res.Administrators, &apipb.AdministratorInfo{
 				User: a.User, Certificate: hex.EncodeToString(a.Certificate), SinceMs: a.SinceMs, UntilMs: a.UntilMs,
-				Role: cluster.UserRoleWord(a.Role), RevokedMs: a.RevokedMs,
+				Role: cluster.UserRoleWord(a.Role), RevokedMs: a.RevokedMs, Grants: grantInfos(a.Grants), Login: len(a.AccountStamp) > 0,
 			})
 		}
 	}

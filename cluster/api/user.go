@@ -5,27 +5,17 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"fmt"
-	"slices"
 	"time"
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster"
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
 	"quorate/cluster/trust"
-	"quorate/internal/choice"
 	"quorate/internal/rpcerr"
 )
-
-// callerRoles maps the user roles in the database to access roles. A user with a role from a later version
-// gets no access here.
-var callerRoles = map[pb.UserRole]access.Role{
-	pb.UserRole_USER_ROLE_ADMIN: access.Administrator, pb.UserRole_USER_ROLE_OPERATOR: access.Operator,
-	pb.UserRole_USER_ROLE_READER: access.Reader,
-}
 
 // certifiedUser identifies a user by certificate. refused is why the database does not admit the certificate,
 // if it does not.
@@ -33,27 +23,37 @@ func certifiedUser(m *member.Member, cert *x509.Certificate, user string, refuse
 	// The handshake accepts expired certificates, so that their users get an error with a remedy.
 	if time.Now().After(cert.NotAfter) {
 		return access.Caller{}, connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
-			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node",
+			"the certificate of %s expired on %s: get another with `clusterctl user add` as root on a node, "+
+				"or with `clusterctl login` if you have a password",
 			user, cert.NotAfter.UTC().Format(time.DateOnly)))
 	}
 	if refused != nil {
 		return access.Caller{}, denied(refused)
 	}
-	var role pb.UserRole
+	var caller access.Caller
 	hash := sha256.Sum256(cert.Raw)
-	m.DB.View(func(s *pb.State) { role, refused = cluster.RoleOfUser(s, user, hash[:]) })
-	return access.Caller{Role: callerRoles[role], User: user, Certificate: cert}, denied(refused)
+	m.DB.View(func(s *pb.State) { caller, refused = callerFor(s, user, hash[:]) })
+	caller.Certificate = cert
+	return caller, denied(refused)
 }
 
 // UserAdd implements the service.
 func (h *API) UserAdd(
 	ctx context.Context, r *connect.Request[apipb.UserAddRequest],
 ) (*connect.Response[apipb.ConfigExportResponse], error) {
-	word, err := choice.Of(r.Msg.Role, cluster.UserRoles)
-	if err != nil {
-		return nil, rpcerr.Invalidf("the role %w", err)
+	typed := r.Msg.Grants
+	if r.Msg.Role != "" || len(typed) == 0 {
+		typed = append(typed, &apipb.GrantInfo{Role: r.Msg.Role})
 	}
-	return h.accessFile(ctx, r.Msg.User, pb.UserRole(slices.Index(cluster.UserRoles, word)))
+	grants, err := readGrants(typed)
+	if err != nil {
+		return nil, err
+	}
+	user := &pb.Administrator{User: r.Msg.User}
+	if user.Role, user.Grants = splitGrants(grants); user.Role == pb.UserRole_USER_ROLE_NONE && len(user.Grants) == 0 {
+		return nil, rpcerr.Invalidf("%s would have no role: give one of reader, operator and admin", user.User)
+	}
+	return h.accessFile(ctx, user)
 }
 
 // UserRenew implements the service.

@@ -42,8 +42,8 @@ type file struct {
 }
 
 // Of returns the settings of a cluster, without state that the cluster discovers or changes itself. Unless
-// secrets is set, it omits the options of fence agents, the URLs and passwords of notifications, and the keys
-// of archives.
+// secrets is set, it omits the options of fence agents, the URLs and passwords of notifications, the keys
+// of archives, and the credentials of users and directories.
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
@@ -111,6 +111,7 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	for name, a := range s.Affinities {
 		out.Affinities[name] = &pb.Affinity{Name: a.Name, Kind: a.Kind, Hard: a.Hard, Groups: a.Groups}
 	}
+	keepAccounts(out, s, secrets)
 	return &Backup{Version: cluster.Version, Made: now.UTC().Truncate(time.Second), Secrets: secrets, State: out}
 }
 
@@ -120,8 +121,8 @@ func onlyNames(t *pb.Trust) *pb.Trust {
 	out := &pb.Trust{}
 	seen := map[string]bool{} // a user can have several certificates
 	for _, a := range t.GetAdministrators() {
-		if a.RevokedMs == 0 && !seen[a.User] {
-			out.Administrators = append(out.Administrators, &pb.Administrator{User: a.User, Role: a.Role})
+		if a.RevokedMs == 0 && len(a.AccountStamp) == 0 && !seen[a.User] {
+			out.Administrators = append(out.Administrators, &pb.Administrator{User: a.User, Role: a.Role, Grants: a.Grants})
 		}
 		seen[a.User] = seen[a.User] || a.RevokedMs == 0
 	}

@@ -67,7 +67,7 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		add(len(n.GetPower().GetOptions()) > 0 && is.Power == nil, "fence agent of "+n.Name,
 			&pb.Command{Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: is.Id, Switch: n.Power}}})
 	}
-	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved))
+	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved), accounts(now, saved))
 }
 
 // notifications returns the steps for the notification targets that were saved completely.
@@ -237,7 +237,7 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 			continue
 		}
 		out = append(out, fmt.Sprintf("%s needs a new certificate with the role %s: `clusterctl user add %s`",
-			a.User, cluster.UserRoleWord(a.Role), shell.Quote(a.User)))
+			a.User, cluster.GrantsText(cluster.CertificateGrants(a)), shell.Quote(a.User)))
 	}
-	return out
+	return append(out, missingSecrets(now, b)...)
 }

@@ -38,6 +38,7 @@ type Client struct {
 	Cluster   apipbconnect.ClusterServiceClient
 	Node      apipbconnect.NodeServiceClient
 	Enrolment apipbconnect.EnrolmentServiceClient
+	Accounts  apipbconnect.AccountServiceClient
 
 	transports []*http.Transport
 }
@@ -90,6 +91,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Cluster:   apipbconnect.NewClusterServiceClient(h, url),
 		Node:      apipbconnect.NewNodeServiceClient(h, url),
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
+		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
 
 		transports: transports,
 	}

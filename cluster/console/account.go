@@ -15,40 +15,63 @@ import (
 )
 
 type accountView struct {
-	Role   string
+	Grants []*apipb.GrantInfo
 	EndsMs int64    // end of the session; 0 if the user signed in with a certificate
 	Users  []string // users whose sessions an administrator can end
+	// Account is nil for root, and for a user who has only certificates.
+	Account     *apipb.AccountInfo
+	Fingerprint string
 }
 
 // account renders the page that shows the signed-in user and lets the user end sessions.
 func account(a viewRequest) error {
 	a.Still = true
-	v := &accountView{
-		Role: map[access.Role]string{access.Reader: "reader", access.Operator: "operator", access.Administrator: "admin"}[a.User.role],
+	v := &accountView{}
+	if a.ReadsCluster() {
+		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: a.User.role.Word()})
+	}
+	for _, g := range a.User.grants.All() {
+		v.Grants = append(v.Grants, &apipb.GrantInfo{Role: g.Role.Word(), Tag: g.Tag})
 	}
 	if !a.User.certified {
 		v.EndsMs = a.User.ends.UnixMilli()
 	}
 	a.Health = health{Sign: "well", Title: a.T("You are signed in as %s.", a.User.name)}
 	a.View = v
-	if !a.Administers() {
-		return nil
+	own, err := a.console.accountClient(a.User).OwnAccount(a.ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
+	if err != nil {
+		return err
 	}
+	v.Account, v.Fingerprint = own.Msg.Account, own.Msg.Fingerprint
+	if a.Administers() {
+		v.Users, err = usersWithSessions(a)
+	}
+	return err
+}
+
+// usersWithSessions returns the names of all users who may have a session.
+func usersWithSessions(a viewRequest) (users []string, err error) {
 	if !a.Status.Stale {
-		res, err := a.api.ConfigList(a.ctx, connect.NewRequest(&apipb.ConfigListRequest{}))
+		certified, err := certifiedUsers(a)
 		if err != nil {
-			return err
+			return nil, err
 		}
-		for _, u := range res.Msg.Administrators {
-			v.Users = append(v.Users, u.User)
+		accounts, err := listAccounts(a)
+		if err != nil {
+			return nil, err
+		}
+		for _, u := range certified {
+			users = append(users, u.Name)
+		}
+		for _, u := range accounts {
+			users = append(users, u.Name)
 		}
 	}
-	slices.Sort(v.Users)
-	v.Users = slices.Compact(v.Users)
+	slices.Sort(users)
 	for _, n := range a.Status.Nodes {
-		v.Users = append(v.Users, "root@"+n.Name)
+		users = append(users, "root@"+n.Name)
 	}
-	return nil
+	return users, nil
 }
 
 // endSessions ends all sessions of a user on all nodes. Administrators may end other users' sessions.

@@ -25,7 +25,8 @@ const (
 type person struct {
 	Name string
 	// Certificate is the SHA-256 of the certificate with which the user got the code. The session ends when
-	// that certificate does. It is empty for root on a node, whose name contains an @.
+	// that certificate does. It is empty for root on a node, whose name contains an @. For a user who has signed
+	// in with a password or through a directory, it is the stamp of the account.
 	Certificate []byte
 }
 

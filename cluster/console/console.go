@@ -1,7 +1,8 @@
 // Package console serves a node's web console, in which users view and manage the cluster.
 //
-// A user signs in with a code that `clusterctl console login` prints. All reads and changes go through the
-// API as that user, so the same authorization and auditing apply as for clusterctl.
+// A user signs in with a password, through a directory, or with a code that `clusterctl console login` prints.
+// All reads and changes go through the API as that user,
+// so the same authorization and auditing apply as for clusterctl.
 //
 // Caveats: a session is valid on every node, and no node stores it. It ends when it expires, when the user is
 // revoked, or when the gossip key changes because a node has left. Nodes store only the sessions that users
@@ -25,6 +26,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/internal/signin"
 )
 
 // Cluster is the console's interface to its clusterd.
@@ -54,6 +56,8 @@ type Config struct {
 	Node    string // name of this node
 	Dir     string // directory that stores ended sessions; if empty, they are kept in memory only
 	Log     *zap.Logger
+	// SignIn authenticates users by password and through directories. Without it, only codes and certificates work.
+	SignIn signin.Authenticator
 }
 
 // Console is the console of one node.

@@ -10,10 +10,13 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"quorate/cluster/access"
+	"quorate/cluster/internal/signin"
 )
 
 // sessionTime is the lifetime of a session.
-const sessionTime = 12 * time.Hour
+const sessionTime = signin.SessionTime
 
 // cookie names the session. Browsers accept the prefix only over TLS and for this host alone (RFC 6265bis,
 // section 4.1.3.2).
@@ -26,17 +29,30 @@ type session struct {
 	Ends        int64  `json:"e"`           // Unix time
 }
 
+const sessionPurpose = "quorate console session"
+
 // sign returns the token for a session, which only holders of the secret can create.
-func sign(secret []byte, s session) string {
-	body, err := json.Marshal(s)
+func sign(secret []byte, s session) string { return seal(secret, sessionPurpose, s) }
+
+// seal returns a signed token that is valid for one purpose. It does not hide the value.
+func seal(secret []byte, purpose string, value any) string {
+	body, err := json.Marshal(value)
 	if err != nil {
 		panic(err) // strings and numbers always marshal
 	}
-	return base64.RawURLEncoding.EncodeToString(body) + "." + base64.RawURLEncoding.EncodeToString(mac(secret, body))
+	return base64.RawURLEncoding.EncodeToString(body) + "." + base64.RawURLEncoding.EncodeToString(mac(secret, purpose, body))
 }
 
-func mac(secret, body []byte) []byte {
-	h := hmac.New(sha256.New, derived(secret, "quorate console session"))
+// unseal reads the value of a token from seal, unless the token is forged.
+func unseal(secret []byte, purpose, token string, value any) bool {
+	head, tail, _ := strings.Cut(token, ".")
+	body, err := base64.RawURLEncoding.DecodeString(head)
+	sum, err2 := base64.RawURLEncoding.DecodeString(tail)
+	return err == nil && err2 == nil && len(secret) > 0 && hmac.Equal(sum, mac(secret, purpose, body)) && json.Unmarshal(body, value) == nil
+}
+
+func mac(secret []byte, purpose string, body []byte) []byte {
+	h := hmac.New(sha256.New, derived(secret, purpose))
 	h.Write(body)
 	return h.Sum(nil)
 }
@@ -51,15 +67,29 @@ func derived(secret []byte, purpose string) []byte {
 }
 
 // verify returns the session of a token, unless the token is forged or expired.
-func verify(secret []byte, text string, now time.Time) (session, bool) {
-	head, tail, _ := strings.Cut(text, ".")
-	body, err := base64.RawURLEncoding.DecodeString(head)
-	sum, err2 := base64.RawURLEncoding.DecodeString(tail)
-	var s session
-	if err != nil || err2 != nil || len(secret) == 0 || !hmac.Equal(sum, mac(secret, body)) || json.Unmarshal(body, &s) != nil {
-		return s, false
+func verify(secret []byte, text string, now time.Time) (s session, valid bool) {
+	valid = unseal(secret, sessionPurpose, text, &s) && now.Unix() < s.Ends
+	return s, valid
+}
+
+// beginSession signs a browser in.
+func (c *Console) beginSession(w http.ResponseWriter, secret []byte, p person) {
+	s := c.ended.firstFree(secret, session{p.Name, p.Certificate, time.Now().Add(sessionTime).Unix()})
+	setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
+}
+
+// tagAwareCluster is a Cluster whose users may have roles by tag.
+type tagAwareCluster interface {
+	SessionCaller(user string, credential []byte) (access.Caller, error)
+}
+
+// callerOf returns the current rights of a session's user.
+func (c *Console) callerOf(s session) (access.Caller, error) {
+	if withTags, is := c.Cluster.(tagAwareCluster); is {
+		return withTags.SessionCaller(s.User, s.Certificate)
 	}
-	return s, now.Unix() < s.Ends
+	role, err := c.Cluster.RoleOf(s.User, s.Certificate)
+	return access.Caller{Role: role}, err
 }
 
 var errOver = errors.New("the session has expired")
@@ -83,8 +113,8 @@ func (c *Console) authenticate(r *http.Request) (user, error) {
 	if !is || c.ended.has(k.Value, s) {
 		return user{}, errOver
 	}
-	role, err := c.Cluster.RoleOf(s.User, s.Certificate)
-	return user{name: s.User, role: role, ends: time.Unix(s.Ends, 0)}, err
+	by, err := c.callerOf(s)
+	return user{name: s.User, role: by.Role, grants: by.Grants, ends: time.Unix(s.Ends, 0)}, err
 }
 
 // signedIn passes requests of signed-in users to next, and redirects others to the sign-in page.

@@ -10,6 +10,7 @@ import (
 	"go.uber.org/zap"
 
 	"quorate/cluster/access"
+	"quorate/cluster/internal/signin"
 )
 
 // Issue returns a sign-in code for the caller, and its expiry.
@@ -41,13 +42,28 @@ func (c *Console) signinPage(w http.ResponseWriter, r *http.Request) {
 		http.Redirect(w, r, "/create", http.StatusSeeOther)
 		return
 	}
-	c.showSignin(w, r, nil)
+	c.showSignin(w, r, signinView{WithCode: r.URL.Query().Get("with") == "code"}, nil)
 }
 
-func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, err error) {
-	p := page{Node: c.Node, Lang: langOf(r)}
+// signinView is a step of a sign-in.
+type signinView struct {
+	signin.Methods
+	WithCode bool   // the user has chosen to enter a code from clusterctl
+	User     string // as typed
+	Ticket   string // set if the form asks for the second factor
+	Done     bool
+}
+
+// AsksPassword reports whether the form asks for a name and a password.
+func (v signinView) AsksPassword() bool { return v.Passwords && !v.WithCode }
+
+func (c *Console) showSignin(w http.ResponseWriter, r *http.Request, v signinView, err error) {
+	if c.SignIn != nil {
+		v.Methods = c.SignIn.Methods()
+	}
+	p := page{Node: c.Node, Lang: langOf(r), View: v}
 	if err != nil {
-		p.Said = sentence(plain(p.Lang, err))
+		p.Said = sentence(plain(p.Lang, translatable(err)))
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.WriteHeader(http.StatusForbidden)
 	}
@@ -60,20 +76,23 @@ const elsewhereTime = 5 * time.Second
 func (c *Console) signin(w http.ResponseWriter, r *http.Request) {
 	secret := c.Cluster.ConsoleSecret()
 	if secret == nil {
-		c.showSignin(w, r, errNoCluster)
+		c.showSignin(w, r, signinView{}, errNoCluster)
 		return
 	}
-	now := time.Now()
-	p, err := c.redeemCode(r, r.PostFormValue("code"), now)
+	code := r.PostFormValue("code")
+	if c.SignIn != nil && (r.PostForm.Has("user") || r.PostForm.Has("ticket")) {
+		c.signinWithPassword(w, r, secret)
+		return
+	}
+	p, err := c.redeemCode(r, code, time.Now())
 	if err == nil {
 		_, err = c.Cluster.RoleOf(p.Name, p.Certificate)
 	}
 	if err != nil {
-		c.showSignin(w, r, err)
+		c.showSignin(w, r, signinView{WithCode: true}, err)
 		return
 	}
-	s := c.ended.firstFree(secret, session{p.Name, p.Certificate, now.Add(sessionTime).Unix()})
-	setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
+	c.beginSession(w, secret, p)
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 // wizards returns the wizards by their names in URLs.
-func wizards() map[string]wizard { return merged(clusterWizards(), vmWizards()) }
+func wizards() map[string]wizard { return merged(clusterWizards(), vmWizards(), accountWizards()) }
 
 type service = apipbconnect.ClusterServiceClient
 

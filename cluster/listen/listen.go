@@ -46,7 +46,7 @@ type Server struct {
 	wg     sync.WaitGroup
 	// handshakes tracks connections whose peer is not authenticated yet.
 	handshakes *bounded.Connections
-	// enrolling tracks enrolment connections, which have no client certificate.
+	// enrolling tracks enrolment and login connections, which have no client certificate.
 	enrolling *bounded.Connections
 }
 
@@ -106,7 +106,7 @@ func (s *Server) handshake(raw net.Conn, shaken func()) {
 	}
 	proto := state.NegotiatedProtocol
 	if q := s.http[proto]; q != nil {
-		if proto == peer.ALPNEnroll {
+		if proto == peer.ALPNEnroll || proto == peer.ALPNLogin {
 			// http.Server closes TLS connections of protocols that it does not
 			// know; as a plain one it speaks HTTP/1.1 over it.
 			q.put(&countedConn{Conn: conn, remove: s.enrolling.Add(raw)})

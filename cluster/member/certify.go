@@ -162,6 +162,10 @@ func (m *Member) SecretFor(by uint64, r *apipb.SecretRequest) ([]byte, error) {
 
 // MayBeUser returns an error if name is not a valid user name.
 func (m *Member) MayBeUser(name string) (err error) {
-	m.DB.View(func(s *pb.State) { err = cluster.CheckLabel(s, "user", name) })
+	m.DB.View(func(s *pb.State) {
+		if s.Accounts[name] == nil { // the name of a directory's user is not a label
+			err = cluster.CheckLabel(s, "user", name)
+		}
+	})
 	return err
 }

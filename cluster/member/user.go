@@ -17,12 +17,21 @@ import (
 // AddUser issues a certificate (PEM) for a user from a signing request (PKCS #10, DER), and records it in the
 // database.
 func (m *Member) AddUser(ctx context.Context, csr []byte, user string, role pb.UserRole) ([]byte, error) {
+	return m.AddCertificate(ctx, csr, &pb.Administrator{User: user, Role: role})
+}
+
+// AddCertificate is like AddUser for a user who may have roles by tag, or an account.
+func (m *Member) AddCertificate(ctx context.Context, csr []byte, user *pb.Administrator) ([]byte, error) {
+	role := user.Role
+	if len(user.Grants) > 0 {
+		role = pb.UserRole_USER_ROLE_NONE // it needs the same database format
+	}
 	var err error
 	m.DB.View(func(s *pb.State) { err = cluster.CanHaveRole(s, role) })
 	if err != nil {
 		return nil, connect.NewError(connect.CodeFailedPrecondition, err)
 	}
-	return m.certifyUser(ctx, csr, &pb.AdministratorAdd{Administrator: &pb.Administrator{User: user, Role: role}})
+	return m.certifyUser(ctx, csr, &pb.AdministratorAdd{Administrator: user})
 }
 
 // RenewUser is like AddUser for a user who already has a certificate. The user's role is kept.

@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/api"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console"
+	"quorate/cluster/internal/signin"
 	"quorate/cluster/listen"
 	"quorate/cluster/member"
 	"quorate/cluster/metrics"
@@ -48,6 +49,7 @@ type Node struct {
 	enroll  *peer.Enrolment
 	api     *api.API
 	console *console.Console
+	signIn  *signin.Service
 	cleanup []func() // run last to first by Stop
 	stopped sync.Once
 
@@ -122,9 +124,10 @@ func (n *Node) Start() (err error) {
 		return nil
 	})
 	n.server.Replace = n.replace
-	n.api = api.New(api.Config{Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}})
+	n.signIn = signin.New(n.Joined, n.log.Named("signin"))
+	n.api = api.New(api.Config{Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}, SignIn: n.signIn})
 	if n.console, err = console.New(console.Config{
-		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"),
+		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn,
 	}); err != nil {
 		return err
 	}
@@ -172,7 +175,7 @@ func (n *Node) listen() error {
 	for _, s := range []struct {
 		h *http.Server
 		l net.Listener
-	}{{strangers, n.srv.Queue(peer.ALPNEnroll)}, {members, n.srv.Queue(peer.ALPNHTTP2, peer.ALPNHTTP1)}, {root, sock}} {
+	}{{strangers, n.srv.Queue(peer.ALPNEnroll, peer.ALPNLogin)}, {members, n.srv.Queue(peer.ALPNHTTP2, peer.ALPNHTTP1)}, {root, sock}} {
 		if s.h.ErrorLog, err = zap.NewStdLogAt(n.log.Named("http"), zap.WarnLevel); err != nil {
 			return err
 		}
@@ -197,6 +200,9 @@ func (n *Node) tlsConfig(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	m := n.current()
 	if m == nil {
 		return nil, trust.ErrUnjoined
+	}
+	if listen.Offers(hello, peer.ALPNLogin) {
+		return m.id.LoginTLS(peer.ALPNLogin), nil
 	}
 	conf := m.id.APIServerTLS([]string{peer.ALPNHTTP2, peer.ALPNHTTP1}, peer.ALPNRaft, peer.ALPNMigrate)
 	conf.DynamicRecordSizingDisabled = true // migrations send only large records

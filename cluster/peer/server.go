@@ -5,6 +5,7 @@ const (
 	ALPNRaft    = "quorate-raft"
 	ALPNMigrate = "quorate-migration"
 	ALPNEnroll  = "quorate-enroll"
+	ALPNLogin   = "quorate-login"
 	ALPNHTTP2   = "h2"
 	ALPNHTTP1   = "http/1.1"
 )

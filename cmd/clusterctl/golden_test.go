@@ -207,7 +207,8 @@ func TestHelpMatchesGolden(t *testing.T) {
 		"balance test", "node set", "update", "update run", "update show", "update cancel", "failover", "failover list", "failover show",
 		"cluster", "cluster cpu", "cluster cpu set", "cluster backup", "cluster restore", "cluster rename", "cluster destroy",
 		"vnet", "vnet add", "vnet set", "csv", "csv add", "csv show", "csv maintenance", "csv remove", "csv grow", "csv set",
-		"events", "log collect", "explain event", "explain group", "explain volume", "user", "user add",
+		"events", "log collect", "explain event", "explain group", "explain volume", "user", "user add", "user set", "login",
+		"directory add", "directory grant",
 	} {
 		golden(t, strings.TrimSpace("help "+name), show(t, f, name+" --help"))
 	}

@@ -22,58 +22,75 @@ var userRoles = []string{"reader", "operator", "admin"}
 type nounUser struct{ app *app }
 
 func (n nounUser) command() *cobra.Command {
-	return noun("user", "Add, list and revoke users, who use the cluster from other computers",
+	return noun("user", "Manage the users, who use the cluster from other computers",
 		`Users are people, scripts and other systems that use the cluster from another computer. Each has a
-role, and an access file with a certificate and its key. A user's requests appear in the events
-with the user's name.
+role, and either a password or an access file with a certificate and its key. A user's requests
+appear in the events with the user's name.
 
   reader    sees everything except secrets
   operator  also runs VMs and does maintenance: start, stop, move, drain, resume
   admin     also changes the configuration of the cluster and its VMs
 
-Operations that would give a user root access to a node, such as adding nodes or users, require
-root on a node.`,
-		"  clusterctl user add anna --role operator --out anna.yaml\n  clusterctl user list\n  clusterctl user revoke anna",
-		&cmdUserAdd{app: n.app}, &cmdUserList{n.app}, &cmdUserRevoke{cmdConfigRevoke(n)})
+A role is for the whole cluster, or only for the VMs with a tag. Operations that would give a user
+root access to a node, such as adding nodes, require root on a node.`,
+		"  clusterctl user add anna --role admin --ask-password\n  clusterctl user add monitoring --role reader --out monitoring.yaml\n"+
+			"  clusterctl user list",
+		&cmdUserAdd{app: n.app}, &cmdUserList{n.app}, &cmdUserSet{app: n.app}, &cmdUserPassword{n.app}, &cmdUserRemove{n.app},
+		&cmdUserRevoke{cmdConfigRevoke(n)})
 }
 
 type cmdUserAdd struct {
-	app *app
-	req apipb.UserAddRequest
-	out string
+	app      *app
+	roles    roleFlags
+	password passwordFlags
+	out      string
 }
 
 func (c *cmdUserAdd) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "add NAME", Short: "Print an access file for a user", Args: cobra.ExactArgs(1),
-		Long: `Prints a file with the cluster's address and a new certificate, which is valid for a year. The
-file contains a private key: its holder can do what the role allows. Save it as
+		Use: "add NAME", Short: "Add a user with a password, or print an access file for a user", Args: cobra.ExactArgs(1),
+		Long: `With --ask-password or --password-file, adds a local user, who signs in to the web console and with
+clusterctl login. Root on a node adds the first administrator, who can then add other local users.
+
+Otherwise prints a file with the cluster's address and a new certificate, which is valid for a year.
+The file contains a private key: its holder can do what the role allows. Save it as
 ~/.config/quorate/CLUSTER.yaml, readable only by its owner, and use clusterctl --cluster CLUSTER.
 clusterctl renews the certificate in the file when less than a third of its time is left.
 
 A user can have several files, all with the same role. To change the role, revoke the user and add
-it again. Run this command as root on a node.`,
-		Example: "  clusterctl user add anna --role operator --out anna.yaml\n  clusterctl user add monitoring --role reader > monitoring.yaml",
+it again. Only root on a node can create access files in this way.`,
+		Example: `  clusterctl user add anna --role admin --ask-password
+  clusterctl user add web-team --role operator --tag web --ask-password
+  clusterctl user add monitoring --role reader --out monitoring.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if c.req.Role == "" {
+			if c.roles.role == "" {
 				return usage("name the role of %s with --role: reader, operator or admin", args[0])
 			}
 			return c.app.once(c.run)(cmd, args)
 		},
 		ValidArgsFunction: cobra.NoFileCompletions,
 	}
-	f := cmd.Flags()
-	f.StringVar(&c.req.Role, "role", "", "what the user may do: reader, operator or admin")
-	f.StringVar(&c.out, "out", "", "`file` to write (default: standard output)")
-	role := f.Lookup("role")
-	role.Value = wordValue{role.Value, wordList{words: userRoles}}
-	complete(cmd, "role", cobra.FixedCompletions(userRoles, cobra.ShellCompDirectiveNoFileComp))
+	c.roles.add(cmd, "what the user may do: reader, operator or admin", userRoles)
+	c.password.add(cmd)
+	cmd.Flags().StringVar(&c.out, "out", "", "`file` to write (default: standard output)")
 	return cmd
 }
 
 func (c *cmdUserAdd) run(ctx context.Context, cl *client.Client, args []string) error {
-	c.req.User = args[0]
-	res, err := cl.Cluster.UserAdd(ctx, connect.NewRequest(&c.req))
+	grants, err := c.roles.grants()
+	switch {
+	case err != nil:
+		return err
+	case c.password.given() && c.out != "":
+		return usage("a user with a password gets an access file with `clusterctl login`: leave out --out")
+	case c.password.given():
+		return c.addAccount(ctx, cl, args[0], grants)
+	}
+	req := &apipb.UserAddRequest{User: args[0], Role: c.roles.role}
+	if len(c.roles.tags) > 0 { // an older node ignores grants, and must not find a role for the whole cluster
+		req.Role, req.Grants = "", grants
+	}
+	res, err := cl.Cluster.UserAdd(ctx, connect.NewRequest(req))
 	if err != nil {
 		return err
 	}
@@ -101,9 +118,9 @@ type cmdUserList struct{ app *app }
 func (c *cmdUserList) command() *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users with their roles and certificates", Args: cobra.NoArgs,
-		Long: `Lists the certificates of users with their roles, and when they expire. Revoked ones are listed
-until then. Certificates issued before database format 10 are not listed: clusterctl trust rotate
-revokes them.`,
+		Long: `Lists the local users, and the users of directories who have signed in. Then lists the certificates
+of users with their roles, and when they expire. Revoked ones are listed until then. Certificates
+issued before database format 10 are not listed: clusterctl trust rotate revokes them.`,
 		Example: "  clusterctl user list",
 		RunE:    c.app.once(c.run),
 	}
@@ -111,6 +128,10 @@ revokes them.`,
 
 func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) error {
 	res, err := cl.Cluster.ConfigList(ctx, connect.NewRequest(&apipb.ConfigListRequest{Revoked: true}))
+	if err != nil {
+		return err
+	}
+	accounts, err := listAccounts(ctx, cl)
 	if err != nil {
 		return err
 	}
@@ -122,7 +143,12 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 		return c.app.printJSON(struct {
 			Users    []messageJSON `json:"users"`
 			Unlisted bool          `json:"unlisted"`
-		}{each(users, detail), res.Msg.Unlisted})
+			Accounts []messageJSON `json:"accounts"`
+		}{each(users, detail), res.Msg.Unlisted, each(accounts, message)})
+	}
+	if len(accounts) > 0 {
+		c.app.printAccounts(accounts)
+		c.app.printf("\nCertificates:\n")
 	}
 	g := grid{head: row("User", "Role", "Since", "Until", "Revoked", "Certificate")}
 	for _, u := range users {
@@ -131,7 +157,7 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 			revoked = c.app.moment(u.RevokedMs)
 		}
 		g.rows = append(g.rows, table.Row{
-			u.User, u.Role, c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked, u.Certificate[:min(16, len(u.Certificate))],
+			clean(u.User), certificateRole(u), c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked, u.Certificate[:min(16, len(u.Certificate))],
 		})
 	}
 	c.app.grid(g)
@@ -141,6 +167,16 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 	return nil
 }
 
+func certificateRole(u *apipb.AdministratorInfo) string {
+	switch {
+	case u.Login:
+		return "as above"
+	case u.Role == "none":
+		return rolesText(u.Grants)
+	}
+	return rolesText(append([]*apipb.GrantInfo{{Role: u.Role}}, u.Grants...))
+}
+
 // cmdUserRevoke is an alias of `config revoke`, under the name where users look for it.
 type cmdUserRevoke struct{ cmdConfigRevoke }
 
@@ -148,7 +184,7 @@ func (c *cmdUserRevoke) command() *cobra.Command {
 	cmd := c.cmdConfigRevoke.command()
 	cmd.Use, cmd.Short = "revoke NAME", "Revoke the certificates of a user"
 	cmd.Long = `Revokes all certificates of a user. Every node refuses them immediately, and ends the connections
-that the user has. Run this command as root on a node.`
+that the user has. A user who has a password is also disabled. Run this command as root on a node.`
 	cmd.Example = "  clusterctl user revoke anna"
 	return cmd
 }

@@ -27,6 +27,10 @@ const _ = connect.IsAtLeastVersion1_13_0
 const (
 	// EnrolmentServiceName is the fully-qualified name of the EnrolmentService service.
 	EnrolmentServiceName = "quorate.api.v1.EnrolmentService"
+	// LoginServiceName is the fully-qualified name of the LoginService service.
+	LoginServiceName = "quorate.api.v1.LoginService"
+	// AccountServiceName is the fully-qualified name of the AccountService service.
+	AccountServiceName = "quorate.api.v1.AccountService"
 	// NodeServiceName is the fully-qualified name of the NodeService service.
 	NodeServiceName = "quorate.api.v1.NodeService"
 	// ClusterServiceName is the fully-qualified name of the ClusterService service.
@@ -50,6 +54,47 @@ const (
 	EnrolmentServiceChallengeProcedure = "/quorate.api.v1.EnrolmentService/Challenge"
 	// EnrolmentServiceOpenProcedure is the fully-qualified name of the EnrolmentService's Open RPC.
 	EnrolmentServiceOpenProcedure = "/quorate.api.v1.EnrolmentService/Open"
+	// LoginServiceLoginProcedure is the fully-qualified name of the LoginService's Login RPC.
+	LoginServiceLoginProcedure = "/quorate.api.v1.LoginService/Login"
+	// AccountServiceAccountListProcedure is the fully-qualified name of the AccountService's
+	// AccountList RPC.
+	AccountServiceAccountListProcedure = "/quorate.api.v1.AccountService/AccountList"
+	// AccountServiceAccountAddProcedure is the fully-qualified name of the AccountService's AccountAdd
+	// RPC.
+	AccountServiceAccountAddProcedure = "/quorate.api.v1.AccountService/AccountAdd"
+	// AccountServiceAccountSetProcedure is the fully-qualified name of the AccountService's AccountSet
+	// RPC.
+	AccountServiceAccountSetProcedure = "/quorate.api.v1.AccountService/AccountSet"
+	// AccountServiceAccountRemoveProcedure is the fully-qualified name of the AccountService's
+	// AccountRemove RPC.
+	AccountServiceAccountRemoveProcedure = "/quorate.api.v1.AccountService/AccountRemove"
+	// AccountServiceOwnAccountProcedure is the fully-qualified name of the AccountService's OwnAccount
+	// RPC.
+	AccountServiceOwnAccountProcedure = "/quorate.api.v1.AccountService/OwnAccount"
+	// AccountServiceOwnPasswordSetProcedure is the fully-qualified name of the AccountService's
+	// OwnPasswordSet RPC.
+	AccountServiceOwnPasswordSetProcedure = "/quorate.api.v1.AccountService/OwnPasswordSet"
+	// AccountServiceOwnSecondFactorSetProcedure is the fully-qualified name of the AccountService's
+	// OwnSecondFactorSet RPC.
+	AccountServiceOwnSecondFactorSetProcedure = "/quorate.api.v1.AccountService/OwnSecondFactorSet"
+	// AccountServiceDirectoryListProcedure is the fully-qualified name of the AccountService's
+	// DirectoryList RPC.
+	AccountServiceDirectoryListProcedure = "/quorate.api.v1.AccountService/DirectoryList"
+	// AccountServiceDirectorySetProcedure is the fully-qualified name of the AccountService's
+	// DirectorySet RPC.
+	AccountServiceDirectorySetProcedure = "/quorate.api.v1.AccountService/DirectorySet"
+	// AccountServiceDirectoryRemoveProcedure is the fully-qualified name of the AccountService's
+	// DirectoryRemove RPC.
+	AccountServiceDirectoryRemoveProcedure = "/quorate.api.v1.AccountService/DirectoryRemove"
+	// AccountServiceDirectoryGrantProcedure is the fully-qualified name of the AccountService's
+	// DirectoryGrant RPC.
+	AccountServiceDirectoryGrantProcedure = "/quorate.api.v1.AccountService/DirectoryGrant"
+	// AccountServiceDirectoryLookupProcedure is the fully-qualified name of the AccountService's
+	// DirectoryLookup RPC.
+	AccountServiceDirectoryLookupProcedure = "/quorate.api.v1.AccountService/DirectoryLookup"
+	// AccountServiceSignInReportProcedure is the fully-qualified name of the AccountService's
+	// SignInReport RPC.
+	AccountServiceSignInReportProcedure = "/quorate.api.v1.AccountService/SignInReport"
 	// NodeServiceDescribeProcedure is the fully-qualified name of the NodeService's Describe RPC.
 	NodeServiceDescribeProcedure = "/quorate.api.v1.NodeService/Describe"
 	// NodeServiceEnrollProcedure is the fully-qualified name of the NodeService's Enroll RPC.
@@ -642,6 +687,488 @@ func (UnimplementedEnrolmentServiceHandler) Challenge(context.Context, *connect.
 
 func (UnimplementedEnrolmentServiceHandler) Open(context.Context, *connect.Request[apipb.OpenRequest]) (*connect.Response[apipb.OpenResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.EnrolmentService.Open is not implemented"))
+}
+
+// LoginServiceClient is a client for the quorate.api.v1.LoginService service.
+type LoginServiceClient interface {
+	// Login checks a user's password and second factor, and issues a certificate with the user's rights.
+	Login(context.Context, *connect.Request[apipb.LoginRequest]) (*connect.Response[apipb.LoginResponse], error)
+}
+
+// NewLoginServiceClient constructs a client for the quorate.api.v1.LoginService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewLoginServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) LoginServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	loginServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("LoginService").Methods()
+	return &loginServiceClient{
+		login: connect.NewClient[apipb.LoginRequest, apipb.LoginResponse](
+			httpClient,
+			baseURL+LoginServiceLoginProcedure,
+			connect.WithSchema(loginServiceMethods.ByName("Login")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// loginServiceClient implements LoginServiceClient.
+type loginServiceClient struct {
+	login *connect.Client[apipb.LoginRequest, apipb.LoginResponse]
+}
+
+// Login calls quorate.api.v1.LoginService.Login.
+func (c *loginServiceClient) Login(ctx context.Context, req *connect.Request[apipb.LoginRequest]) (*connect.Response[apipb.LoginResponse], error) {
+	return c.login.CallUnary(ctx, req)
+}
+
+// LoginServiceHandler is an implementation of the quorate.api.v1.LoginService service.
+type LoginServiceHandler interface {
+	// Login checks a user's password and second factor, and issues a certificate with the user's rights.
+	Login(context.Context, *connect.Request[apipb.LoginRequest]) (*connect.Response[apipb.LoginResponse], error)
+}
+
+// NewLoginServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewLoginServiceHandler(svc LoginServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	loginServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("LoginService").Methods()
+	loginServiceLoginHandler := connect.NewUnaryHandler(
+		LoginServiceLoginProcedure,
+		svc.Login,
+		connect.WithSchema(loginServiceMethods.ByName("Login")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.LoginService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case LoginServiceLoginProcedure:
+			loginServiceLoginHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedLoginServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedLoginServiceHandler struct{}
+
+func (UnimplementedLoginServiceHandler) Login(context.Context, *connect.Request[apipb.LoginRequest]) (*connect.Response[apipb.LoginResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.LoginService.Login is not implemented"))
+}
+
+// AccountServiceClient is a client for the quorate.api.v1.AccountService service.
+type AccountServiceClient interface {
+	// AccountList lists the local users, and the users of directories who have signed in.
+	AccountList(context.Context, *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error)
+	// AccountAdd adds a local user with a password. Only root on a node can add the first administrator.
+	AccountAdd(context.Context, *connect.Request[apipb.AccountAddRequest]) (*connect.Response[apipb.AccountInfo], error)
+	// AccountSet changes a user. The user's sessions and access files end, unless the user only gains rights.
+	AccountSet(context.Context, *connect.Request[apipb.AccountSetRequest]) (*connect.Response[apipb.AccountInfo], error)
+	// AccountRemove removes a user, with all sessions and access files.
+	AccountRemove(context.Context, *connect.Request[apipb.AccountRemoveRequest]) (*connect.Response[apipb.AccountRemoveResponse], error)
+	// OwnAccount returns the account of the caller.
+	OwnAccount(context.Context, *connect.Request[apipb.OwnAccountRequest]) (*connect.Response[apipb.OwnAccountResponse], error)
+	// OwnPasswordSet changes the password of the caller, and ends the caller's other sessions and access files.
+	OwnPasswordSet(context.Context, *connect.Request[apipb.OwnPasswordSetRequest]) (*connect.Response[apipb.OwnPasswordSetResponse], error)
+	// OwnSecondFactorSet enrols, replaces or removes the second factor of the caller, and ends the caller's other
+	// sessions and access files.
+	OwnSecondFactorSet(context.Context, *connect.Request[apipb.OwnSecondFactorSetRequest]) (*connect.Response[apipb.OwnSecondFactorSetResponse], error)
+	// DirectoryList lists the directories, without their secrets.
+	DirectoryList(context.Context, *connect.Request[apipb.DirectoryListRequest]) (*connect.Response[apipb.DirectoryListResponse], error)
+	// DirectorySet adds or changes a directory, after it has connected to it.
+	DirectorySet(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryInfo], error)
+	// DirectoryRemove removes a directory, and ends the sessions and access files of its users.
+	DirectoryRemove(context.Context, *connect.Request[apipb.DirectoryRemoveRequest]) (*connect.Response[apipb.DirectoryRemoveResponse], error)
+	// DirectoryGrant gives a role to the members of a group, or takes it away.
+	DirectoryGrant(context.Context, *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error)
+	// DirectoryLookup looks up a user in an LDAP directory, and returns the roles that the user would get.
+	DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error)
+	// SignInReport reports failed sign-ins and used codes to another node.
+	SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error)
+}
+
+// NewAccountServiceClient constructs a client for the quorate.api.v1.AccountService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewAccountServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) AccountServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	accountServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("AccountService").Methods()
+	return &accountServiceClient{
+		accountList: connect.NewClient[apipb.AccountListRequest, apipb.AccountListResponse](
+			httpClient,
+			baseURL+AccountServiceAccountListProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("AccountList")),
+			connect.WithClientOptions(opts...),
+		),
+		accountAdd: connect.NewClient[apipb.AccountAddRequest, apipb.AccountInfo](
+			httpClient,
+			baseURL+AccountServiceAccountAddProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("AccountAdd")),
+			connect.WithClientOptions(opts...),
+		),
+		accountSet: connect.NewClient[apipb.AccountSetRequest, apipb.AccountInfo](
+			httpClient,
+			baseURL+AccountServiceAccountSetProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("AccountSet")),
+			connect.WithClientOptions(opts...),
+		),
+		accountRemove: connect.NewClient[apipb.AccountRemoveRequest, apipb.AccountRemoveResponse](
+			httpClient,
+			baseURL+AccountServiceAccountRemoveProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("AccountRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		ownAccount: connect.NewClient[apipb.OwnAccountRequest, apipb.OwnAccountResponse](
+			httpClient,
+			baseURL+AccountServiceOwnAccountProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("OwnAccount")),
+			connect.WithClientOptions(opts...),
+		),
+		ownPasswordSet: connect.NewClient[apipb.OwnPasswordSetRequest, apipb.OwnPasswordSetResponse](
+			httpClient,
+			baseURL+AccountServiceOwnPasswordSetProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("OwnPasswordSet")),
+			connect.WithClientOptions(opts...),
+		),
+		ownSecondFactorSet: connect.NewClient[apipb.OwnSecondFactorSetRequest, apipb.OwnSecondFactorSetResponse](
+			httpClient,
+			baseURL+AccountServiceOwnSecondFactorSetProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("OwnSecondFactorSet")),
+			connect.WithClientOptions(opts...),
+		),
+		directoryList: connect.NewClient[apipb.DirectoryListRequest, apipb.DirectoryListResponse](
+			httpClient,
+			baseURL+AccountServiceDirectoryListProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryList")),
+			connect.WithClientOptions(opts...),
+		),
+		directorySet: connect.NewClient[apipb.DirectorySetRequest, apipb.DirectoryInfo](
+			httpClient,
+			baseURL+AccountServiceDirectorySetProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectorySet")),
+			connect.WithClientOptions(opts...),
+		),
+		directoryRemove: connect.NewClient[apipb.DirectoryRemoveRequest, apipb.DirectoryRemoveResponse](
+			httpClient,
+			baseURL+AccountServiceDirectoryRemoveProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryRemove")),
+			connect.WithClientOptions(opts...),
+		),
+		directoryGrant: connect.NewClient[apipb.DirectoryGrantRequest, apipb.DirectoryInfo](
+			httpClient,
+			baseURL+AccountServiceDirectoryGrantProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryGrant")),
+			connect.WithClientOptions(opts...),
+		),
+		directoryLookup: connect.NewClient[apipb.DirectoryLookupRequest, apipb.DirectoryLookupResponse](
+			httpClient,
+			baseURL+AccountServiceDirectoryLookupProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("DirectoryLookup")),
+			connect.WithClientOptions(opts...),
+		),
+		signInReport: connect.NewClient[apipb.SignInReportRequest, apipb.SignInReportResponse](
+			httpClient,
+			baseURL+AccountServiceSignInReportProcedure,
+			connect.WithSchema(accountServiceMethods.ByName("SignInReport")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// accountServiceClient implements AccountServiceClient.
+type accountServiceClient struct {
+	accountList        *connect.Client[apipb.AccountListRequest, apipb.AccountListResponse]
+	accountAdd         *connect.Client[apipb.AccountAddRequest, apipb.AccountInfo]
+	accountSet         *connect.Client[apipb.AccountSetRequest, apipb.AccountInfo]
+	accountRemove      *connect.Client[apipb.AccountRemoveRequest, apipb.AccountRemoveResponse]
+	ownAccount         *connect.Client[apipb.OwnAccountRequest, apipb.OwnAccountResponse]
+	ownPasswordSet     *connect.Client[apipb.OwnPasswordSetRequest, apipb.OwnPasswordSetResponse]
+	ownSecondFactorSet *connect.Client[apipb.OwnSecondFactorSetRequest, apipb.OwnSecondFactorSetResponse]
+	directoryList      *connect.Client[apipb.DirectoryListRequest, apipb.DirectoryListResponse]
+	directorySet       *connect.Client[apipb.DirectorySetRequest, apipb.DirectoryInfo]
+	directoryRemove    *connect.Client[apipb.DirectoryRemoveRequest, apipb.DirectoryRemoveResponse]
+	directoryGrant     *connect.Client[apipb.DirectoryGrantRequest, apipb.DirectoryInfo]
+	directoryLookup    *connect.Client[apipb.DirectoryLookupRequest, apipb.DirectoryLookupResponse]
+	signInReport       *connect.Client[apipb.SignInReportRequest, apipb.SignInReportResponse]
+}
+
+// AccountList calls quorate.api.v1.AccountService.AccountList.
+func (c *accountServiceClient) AccountList(ctx context.Context, req *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error) {
+	return c.accountList.CallUnary(ctx, req)
+}
+
+// AccountAdd calls quorate.api.v1.AccountService.AccountAdd.
+func (c *accountServiceClient) AccountAdd(ctx context.Context, req *connect.Request[apipb.AccountAddRequest]) (*connect.Response[apipb.AccountInfo], error) {
+	return c.accountAdd.CallUnary(ctx, req)
+}
+
+// AccountSet calls quorate.api.v1.AccountService.AccountSet.
+func (c *accountServiceClient) AccountSet(ctx context.Context, req *connect.Request[apipb.AccountSetRequest]) (*connect.Response[apipb.AccountInfo], error) {
+	return c.accountSet.CallUnary(ctx, req)
+}
+
+// AccountRemove calls quorate.api.v1.AccountService.AccountRemove.
+func (c *accountServiceClient) AccountRemove(ctx context.Context, req *connect.Request[apipb.AccountRemoveRequest]) (*connect.Response[apipb.AccountRemoveResponse], error) {
+	return c.accountRemove.CallUnary(ctx, req)
+}
+
+// OwnAccount calls quorate.api.v1.AccountService.OwnAccount.
+func (c *accountServiceClient) OwnAccount(ctx context.Context, req *connect.Request[apipb.OwnAccountRequest]) (*connect.Response[apipb.OwnAccountResponse], error) {
+	return c.ownAccount.CallUnary(ctx, req)
+}
+
+// OwnPasswordSet calls quorate.api.v1.AccountService.OwnPasswordSet.
+func (c *accountServiceClient) OwnPasswordSet(ctx context.Context, req *connect.Request[apipb.OwnPasswordSetRequest]) (*connect.Response[apipb.OwnPasswordSetResponse], error) {
+	return c.ownPasswordSet.CallUnary(ctx, req)
+}
+
+// OwnSecondFactorSet calls quorate.api.v1.AccountService.OwnSecondFactorSet.
+func (c *accountServiceClient) OwnSecondFactorSet(ctx context.Context, req *connect.Request[apipb.OwnSecondFactorSetRequest]) (*connect.Response[apipb.OwnSecondFactorSetResponse], error) {
+	return c.ownSecondFactorSet.CallUnary(ctx, req)
+}
+
+// DirectoryList calls quorate.api.v1.AccountService.DirectoryList.
+func (c *accountServiceClient) DirectoryList(ctx context.Context, req *connect.Request[apipb.DirectoryListRequest]) (*connect.Response[apipb.DirectoryListResponse], error) {
+	return c.directoryList.CallUnary(ctx, req)
+}
+
+// DirectorySet calls quorate.api.v1.AccountService.DirectorySet.
+func (c *accountServiceClient) DirectorySet(ctx context.Context, req *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryInfo], error) {
+	return c.directorySet.CallUnary(ctx, req)
+}
+
+// DirectoryRemove calls quorate.api.v1.AccountService.DirectoryRemove.
+func (c *accountServiceClient) DirectoryRemove(ctx context.Context, req *connect.Request[apipb.DirectoryRemoveRequest]) (*connect.Response[apipb.DirectoryRemoveResponse], error) {
+	return c.directoryRemove.CallUnary(ctx, req)
+}
+
+// DirectoryGrant calls quorate.api.v1.AccountService.DirectoryGrant.
+func (c *accountServiceClient) DirectoryGrant(ctx context.Context, req *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error) {
+	return c.directoryGrant.CallUnary(ctx, req)
+}
+
+// DirectoryLookup calls quorate.api.v1.AccountService.DirectoryLookup.
+func (c *accountServiceClient) DirectoryLookup(ctx context.Context, req *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error) {
+	return c.directoryLookup.CallUnary(ctx, req)
+}
+
+// SignInReport calls quorate.api.v1.AccountService.SignInReport.
+func (c *accountServiceClient) SignInReport(ctx context.Context, req *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error) {
+	return c.signInReport.CallUnary(ctx, req)
+}
+
+// AccountServiceHandler is an implementation of the quorate.api.v1.AccountService service.
+type AccountServiceHandler interface {
+	// AccountList lists the local users, and the users of directories who have signed in.
+	AccountList(context.Context, *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error)
+	// AccountAdd adds a local user with a password. Only root on a node can add the first administrator.
+	AccountAdd(context.Context, *connect.Request[apipb.AccountAddRequest]) (*connect.Response[apipb.AccountInfo], error)
+	// AccountSet changes a user. The user's sessions and access files end, unless the user only gains rights.
+	AccountSet(context.Context, *connect.Request[apipb.AccountSetRequest]) (*connect.Response[apipb.AccountInfo], error)
+	// AccountRemove removes a user, with all sessions and access files.
+	AccountRemove(context.Context, *connect.Request[apipb.AccountRemoveRequest]) (*connect.Response[apipb.AccountRemoveResponse], error)
+	// OwnAccount returns the account of the caller.
+	OwnAccount(context.Context, *connect.Request[apipb.OwnAccountRequest]) (*connect.Response[apipb.OwnAccountResponse], error)
+	// OwnPasswordSet changes the password of the caller, and ends the caller's other sessions and access files.
+	OwnPasswordSet(context.Context, *connect.Request[apipb.OwnPasswordSetRequest]) (*connect.Response[apipb.OwnPasswordSetResponse], error)
+	// OwnSecondFactorSet enrols, replaces or removes the second factor of the caller, and ends the caller's other
+	// sessions and access files.
+	OwnSecondFactorSet(context.Context, *connect.Request[apipb.OwnSecondFactorSetRequest]) (*connect.Response[apipb.OwnSecondFactorSetResponse], error)
+	// DirectoryList lists the directories, without their secrets.
+	DirectoryList(context.Context, *connect.Request[apipb.DirectoryListRequest]) (*connect.Response[apipb.DirectoryListResponse], error)
+	// DirectorySet adds or changes a directory, after it has connected to it.
+	DirectorySet(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryInfo], error)
+	// DirectoryRemove removes a directory, and ends the sessions and access files of its users.
+	DirectoryRemove(context.Context, *connect.Request[apipb.DirectoryRemoveRequest]) (*connect.Response[apipb.DirectoryRemoveResponse], error)
+	// DirectoryGrant gives a role to the members of a group, or takes it away.
+	DirectoryGrant(context.Context, *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error)
+	// DirectoryLookup looks up a user in an LDAP directory, and returns the roles that the user would get.
+	DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error)
+	// SignInReport reports failed sign-ins and used codes to another node.
+	SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error)
+}
+
+// NewAccountServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewAccountServiceHandler(svc AccountServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	accountServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("AccountService").Methods()
+	accountServiceAccountListHandler := connect.NewUnaryHandler(
+		AccountServiceAccountListProcedure,
+		svc.AccountList,
+		connect.WithSchema(accountServiceMethods.ByName("AccountList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceAccountAddHandler := connect.NewUnaryHandler(
+		AccountServiceAccountAddProcedure,
+		svc.AccountAdd,
+		connect.WithSchema(accountServiceMethods.ByName("AccountAdd")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceAccountSetHandler := connect.NewUnaryHandler(
+		AccountServiceAccountSetProcedure,
+		svc.AccountSet,
+		connect.WithSchema(accountServiceMethods.ByName("AccountSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceAccountRemoveHandler := connect.NewUnaryHandler(
+		AccountServiceAccountRemoveProcedure,
+		svc.AccountRemove,
+		connect.WithSchema(accountServiceMethods.ByName("AccountRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceOwnAccountHandler := connect.NewUnaryHandler(
+		AccountServiceOwnAccountProcedure,
+		svc.OwnAccount,
+		connect.WithSchema(accountServiceMethods.ByName("OwnAccount")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceOwnPasswordSetHandler := connect.NewUnaryHandler(
+		AccountServiceOwnPasswordSetProcedure,
+		svc.OwnPasswordSet,
+		connect.WithSchema(accountServiceMethods.ByName("OwnPasswordSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceOwnSecondFactorSetHandler := connect.NewUnaryHandler(
+		AccountServiceOwnSecondFactorSetProcedure,
+		svc.OwnSecondFactorSet,
+		connect.WithSchema(accountServiceMethods.ByName("OwnSecondFactorSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectoryListHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryListProcedure,
+		svc.DirectoryList,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectorySetHandler := connect.NewUnaryHandler(
+		AccountServiceDirectorySetProcedure,
+		svc.DirectorySet,
+		connect.WithSchema(accountServiceMethods.ByName("DirectorySet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectoryRemoveHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryRemoveProcedure,
+		svc.DirectoryRemove,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectoryGrantHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryGrantProcedure,
+		svc.DirectoryGrant,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryGrant")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceDirectoryLookupHandler := connect.NewUnaryHandler(
+		AccountServiceDirectoryLookupProcedure,
+		svc.DirectoryLookup,
+		connect.WithSchema(accountServiceMethods.ByName("DirectoryLookup")),
+		connect.WithHandlerOptions(opts...),
+	)
+	accountServiceSignInReportHandler := connect.NewUnaryHandler(
+		AccountServiceSignInReportProcedure,
+		svc.SignInReport,
+		connect.WithSchema(accountServiceMethods.ByName("SignInReport")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.AccountService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case AccountServiceAccountListProcedure:
+			accountServiceAccountListHandler.ServeHTTP(w, r)
+		case AccountServiceAccountAddProcedure:
+			accountServiceAccountAddHandler.ServeHTTP(w, r)
+		case AccountServiceAccountSetProcedure:
+			accountServiceAccountSetHandler.ServeHTTP(w, r)
+		case AccountServiceAccountRemoveProcedure:
+			accountServiceAccountRemoveHandler.ServeHTTP(w, r)
+		case AccountServiceOwnAccountProcedure:
+			accountServiceOwnAccountHandler.ServeHTTP(w, r)
+		case AccountServiceOwnPasswordSetProcedure:
+			accountServiceOwnPasswordSetHandler.ServeHTTP(w, r)
+		case AccountServiceOwnSecondFactorSetProcedure:
+			accountServiceOwnSecondFactorSetHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryListProcedure:
+			accountServiceDirectoryListHandler.ServeHTTP(w, r)
+		case AccountServiceDirectorySetProcedure:
+			accountServiceDirectorySetHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryRemoveProcedure:
+			accountServiceDirectoryRemoveHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryGrantProcedure:
+			accountServiceDirectoryGrantHandler.ServeHTTP(w, r)
+		case AccountServiceDirectoryLookupProcedure:
+			accountServiceDirectoryLookupHandler.ServeHTTP(w, r)
+		case AccountServiceSignInReportProcedure:
+			accountServiceSignInReportHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedAccountServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedAccountServiceHandler struct{}
+
+func (UnimplementedAccountServiceHandler) AccountList(context.Context, *connect.Request[apipb.AccountListRequest]) (*connect.Response[apipb.AccountListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.AccountList is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) AccountAdd(context.Context, *connect.Request[apipb.AccountAddRequest]) (*connect.Response[apipb.AccountInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.AccountAdd is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) AccountSet(context.Context, *connect.Request[apipb.AccountSetRequest]) (*connect.Response[apipb.AccountInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.AccountSet is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) AccountRemove(context.Context, *connect.Request[apipb.AccountRemoveRequest]) (*connect.Response[apipb.AccountRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.AccountRemove is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) OwnAccount(context.Context, *connect.Request[apipb.OwnAccountRequest]) (*connect.Response[apipb.OwnAccountResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.OwnAccount is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) OwnPasswordSet(context.Context, *connect.Request[apipb.OwnPasswordSetRequest]) (*connect.Response[apipb.OwnPasswordSetResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.OwnPasswordSet is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) OwnSecondFactorSet(context.Context, *connect.Request[apipb.OwnSecondFactorSetRequest]) (*connect.Response[apipb.OwnSecondFactorSetResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.OwnSecondFactorSet is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryList(context.Context, *connect.Request[apipb.DirectoryListRequest]) (*connect.Response[apipb.DirectoryListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryList is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectorySet(context.Context, *connect.Request[apipb.DirectorySetRequest]) (*connect.Response[apipb.DirectoryInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectorySet is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryRemove(context.Context, *connect.Request[apipb.DirectoryRemoveRequest]) (*connect.Response[apipb.DirectoryRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryRemove is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryGrant(context.Context, *connect.Request[apipb.DirectoryGrantRequest]) (*connect.Response[apipb.DirectoryInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryGrant is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) DirectoryLookup(context.Context, *connect.Request[apipb.DirectoryLookupRequest]) (*connect.Response[apipb.DirectoryLookupResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.DirectoryLookup is not implemented"))
+}
+
+func (UnimplementedAccountServiceHandler) SignInReport(context.Context, *connect.Request[apipb.SignInReportRequest]) (*connect.Response[apipb.SignInReportResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.AccountService.SignInReport is not implemented"))
 }
 
 // NodeServiceClient is a client for the quorate.api.v1.NodeService service.

@@ -1,0 +1,242 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/signin"
+	"quorate/cluster/internal/signin/ldap"
+	"quorate/cluster/internal/signin/oidc"
+	"quorate/cluster/member"
+	"quorate/cluster/names"
+	"quorate/internal/rpcerr"
+	"quorate/resources"
+)
+
+// directoryTimeout limits the requests of one call to a directory.
+const directoryTimeout = 30 * time.Second
+
+func directoryInfo(d *pb.UserDirectory) *apipb.DirectoryInfo {
+	l, o := d.GetLdap(), d.GetOidc()
+	info := &apipb.DirectoryInfo{
+		Name: d.GetName(), Kind: "ldap", Servers: slices.Clone(l.GetServers()), BindUser: l.GetBindUser(), Base: l.GetBase(),
+		Domains: slices.Clone(l.GetDomains()), UserAttribute: l.GetUserAttribute(),
+		Issuer: o.GetIssuer(), ClientId: o.GetClientId(), NameClaim: o.GetNameClaim(), GroupsClaim: o.GetGroupsClaim(),
+		Scopes: slices.Clone(o.GetScopes()),
+	}
+	if o != nil {
+		info.Kind = "oidc"
+	} else if l.GetActiveDirectory() {
+		info.Kind = "active-directory"
+	}
+	for _, g := range d.GetGroups() {
+		info.Groups = append(info.Groups, &apipb.DirectoryGroupInfo{Id: g.Id, Name: g.Name, Grants: grantInfos(g.Grants)})
+	}
+	return info
+}
+
+// directoryNamed returns a copy of a directory.
+func directoryNamed(m *member.Member, name string) (d *pb.UserDirectory, err error) {
+	m.DB.View(func(s *pb.State) { d = proto.CloneOf(cluster.UserDirectoryNamed(s, names.Clean(name))) })
+	if d == nil {
+		return nil, rpcerr.NotFoundf("there is no directory %q: see `clusterctl directory list`", name)
+	}
+	return d, nil
+}
+
+// proposeForDirectory executes a command, and returns the directory that it has changed.
+func proposeForDirectory(ctx context.Context, m *member.Member, name string, c *pb.Command) (*connect.Response[apipb.DirectoryInfo], error) {
+	if _, err := m.Propose(ctx, c); err != nil {
+		return nil, err
+	}
+	d, err := directoryNamed(m, name)
+	if err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(directoryInfo(d)), nil
+}
+
+// withLDAP calls use with a connection to a directory.
+func withLDAP(ctx context.Context, d *pb.UserDirectory, use func(*ldap.Conn) error) error {
+	ctx, cancel := context.WithTimeout(ctx, directoryTimeout)
+	defer cancel()
+	conn, err := ldap.Connect(ctx, d)
+	if err == nil {
+		defer conn.Close()
+		err = use(conn)
+	}
+	if errors.Is(err, ldap.ErrNoUser) {
+		return connect.NewError(connect.CodeNotFound, err)
+	} else if err != nil {
+		return rpcerr.Refusedf("directory %s: %w", d.Name, err)
+	}
+	return nil
+}
+
+// DirectoryList implements the service.
+func (a accountService) DirectoryList(
+	ctx context.Context, _ *connect.Request[apipb.DirectoryListRequest],
+) (*connect.Response[apipb.DirectoryListResponse], error) {
+	m, err := a.currentMember(ctx)
+	if err != nil {
+		return nil, err
+	}
+	res := &apipb.DirectoryListResponse{}
+	m.DB.View(func(s *pb.State) {
+		for _, name := range slices.Sorted(maps.Keys(s.UserDirectories)) {
+			res.Directories = append(res.Directories, directoryInfo(s.UserDirectories[name]))
+		}
+	})
+	return connect.NewResponse(res), nil
+}
+
+// DirectorySet implements the service.
+func (a accountService) DirectorySet(
+	ctx context.Context, r *connect.Request[apipb.DirectorySetRequest],
+) (*connect.Response[apipb.DirectoryInfo], error) {
+	m, err := a.currentMember(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d := &pb.UserDirectory{Name: names.Clean(r.Msg.Directory.GetName())}
+	if r.Msg.Add {
+		m.DB.View(func(s *pb.State) { err = cluster.CheckNewLabel(s, "directory", d.Name, maps.Keys(s.UserDirectories)) })
+		if err != nil {
+			return nil, rpcerr.Invalidf("%w", err)
+		}
+	} else if d, err = directoryNamed(m, d.Name); err != nil {
+		return nil, err
+	}
+	if err := signin.ChangeSettings(d, r.Msg); err != nil {
+		return nil, rpcerr.Invalidf("%w", err)
+	}
+	if d.Ldap != nil {
+		err = withLDAP(ctx, d, (*ldap.Conn).Discover)
+	} else if _, err = oidc.Discover(ctx, d); err != nil {
+		err = rpcerr.Refusedf("%w", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	set := &pb.UserDirectorySet{Directory: d, Add: r.Msg.Add}
+	return proposeForDirectory(ctx, m, d.Name, &pb.Command{Kind: &pb.Command_UserDirectorySet{UserDirectorySet: set}})
+}
+
+// DirectoryRemove implements the service.
+func (a accountService) DirectoryRemove(
+	ctx context.Context, r *connect.Request[apipb.DirectoryRemoveRequest],
+) (*connect.Response[apipb.DirectoryRemoveResponse], error) {
+	m, err := a.h.member()
+	if err != nil {
+		return nil, err
+	}
+	remove := &pb.UserDirectoryRemove{Name: names.Clean(r.Msg.Name)}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_UserDirectoryRemove{UserDirectoryRemove: remove}}); err != nil {
+		return nil, err
+	}
+	return connect.NewResponse(&apipb.DirectoryRemoveResponse{}), nil
+}
+
+// maxGroupName limits the name, SID or DN of a group, in bytes.
+const maxGroupName = 1024
+
+// DirectoryGrant implements the service.
+func (a accountService) DirectoryGrant(
+	ctx context.Context, r *connect.Request[apipb.DirectoryGrantRequest],
+) (*connect.Response[apipb.DirectoryInfo], error) {
+	m, err := a.currentMember(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d, err := directoryNamed(m, r.Msg.Directory)
+	if err != nil {
+		return nil, err
+	}
+	typed := strings.TrimSpace(r.Msg.Group)
+	if typed == "" || len(typed) > maxGroupName || strings.ContainsFunc(typed, unicode.IsControl) {
+		return nil, rpcerr.Invalidf("%.80q cannot be a group: give its name or its ID, in at most %d bytes", typed, maxGroupName)
+	}
+	group := &pb.DirectoryGroup{Id: typed, Name: typed}
+	if group.Grants, err = readGrants(r.Msg.Grants); err != nil {
+		return nil, err
+	}
+	if err := identifyGroup(ctx, d, group); err != nil {
+		return nil, err
+	}
+	grant := &pb.UserDirectoryGrant{Directory: d.Name, Group: group}
+	return proposeForDirectory(ctx, m, d.Name, &pb.Command{Kind: &pb.Command_UserDirectoryGrant{UserDirectoryGrant: grant}})
+}
+
+// identifyGroup replaces the typed ID and name of a group by those that the directory has.
+func identifyGroup(ctx context.Context, d *pb.UserDirectory, group *pb.DirectoryGroup) error {
+	typed := group.Id
+	if !slices.ContainsFunc(group.Grants, func(g *pb.Grant) bool { return g.Role != pb.UserRole_USER_ROLE_NONE }) {
+		// A role can be taken away while the directory is down, or after the group was deleted there.
+		at := slices.IndexFunc(d.Groups, func(g *pb.DirectoryGroup) bool { return g.Id == typed })
+		named := slices.DeleteFunc(slices.Clone(d.Groups), func(g *pb.DirectoryGroup) bool { return !resources.SameLabel(g.Name, typed) })
+		switch {
+		case at >= 0:
+			named = d.Groups[at : at+1]
+		case len(named) > 1:
+			return rpcerr.Invalidf("%d groups named %q have a role: give the ID that `clusterctl directory list` shows", len(named), typed)
+		case len(named) == 0 && d.Ldap == nil:
+			return rpcerr.NotFoundf("no group %q has a role: see `clusterctl directory list`", typed)
+		}
+		if len(named) == 1 {
+			group.Id, group.Name = named[0].Id, named[0].Name
+			return nil
+		}
+	}
+	if d.Ldap == nil {
+		return nil
+	}
+	return withLDAP(ctx, d, func(conn *ldap.Conn) (err error) {
+		group.Id, group.Name, err = signin.FindGroup(conn, d, typed)
+		group.Name = cmp.Or(group.Name, typed)
+		return err
+	})
+}
+
+// DirectoryLookup implements the service.
+func (a accountService) DirectoryLookup(
+	ctx context.Context, r *connect.Request[apipb.DirectoryLookupRequest],
+) (*connect.Response[apipb.DirectoryLookupResponse], error) {
+	m, err := a.currentMember(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d, err := directoryNamed(m, r.Msg.Directory)
+	if err != nil {
+		return nil, err
+	}
+	if d.Ldap == nil {
+		return nil, rpcerr.Refusedf("%s uses OpenID Connect, which reveals a user's groups only at a sign-in", d.Name)
+	}
+	res := &apipb.DirectoryLookupResponse{}
+	if err := withLDAP(ctx, d, func(conn *ldap.Conn) error {
+		u, err := signin.FindUser(conn, d, r.Msg.User)
+		if err != nil {
+			return fmt.Errorf("%.80q: %w", r.Msg.User, err)
+		}
+		res.User, res.Dn, res.Disabled = signin.AccountName(d.Name, u.Name), u.DN, u.Disabled
+		res.Groups, err = conn.GroupsOf(u)
+		return err
+	}); err != nil {
+		return nil, err
+	}
+	res.Grants = grantInfos(cluster.GroupGrants(d, res.Groups))
+	return connect.NewResponse(res), nil
+}

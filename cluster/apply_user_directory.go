@@ -1,0 +1,158 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quorate/cluster/clusterpb"
+)
+
+// Limits of directories.
+const (
+	maxUserDirectories = 8
+	maxDirectoryGroups = 500
+)
+
+func (d *Database) userDirectorySet(c *pb.Command, k *pb.UserDirectorySet) *pb.Result {
+	directory := proto.CloneOf(k.Directory)
+	if (directory.GetLdap() == nil) == (directory.GetOidc() == nil) {
+		return refuse(pb.Code_CODE_INVALID, "a directory uses either LDAP or OpenID Connect")
+	}
+	if err := CanHaveRole(d.s, pb.UserRole_USER_ROLE_NONE); err != nil {
+		return refuse(pb.Code_CODE_REFUSED, "%v", err)
+	}
+	if !k.Add {
+		old := d.s.UserDirectories[directory.Name]
+		if old == nil {
+			return notFound("directory", directory.Name)
+		}
+		directory.Groups = old.Groups
+		d.s.UserDirectories[directory.Name] = directory
+		d.event(c, Info, "directory-set", directory.Name, "the settings of the directory %s were changed", directory.Name)
+		return ok()
+	}
+	if err := CheckNewLabel(d.s, "directory", directory.Name, maps.Keys(d.s.UserDirectories)); err != nil {
+		return refuse(pb.Code_CODE_INVALID, "%v", err)
+	}
+	if len(d.s.UserDirectories) >= maxUserDirectories {
+		return refuse(pb.Code_CODE_REFUSED, "there are %d directories, which is the limit: remove one with `clusterctl directory remove`",
+			maxUserDirectories)
+	}
+	if d.s.UserDirectories == nil {
+		d.s.UserDirectories = map[string]*pb.UserDirectory{}
+	}
+	d.s.UserDirectories[directory.Name] = directory
+	d.event(c, Info, "directory-added", directory.Name, "the directory %s was added", directory.Name)
+	return ok()
+}
+
+func (d *Database) userDirectoryRemove(c *pb.Command, k *pb.UserDirectoryRemove) *pb.Result {
+	directory := UserDirectoryNamed(d.s, k.Name)
+	if directory == nil {
+		return notFound("directory", k.Name)
+	}
+	for _, a := range d.accountsOf(directory.Name) {
+		d.deleteAccount(a)
+	}
+	delete(d.s.UserDirectories, directory.Name)
+	d.event(c, Info, "directory-removed", directory.Name, "the directory %s was removed, and its users were signed out", directory.Name)
+	return ok()
+}
+
+func (d *Database) accountsOf(directory string) []*pb.Account {
+	return d.accountsWhere(func(a *pb.Account) bool { return a.Directory == directory })
+}
+
+func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *pb.Result {
+	old := d.s.UserDirectories[k.Directory]
+	if old == nil {
+		return notFound("directory", k.Directory)
+	}
+	if k.Group.GetId() == "" {
+		return refuse(pb.Code_CODE_INVALID, "the command to give a role has no group")
+	}
+	directory, group := proto.CloneOf(old), &pb.DirectoryGroup{Id: k.Group.Id, Name: k.Group.Name}
+	if at := slices.IndexFunc(directory.Groups, func(g *pb.DirectoryGroup) bool { return g.Id == group.Id }); at >= 0 {
+		group.Grants = directory.Groups[at].Grants
+		directory.Groups = slices.Delete(directory.Groups, at, at+1)
+	}
+	if group.Grants = withGrants(group.Grants, k.Group.Grants); len(group.Grants) > 0 {
+		directory.Groups = append(directory.Groups, group)
+	}
+	if len(group.Grants) > maxGrants {
+		return refuseTooManyGrants(group.Name)
+	}
+	if len(directory.Groups) > maxDirectoryGroups {
+		return refuse(pb.Code_CODE_REFUSED, "%d groups of %s have a role, which is the limit: use nested groups", maxDirectoryGroups, old.Name)
+	}
+	slices.SortFunc(directory.Groups, func(a, b *pb.DirectoryGroup) int { return cmp.Compare(a.Id, b.Id) })
+	d.s.UserDirectories[directory.Name] = directory
+	for _, a := range d.accountsOf(directory.Name) {
+		if !grantsInclude(GroupGrants(directory, a.Groups), GroupGrants(old, a.Groups)) {
+			d.signOut(a, nil)
+		}
+		a.Groups = MappedGroups(directory, a.Groups)
+	}
+	d.event(c, Info, "directory-set", directory.Name, "the group %s of the directory %s now has the role %s",
+		group.Name, directory.Name, GrantsText(group.Grants))
+	return ok()
+}
+
+// directorySignIn creates or updates the account of a user whom a directory has authenticated. It returns nil
+// unless it refuses the sign-in.
+func (d *Database) directorySignIn(c *pb.Command, in *pb.Account) *pb.Result {
+	directory := d.s.UserDirectories[in.Directory]
+	if directory == nil {
+		return notFound("directory", in.Directory)
+	}
+	a := AccountNamed(d.s, in.Name)
+	if a != nil && a.Subject != in.Subject { // users of some providers can choose their names
+		return refuse(pb.Code_CODE_REFUSED, "another user of the directory has signed in as %s before: "+
+			"ask an administrator to run `clusterctl user remove` for that name", a.Name)
+	}
+	same := d.accountsWhere(func(a *pb.Account) bool { return a.Directory == in.Directory && a.Subject == in.Subject })
+	if len(same) > 0 && same[0].Disabled {
+		return refuse(pb.Code_CODE_REFUSED, "%s is disabled in this cluster: ask an administrator", same[0].Name)
+	}
+	if a != nil {
+		d.setGroups(a, in.Groups)
+		return nil
+	}
+	if len(same) > 0 { // the user was renamed
+		d.deleteAccount(same[0])
+	}
+	if all := d.accountsWhere(func(a *pb.Account) bool { return a.Directory != "" && !a.Disabled }); len(all) >= maxAccounts {
+		d.deleteAccount(slices.MinFunc(all, func(a, b *pb.Account) int { return cmp.Compare(a.SignedInMs, b.SignedInMs) }))
+	}
+	d.storeAccount(c, &pb.Account{
+		Name: in.Name, Stamp: in.Stamp, Directory: in.Directory, Subject: in.Subject, Groups: MappedGroups(directory, in.Groups),
+	})
+	return nil
+}
+
+// setGroups records the groups of a directory's user, and signs the user out if that takes rights away.
+func (d *Database) setGroups(a *pb.Account, groups []string) (signedOut bool) {
+	before := AccountGrants(d.s, a)
+	a.Groups = MappedGroups(d.s.UserDirectories[a.Directory], groups)
+	if grantsInclude(AccountGrants(d.s, a), before) {
+		return false
+	}
+	d.signOut(a, nil)
+	return true
+}
+
+func (d *Database) accountRecheck(c *pb.Command, k *pb.AccountRecheck) *pb.Result {
+	a := d.s.Accounts[k.Name]
+	if a.GetDirectory() == "" || !bytes.Equal(a.Stamp, k.Stamp) {
+		return refuse(pb.Code_CODE_STALE, "the user %s was changed since the check", k.Name)
+	}
+	if d.setGroups(a, k.Groups) {
+		d.event(c, Info, "user-signed-out", a.Name, "the sessions and access files of %s were ended, because %s", a.Name,
+			cmp.Or(k.Reason, "the user has left a group"))
+	}
+	return ok()
+}

@@ -1,0 +1,66 @@
+package backup
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// keepAccounts moves the local users and the directories from s to out.
+func keepAccounts(out, s *pb.State, secrets bool) {
+	out.Accounts, out.UserDirectories = s.Accounts, s.UserDirectories
+	// The users of a directory are recorded again when they sign in.
+	maps.DeleteFunc(out.Accounts, func(_ string, a *pb.Account) bool { return a.Directory != "" })
+	for _, a := range out.Accounts {
+		if a.SinceMs, a.SignedInMs, a.Places = 0, 0, nil; !secrets {
+			a.PasswordHash, a.SecondFactor = "", nil
+		} else if a.SecondFactor != nil {
+			a.SecondFactor.UsedStep = 0
+		}
+	}
+	for _, d := range out.UserDirectories {
+		if !secrets {
+			d.Secret = ""
+		}
+	}
+}
+
+// accounts returns the steps for the directories, and for the local users who were saved with their passwords.
+func accounts(now, saved *pb.State) (out []Step) {
+	for _, name := range slices.Sorted(maps.Keys(saved.Accounts)) {
+		if a := saved.Accounts[name]; a.PasswordHash != "" && cluster.AccountNamed(now, name) == nil {
+			add := &pb.AccountAdd{Account: proto.CloneOf(a), ByRoot: true}
+			out = append(out, Step{"user " + name, &pb.Command{Kind: &pb.Command_AccountAdd{AccountAdd: add}}})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(saved.UserDirectories)) {
+		if cluster.UserDirectoryNamed(now, name) == nil {
+			set := &pb.UserDirectorySet{Directory: proto.CloneOf(saved.UserDirectories[name]), Add: true}
+			out = append(out, Step{"directory " + name, &pb.Command{Kind: &pb.Command_UserDirectorySet{UserDirectorySet: set}}})
+		}
+	}
+	return out
+}
+
+// missingSecrets describes what a backup without secrets cannot restore of users and directories.
+func missingSecrets(now *pb.State, b *Backup) (out []string) {
+	for _, name := range slices.Sorted(maps.Keys(b.State.Accounts)) {
+		if a := b.State.Accounts[name]; !b.Secrets && !a.Disabled && cluster.AccountNamed(now, name) == nil {
+			out = append(out, fmt.Sprintf("the backup has no password for %s, who had the role %s: `clusterctl user add %s --ask-password`",
+				name, cluster.GrantsText(a.Grants), shell.Quote(name)))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.State.UserDirectories)) {
+		if !b.Secrets && cluster.UserDirectoryNamed(now, name).GetSecret() == "" {
+			out = append(out, fmt.Sprintf("the backup has no secret for the directory %s: `clusterctl directory set %s --secret-file FILE`",
+				name, shell.Quote(name)))
+		}
+	}
+	return out
+}

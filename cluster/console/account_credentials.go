@@ -1,0 +1,176 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"image/color"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"connectrpc.com/connect"
+	"github.com/boombuler/barcode/qr"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	"quorate/cluster/internal/signin/credential"
+)
+
+// These forms are not wizards, because they must renew the session's cookie, and because a job would keep the recovery
+// codes in memory.
+
+// credentialView is a form with which a local user changes the password or the second factor.
+type credentialView struct {
+	Fault     string
+	MinLength int
+	// Enrolled means that the user has a second factor, and Removing that the form removes it.
+	Enrolled, Removing bool
+	Key                string // the new TOTP key
+	QR                 qrPicture
+	RecoveryCodes      []string
+}
+
+// GroupedKey returns the key in groups, for typing.
+func (v credentialView) GroupedKey() string {
+	var groups []string
+	for group := range slices.Chunk([]byte(v.Key), 4) {
+		groups = append(groups, string(group))
+	}
+	return strings.Join(groups, " ")
+}
+
+// qrPicture is a QR code as an SVG path in a square.
+type qrPicture struct {
+	Size int
+	Path string
+}
+
+func qrOf(text string) (qrPicture, error) {
+	const margin = 4 // scanners need an empty border
+	code, err := qr.Encode(text, qr.M, qr.Auto)
+	if err != nil {
+		return qrPicture{}, err
+	}
+	var path strings.Builder
+	size := code.Bounds().Dx()
+	for y := range size {
+		for x := range size {
+			if color.GrayModel.Convert(code.At(x, y)) == (color.Gray{}) {
+				fmt.Fprintf(&path, "M%d %dh1v1h-1z", x+margin, y+margin)
+			}
+		}
+	}
+	return qrPicture{size + 2*margin, path.String()}, nil
+}
+
+// credentialForm begins a page for a local user. It returns nil if it has responded with an error.
+func (c *Console) credentialForm(w http.ResponseWriter, r *http.Request, u user) (*page, *credentialView) {
+	ctx, cancel := context.WithTimeout(r.Context(), viewTime)
+	defer cancel()
+	p := &page{Lang: langOf(r), Node: c.Node, User: u, Path: r.URL.Path, Still: true}
+	var own *connect.Response[apipb.OwnAccountResponse]
+	_, err := c.newViewRequest(ctx, p, nil)
+	if err == nil {
+		own, err = c.accountClient(u).OwnAccount(ctx, connect.NewRequest(&apipb.OwnAccountRequest{}))
+	}
+	if err == nil && !isLocal(own.Msg.Account) {
+		err = fault("this page is for local users: you have no password in this cluster")
+	}
+	if err != nil {
+		c.renderError(w, *p, err)
+		return nil, nil
+	}
+	v := &credentialView{MinLength: credential.MinPasswordLength, Enrolled: own.Msg.Account.SecondFactor}
+	p.View = v
+	return p, v
+}
+
+func isLocal(a *apipb.AccountInfo) bool { return a != nil && a.Directory == "" }
+
+// keepSession keeps this browser signed in after a change that has ended all sessions of the user.
+func (c *Console) keepSession(w http.ResponseWriter, r *http.Request) {
+	k, err := r.Cookie(cookie)
+	if err != nil {
+		return
+	}
+	secret := c.Cluster.ConsoleSecret()
+	if s, valid := verify(secret, k.Value, time.Now()); valid && len(s.Certificate) == cluster.StampSize {
+		s.Certificate = cluster.NextStamp(s.Certificate)
+		setCookie(w, sign(secret, s), time.Unix(s.Ends, 0))
+	}
+}
+
+// checkNewPassword checks the two fields of a new password.
+func checkNewPassword(password, again string) error {
+	if password != again {
+		return fault("the two new passwords differ: type them again")
+	}
+	if utf8.RuneCountInString(password) < credential.MinPasswordLength {
+		return fault("the new password is too short: use at least %d characters", credential.MinPasswordLength)
+	}
+	return nil
+}
+
+func (c *Console) passwordPage(w http.ResponseWriter, r *http.Request, u user) {
+	p, v := c.credentialForm(w, r, u)
+	if p == nil {
+		return
+	}
+	p.Health.Title = p.T("Change your password")
+	if r.Method == http.MethodPost {
+		request := &apipb.OwnPasswordSetRequest{Password: r.PostFormValue("password"), NewPassword: r.PostFormValue("new_password")}
+		err := checkNewPassword(request.NewPassword, r.PostFormValue("again"))
+		if err == nil {
+			_, err = c.accountClient(u).OwnPasswordSet(r.Context(), connect.NewRequest(request))
+		}
+		if err == nil {
+			c.keepSession(w, r)
+			setResultCookie(w, p.T("Your password was changed. Your other sessions and your access files have ended."))
+			http.Redirect(w, r, "/account", http.StatusSeeOther)
+			return
+		}
+		v.Fault = sentence(plain(p.Lang, translatable(err)))
+	}
+	c.render(w, "password.html", *p)
+}
+
+func (c *Console) secondFactorPage(w http.ResponseWriter, r *http.Request, u user) {
+	p, v := c.credentialForm(w, r, u)
+	if p == nil {
+		return
+	}
+	if v.Removing = r.FormValue("remove") != ""; v.Removing && !v.Enrolled {
+		http.Redirect(w, r, "/account", http.StatusSeeOther)
+		return
+	}
+	if p.Health.Title = p.T("Remove your second factor"); !v.Removing {
+		p.Health.Title = p.T("Set up a second factor")
+		if v.Key = r.PostFormValue("key"); !credential.ValidKey(v.Key) { // after a wrong code, the app already has the key
+			v.Key = credential.NewKey()
+		}
+		var err error
+		if v.QR, err = qrOf(credential.KeyURL(v.Key, p.Status.Cluster.Name, u.name)); err != nil {
+			c.renderError(w, *p, err)
+			return
+		}
+	}
+	if r.Method == http.MethodPost {
+		res, err := c.accountClient(u).OwnSecondFactorSet(r.Context(),
+			connect.NewRequest(&apipb.OwnSecondFactorSetRequest{Password: r.PostFormValue("password"), Key: v.Key, Code: r.PostFormValue("code")}))
+		switch {
+		case err != nil:
+			v.Fault = sentence(plain(p.Lang, translatable(err)))
+		case v.Removing:
+			c.keepSession(w, r)
+			setResultCookie(w, p.T("Your second factor was removed."))
+			http.Redirect(w, r, "/account", http.StatusSeeOther)
+			return
+		default:
+			c.keepSession(w, r)
+			p.Health.Title, v.RecoveryCodes = p.T("Save your recovery codes"), res.Msg.RecoveryCodes
+		}
+	}
+	c.render(w, "second_factor.html", *p)
+}

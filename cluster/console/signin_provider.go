@@ -1,0 +1,77 @@
+package console
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"quorate/cluster/internal/signin"
+	"quorate/cluster/internal/signin/oidc"
+)
+
+const (
+	// callbackPath is where an OpenID Connect provider sends the browser back to.
+	callbackPath = "/signin/callback"
+	// flowCookie keeps the state, the nonce and the PKCE verifier of a sign-in, so that any node can finish it.
+	flowCookie  = "__Host-quorate-flow"
+	flowPurpose = "quorate console provider"
+	flowTime    = 15 * time.Minute
+)
+
+type pendingFlow struct {
+	oidc.Flow
+	Ends int64 // Unix time
+}
+
+// setFlowCookie uses SameSite=Lax, because the browser returns from another site.
+func setFlowCookie(w http.ResponseWriter, value string, ends time.Time) {
+	http.SetCookie(w, &http.Cookie{
+		Name: flowCookie, Value: value, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteLaxMode, Expires: ends,
+	})
+}
+
+// goToProvider begins a sign-in with OpenID Connect. A link leads here and not a form, because the policy
+// form-action would block the redirect.
+func (c *Console) goToProvider(w http.ResponseWriter, r *http.Request) {
+	secret := c.Cluster.ConsoleSecret()
+	if secret == nil || c.SignIn == nil {
+		c.showSignin(w, r, signinView{}, errNoCluster)
+		return
+	}
+	flow, address, err := c.SignIn.BeginWithProvider(r.Context(), r.URL.Query().Get("name"), "https://"+r.Host+callbackPath)
+	if err != nil {
+		c.showSignin(w, r, signinView{}, err)
+		return
+	}
+	ends := time.Now().Add(flowTime)
+	setFlowCookie(w, seal(secret, flowPurpose, pendingFlow{flow, ends.Unix()}), ends)
+	http.Redirect(w, r, address, http.StatusSeeOther)
+}
+
+func (c *Console) returnFromProvider(w http.ResponseWriter, r *http.Request) {
+	secret, q := c.Cluster.ConsoleSecret(), r.URL.Query()
+	var pending pendingFlow
+	k, err := r.Cookie(flowCookie)
+	if err != nil || c.SignIn == nil || !unseal(secret, flowPurpose, k.Value, &pending) || time.Now().Unix() >= pending.Ends ||
+		q.Get("state") != pending.State {
+		c.showSignin(w, r, signinView{}, errSlowSignin)
+		return
+	}
+	setFlowCookie(w, "", time.Unix(0, 0))
+	if refusal := q.Get("error"); refusal != "" {
+		text := fmt.Sprintf("%.60s %.300s", refusal, q.Get("error_description"))
+		c.showSignin(w, r, signinView{}, fault("the provider has refused the sign-in: %s", strings.TrimSpace(text)))
+		return
+	}
+	res, err := c.SignIn.FinishWithProvider(r.Context(), signin.Origin{Address: r.RemoteAddr}, pending.Flow, q.Get("state"), q.Get("code"))
+	if err != nil {
+		c.showSignin(w, r, signinView{}, err)
+		return
+	}
+	c.beginSession(w, secret, person{res.User, res.Stamp})
+	// A redirect would still be part of the provider's navigation, in which browsers omit the session's
+	// SameSite=Strict cookie.
+	w.Header().Set("Refresh", "0; url=/")
+	c.showSignin(w, r, signinView{Done: true}, nil)
+}

@@ -1,0 +1,193 @@
+// Package signin authenticates users: local users by password and second factor, and users of directories by
+// LDAP or OpenID Connect. It limits failed attempts across nodes, and signs out users whom a directory has
+// disabled.
+//
+// The console and cluster/api call it. The result of a sign-in is the name and the stamp of an account, from
+// which the caller makes a session or a certificate.
+//
+// Caveats: without quorum, local users are checked against this node's replica, which may be stale.
+package signin
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"time"
+
+	"go.uber.org/zap"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/signin/credential"
+	"quorate/cluster/internal/signin/oidc"
+	"quorate/cluster/internal/signin/throttle"
+	"quorate/cluster/member"
+)
+
+// Reasons for which a sign-in fails. Before the password is known to be right, they do not depend on whether
+// the user exists.
+var (
+	ErrWrong       = errors.New("the name or the password is wrong, or the user is disabled")
+	ErrUnreachable = errors.New("the name or the password is wrong, or the directory cannot be reached: local users can still sign in")
+	ErrWrongCode   = errors.New("the code is wrong or was already used: enter the next one, or a recovery code")
+	ErrTooMany     = errors.New("too many sign-ins have failed: wait 15 minutes, or use a computer from which you have signed in before")
+	ErrBusy        = errors.New("too many sign-ins are in progress: try again")
+	ErrNoRole      = errors.New("your account has no role in this cluster: ask an administrator")
+	ErrNoQuorum    = errors.New("this node has no quorum, so only local users can sign in, and not with a recovery code")
+)
+
+const (
+	// maxName limits a typed name or code, in bytes.
+	maxName = 256
+	// failureTime is the least duration of a failed sign-in. It hides which checks were made.
+	failureTime = 500 * time.Millisecond
+	// attemptTimeout limits a sign-in, including the wait for its turn.
+	attemptTimeout = 25 * time.Second
+)
+
+// Authenticator is the part of Service that the console uses.
+type Authenticator interface {
+	SignIn(ctx context.Context, a Attempt) (Result, error)
+	Methods() Methods
+	BeginWithProvider(ctx context.Context, directory, redirectURL string) (oidc.Flow, string, error)
+	FinishWithProvider(ctx context.Context, from Origin, flow oidc.Flow, state, code string) (Result, error)
+}
+
+// Service signs users in on one node.
+type Service struct {
+	// RecheckEvery is the interval at which signed-in users are looked up in their directories again.
+	RecheckEvery time.Duration
+	// OutageGrace is how long users stay signed in while their directory cannot be reached.
+	OutageGrace time.Duration
+
+	joined func() (*member.Member, error)
+	log    *zap.Logger
+
+	failures throttle.Counter
+	// Attempts from a user's usual place have their own gates, so that strangers cannot delay them.
+	usual, strange gates
+	outbox         outbox
+	summary        summary
+	providers      providers
+
+	mu        sync.Mutex
+	usedSteps map[string]uint64 // by user: the latest TOTP step that was used without quorum; guarded by mu
+}
+
+// gates bound the CPU time, memory and connections that sign-ins use.
+type gates struct{ hashing, directory *throttle.Gate }
+
+func newGates() gates { return gates{throttle.NewGate(1, 32), throttle.NewGate(8, 32)} }
+
+// New returns the service of a node. joined returns the node's membership, or nil.
+func New(joined func() (*member.Member, error), log *zap.Logger) *Service {
+	return &Service{
+		RecheckEvery: time.Minute, OutageGrace: time.Hour, joined: joined, log: log, usual: newGates(), strange: newGates(),
+		outbox: outbox{wake: make(chan struct{}, 1)}, summary: summary{wake: make(chan struct{}, 1)}, usedSteps: map[string]uint64{},
+	}
+}
+
+// Run does the background work of a membership until that ends.
+func (s *Service) Run(m *member.Member) {
+	var all sync.WaitGroup
+	all.Go(func() { s.sendReports(m) })
+	all.Go(func() { s.recordFailures(m) })
+	s.recheckDirectories(m)
+	all.Wait()
+}
+
+func (s *Service) member() (*member.Member, error) {
+	m, err := s.joined()
+	if m == nil && err == nil {
+		err = errors.New("this server is in no cluster")
+	}
+	return m, err
+}
+
+// Origin is where an attempt comes from.
+type Origin struct {
+	Address string // host:port
+	Browser string // the random ID in a browser's cookie, or empty
+}
+
+// Attempt is what a user has typed.
+type Attempt struct {
+	Origin
+	Name, Password string
+	Code           string // of the second factor
+	// Stamp replaces Password in the second step of a sign-in. It is from the Result of the first step, and
+	// the caller must have protected it against forgery.
+	Stamp []byte
+}
+
+// Result identifies the account whose password was right.
+type Result struct {
+	User  string
+	Stamp []byte
+	// NeedsCode means that the user is not signed in yet: repeat the attempt with a code.
+	NeedsCode bool
+}
+
+// SignIn authenticates a local user, or a user of an LDAP directory.
+func (s *Service) SignIn(ctx context.Context, a Attempt) (Result, error) {
+	m, err := s.member()
+	if err != nil {
+		return Result{}, err
+	}
+	if len(a.Name) > maxName || len(a.Code) > maxName || len(a.Password) > credential.MaxPasswordBytes {
+		return Result{}, ErrWrong
+	}
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+	defer cancel()
+	earliestFailure := time.After(failureTime)
+	t := &trial{Attempt: a, service: s, m: m, login: parseLogin(a.Name)}
+	t.load()
+	if !t.reserve(t.limits()...) {
+		s.summary.add(t.knownName(), a.Address)
+		return Result{}, ErrTooMany
+	}
+	res, err := t.run(ctx)
+	if t.settle(err) {
+		select {
+		case <-earliestFailure:
+		case <-ctx.Done():
+		}
+	}
+	if err == nil && !res.NeedsCode {
+		s.log.Info("a user signed in", zap.String("user", res.User), zap.String("from", a.Address))
+	}
+	return res, err
+}
+
+// NewStamp returns the stamp of a new account.
+func NewStamp() []byte {
+	stamp := make([]byte, cluster.StampSize)
+	rand.Read(stamp)
+	return stamp
+}
+
+// HashPassword hashes a new password, within the limits for concurrent checks.
+func (s *Service) HashPassword(ctx context.Context, password string) (hash string, err error) {
+	if !s.usual.hashing.Do(ctx, func() { hash = credential.HashPassword(password) }) {
+		return "", ErrBusy
+	}
+	return hash, nil
+}
+
+// ConfirmPassword checks the password of a local user who is signed in, and returns a copy of the account.
+// Wrong passwords are limited too, because the session may have been stolen.
+func (s *Service) ConfirmPassword(ctx context.Context, m *member.Member, user, password string) (*pb.Account, error) {
+	t := &trial{Attempt: Attempt{Password: password}, service: s, m: m, place: "session"}
+	m.DB.View(func(state *pb.State) { t.local = proto.CloneOf(state.Accounts[user]) })
+	if len(password) > credential.MaxPasswordBytes {
+		return nil, ErrWrong
+	}
+	if !t.reserve(throttle.Limit{Key: throttle.KeyOf("session", user), Failures: maxUserFailures}) {
+		return nil, ErrTooMany
+	}
+	err := t.checkLocalPassword(ctx)
+	t.settle(err)
+	return t.local, err
+}
