@@ -20,7 +20,7 @@ import (
 func BenchmarkPages(b *testing.B) {
 	for _, test := range []struct{ name, path, other string }{{"summary", "/", "/"}, {"machines", "/machines", "/machines?from=2000"}} {
 		b.Run(test.name, func(b *testing.B) {
-			c, s := serve(b, &fake{large: 62, plain: true})
+			c, s := serve(b, annotatedFake(&fake{large: 62, plain: true}))
 			k := sign(secret, session{"anna", nil, time.Now().Add(time.Hour).Unix()})
 			pages := c.Handler()
 			s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -57,7 +57,7 @@ func BenchmarkPages(b *testing.B) {
 
 // contentAfterALoss is what the server sends for a page when the node a30 has failed, as JSON.
 func contentAfterALoss(b *testing.B, path string) string {
-	f := &fake{large: 62, plain: true}
+	f := annotatedFake(&fake{large: 62, plain: true})
 	f.change(func(s *apipb.StatusResponse) {
 		nodeNamed(s, "a30").State = "down"
 		for i, g := range s.Groups {

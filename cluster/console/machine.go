@@ -70,6 +70,9 @@ func (m *vmDetails) Runs() bool {
 	return slices.Contains([]string{"online", "paused", "stopping"}, m.Group.GetState())
 }
 
+// ConfiguredMemory returns the memory in the VM's settings, in bytes.
+func (m *vmDetails) ConfiguredMemory() int64 { return m.Config.MemoryMiB << 20 }
+
 // isStopped reports whether the VM is off and has no saved state.
 func (m *vmDetails) isStopped() bool { return m.Group == nil || m.Group.State == "offline" }
 

@@ -31,6 +31,9 @@ var newMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
+		if r.DiskSize == 0 && r.Image == "" { // with an image, the default is its size
+			return plan{}, fault("%s: this field is required.", a.T("Disk"))
+		}
 		if i := slices.Index(flags, "--disk"); i >= 0 {
 			flags[i] = "--disk-size"
 		}
@@ -63,7 +66,7 @@ func newMachineSettings(a viewRequest, r *apipb.VmCreateRequest) (basic, advance
 		textSetting(choose(field{Name: "volume", Label: "Volume"}, volumes...), storeIn(&r.Volume)),
 		memorySetting(field{Name: "memory", Label: "Memory", Value: "4 GiB", Must: true}, storeIn(&r.MemoryMib)),
 		numberSetting(field{Name: "cpus", Label: "CPUs", Value: "2", Must: true}, "0", func(n int64) { r.Cpus = int32(n) }),
-		diskSizeSetting(field{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB", Must: true}, storeIn(&r.DiskSize)),
+		diskSizeSetting(field{Name: "disk", Label: "Disk", Hint: "The disk is thin provisioned.", Value: "40 GiB"}, storeIn(&r.DiskSize)),
 		textSetting(choose(field{Name: "iso", Label: "ISO image", Hint: "Upload images under Media."}, isos...), storeIn(&r.Iso)),
 		textSetting(choose(field{Name: "drivers", Label: "Drivers CD", Hint: "A second CD drive, as for virtio-win.iso."}, isos...),
 			storeIn(&h.Drivers)),

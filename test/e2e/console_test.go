@@ -107,6 +107,7 @@ func (c webConsole) buttons() {
 	c.b.Press("shop")
 	for _, step := range []struct{ press, says string }{
 		{"Start", "shop runs on"},
+		{"More actions", "Restart"},
 		{"Save", "its memory is saved"},
 		{"Start", "shop runs on"},
 		{"Switch off", "This cuts the power"},
