@@ -183,8 +183,9 @@ func cancelBackup(ctx context.Context, api service, _, job string) error {
 // backupSummary is the part of the summary about backups.
 type backupSummary struct {
 	Jobs                []backupJob
-	Lacking             []*apipb.BackupStanding // VMs without a recent restore point
+	Lacking             []*apipb.BackupStanding // VMs that the cluster warns about
 	MoreJobs, MoreLacks int                     // numbers of entries that are not listed
+	Unprotected         int                     // number of other VMs without a recent restore point
 }
 
 const (
@@ -196,24 +197,25 @@ const (
 
 // summarizeBackups builds the backups section of the summary, or returns nil if it would be empty.
 func summarizeBackups(a viewRequest) *backupSummary {
-	v := &backupSummary{Lacking: slices.Clone(a.Status.Backups)} // VMs that the cluster warns about come first
+	v := &backupSummary{Lacking: slices.Clone(a.Status.Backups)}
 	if !a.Status.Stale {
 		jobs, _ := a.backupJobs("") // the summary is shown even if this call fails
 		v.Jobs = a.activeJobs(jobs)
 		all := a.console.backups.standings.get(a.User.rightsKey(), func(ctx context.Context) (*apipb.BackupStatusResponse, error) {
 			return message(a.api.BackupStatus(ctx, connect.NewRequest(&apipb.BackupStatusRequest{})))
 		})
-		listed := map[string]bool{}
+		warned := map[string]bool{}
 		for _, b := range v.Lacking {
-			listed[b.Machine] = true
+			warned[b.Machine] = true
 		}
 		for _, b := range all.value.GetMachines() {
-			if !listed[b.Machine] && (b.Point == "" || len(b.Schedules) == 0 && time.Since(time.UnixMilli(b.AtMs)) > recentPoint) {
-				v.Lacking = append(v.Lacking, b)
+			stale := len(b.Schedules) == 0 && time.Since(time.UnixMilli(b.AtMs)) > recentPoint
+			if !warned[b.Machine] && b.RunsAt == "" && (b.Point == "" || stale) {
+				v.Unprotected++
 			}
 		}
 	}
-	if len(v.Jobs)+len(v.Lacking) == 0 {
+	if len(v.Jobs)+len(v.Lacking)+v.Unprotected == 0 {
 		return nil
 	}
 	v.MoreJobs, v.MoreLacks = max(0, len(v.Jobs)-maxBackups), max(0, len(v.Lacking)-maxBackups)

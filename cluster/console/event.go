@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"html/template"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,22 @@ func meaningOf(e *apipb.Event) notify.Meaning {
 	return m
 }
 
+// eventText returns the text of an event in the page's language. A note is a user's own text.
+func (p page) eventText(e *apipb.Event) string {
+	if e.Kind == "note" {
+		return e.Text
+	}
+	return p.reportedText(e.Text)
+}
+
+// EventText is eventText for templates.
+func (p page) EventText(e *apipb.Event) template.HTML {
+	if e.Kind == "note" {
+		return whole(e.Text)
+	}
+	return p.Reported(e.Text)
+}
+
 // around is the time before and after an event within which other events are considered related.
 const around = 5 * time.Minute
 
@@ -66,9 +83,9 @@ func event(a viewRequest) error {
 	v.Events = slices.DeleteFunc(all[max(0, i-maxAround):min(len(all), i+maxAround+1)], func(x *apipb.Event) bool {
 		return max(x.AtMs-e.AtMs, e.AtMs-x.AtMs) > around.Milliseconds()
 	})
-	a.Health = health{Sign: cmp.Or(map[string]string{"error": "bad", "warning": "risk"}[e.Level], "well"), Title: sentence(e.Text)}
+	a.Health = health{Sign: cmp.Or(map[string]string{"error": "bad", "warning": "risk"}[e.Level], "well"), Title: sentence(a.eventText(e))}
 	if m := meaningOf(e); m.Means != "" {
-		a.Health.Texts = []string{m.Means, m.Remedy}
+		a.Health.Texts = []string{a.reportedText(m.Means), a.reportedText(m.Remedy)}
 	}
 	a.View = v
 	return nil

@@ -52,13 +52,13 @@ func events(a viewRequest) error {
 	for _, l := range levels {
 		v.Levels[l] = true
 	}
-	subjects, bad := map[string]bool{}, 0
+	subjects, bad, wanted := map[string]bool{}, 0, strings.ToLower(strings.TrimSpace(v.Text))
 	all, err := a.latest(func(e *apipb.Event) bool {
 		if subjects[e.Subject] = true; e.Level == "error" {
 			bad++
 		}
 		return v.Levels[e.Level] && (v.Subject == "" || e.Subject == v.Subject) &&
-			strings.Contains(strings.ToLower(e.Text), strings.ToLower(strings.TrimSpace(v.Text)))
+			(strings.Contains(strings.ToLower(e.Text), wanted) || strings.Contains(strings.ToLower(a.eventText(e)), wanted))
 	})
 	delete(subjects, "")
 	v.Subjects = slices.Sorted(maps.Keys(subjects))

@@ -2,7 +2,6 @@ package console
 
 import (
 	"slices"
-	"strings"
 
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
@@ -28,17 +27,6 @@ type form struct{ Path, Says string }
 // maxProblems is how many problems are listed below the worst one. The loss of a rack causes hundreds.
 const maxProblems = 6
 
-// troubles are headlines for problems, by their kinds. The cluster describes problems in English only.
-var troubles = map[string]string{
-	"quorum": "The quorum needs attention.", "witness": "The witness %s needs attention.", "node": "The node %s needs attention.",
-	"version": "The node %s needs attention.", "watchdog": "The node %s needs attention.", "volume": "The volume %s needs attention.",
-	"path": "The volume %s needs attention.", "space": "The volume %s is nearly full.", "machine": "The VM %s needs attention.",
-	"group": "The service %s needs attention.", "network": "The network %s needs attention.",
-	"reserve":  "There is not enough spare capacity to survive a node failure.",
-	"san-path": "The path to the SAN over %s needs attention.",
-	"disarmed": "The cluster is disarmed.", "shutdown": "The cluster is shut down.", "update": "The update has stopped.",
-}
-
 // worst returns the banner for the problems of the given kinds, or for all problems. If there are none, its
 // title is healthy.
 func (p page) worst(well string, kinds ...string) health {
@@ -49,17 +37,14 @@ func (p page) worst(well string, kinds ...string) health {
 		return health{Sign: "well", Title: well}
 	}
 	first, more := all[0], all[1:]
-	h := health{Sign: "risk", Title: sentence(first.Text), Texts: []string{first.Means, first.Remedy}}
+	h := health{Sign: "risk", Title: sentence(p.reportedText(first.Text))}
+	h.Texts = []string{p.reportedText(first.Means), p.reportedText(first.Remedy)}
 	h.More, h.Unlisted = more[:min(maxProblems, len(more))], max(0, len(more)-maxProblems)
 	if path := p.pageOf(first.Subject); path != "" && path != p.Path {
 		h.About = link{path, first.Subject}
 	}
 	if first.Severity == answer.Critical {
 		h.Sign = "bad"
-	}
-	if headline := troubles[first.Kind]; p.Lang != "en" && headline != "" {
-		h.Texts = slices.Insert(h.Texts, 0, h.Title)
-		h.Title = strings.Replace(p.T(headline), "%s", first.Subject, 1)
 	}
 	return h
 }

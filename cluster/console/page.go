@@ -134,11 +134,14 @@ func (p *page) failed(err error) {
 // renderError writes an error page.
 func (c *Console) renderError(w http.ResponseWriter, p page, err error) {
 	p.failed(err)
-	status := http.StatusBadGateway
+	status := http.StatusServiceUnavailable
 	if _, own := errors.AsType[*faultError](err); errors.Is(err, errRole) || connect.CodeOf(err) == connect.CodePermissionDenied {
 		status = http.StatusForbidden
 	} else if own || connect.CodeOf(err) == connect.CodeNotFound {
 		status = http.StatusNotFound
+	} else {
+		p.Health.Texts = append(p.Health.Texts, p.T("Reload the page to try again."))
+		p.Health.More = p.Status.Problems[:min(maxProblems, len(p.Status.Problems))] // one of them is the likely cause
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)

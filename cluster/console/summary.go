@@ -14,6 +14,8 @@ type summaryView struct {
 	Wall    []card // replaces Columns if there are many nodes
 	Off     []*apipb.GroupInfo
 	OffAll  int
+	// Own replaces the nodes, the quorum and the volumes for a user who sees only the VMs with certain tags.
+	Own     *panel
 	Votes   []*apipb.Vote
 	Margin  string // describes how many more failures the quorum survives
 	Volumes []volumeRow
@@ -42,9 +44,12 @@ func summary(a viewRequest) error {
 		a.offer("machine", "import", "validate")
 	}
 	v := &summaryView{Margin: a.margin(), Volumes: volumeRows(a)}
-	if len(a.Status.Nodes) > maxColumns {
+	switch {
+	case !a.ReadsCluster():
+		v.Own = a.ownVMsPanel()
+	case len(a.Status.Nodes) > maxColumns:
 		v.Wall = wall(a.Status)
-	} else {
+	default:
 		v.Columns = columns(a.Status)
 	}
 	moving := false
@@ -78,6 +83,24 @@ func summary(a viewRequest) error {
 	}
 	a.View = v
 	return nil
+}
+
+// maxOwnVMs limits the VMs in the summary of a user with rights by tag.
+const maxOwnVMs = 25
+
+func (a viewRequest) ownVMsPanel() *panel {
+	p := &panel{
+		ID: "own", Title: a.T("Your VMs"), Columns: a.headings("VM", "State", "Memory"), Empty: a.T("No VM has one of your tags."),
+		Links: []link{{"/machines", a.T("All VMs")}},
+	}
+	for _, g := range a.Status.Groups {
+		if isMachine(g) && len(p.Rows) < maxOwnVMs {
+			p.Rows = append(p.Rows, panelRow{
+				ID: g.Name, Cells: []panelCell{a.nameCell(g.Name), a.stateCell(g.State, ""), sizeCell(int64(g.MemoryMib) << 20)},
+			})
+		}
+	}
+	return p
 }
 
 // margin describes how many more failures the quorum survives.

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
 
 	"connectrpc.com/connect"
 	"golang.org/x/text/language"
@@ -41,6 +43,7 @@ var singular = map[string]string{
 	"%d migrations are in progress.": "%d migration is in progress.", "%d failovers are recorded.": "%d failover is recorded.",
 	"Events are sent to %d targets.": "Events are sent to %d target.", "%d events wait": "%d event waits",
 	"%d of %d nodes have a fence agent.":             "%d of %d nodes has a fence agent.",
+	"%d VMs have no recent backup.":                  "%d VM has no recent backup.",
 	"%d of all events are errors.":                   "%d of all events is an error.",
 	"%d of %d nodes are up.":                         "%d of %d nodes is up.",
 	"%d of %d votes are present, and %d are needed.": "%d of %d votes is present, and %d are needed.",
@@ -62,6 +65,8 @@ func translated(lang, text string, values ...any) string {
 			values[i] = plain(lang, err)
 		} else if inner, is := v.(phrase); is {
 			values[i] = inner.in(lang)
+		} else if text, is := v.(clusterText); is && lang == "ru" {
+			values[i] = russianReport(string(text))
 		}
 	}
 	return fmt.Sprintf(text, values...)
@@ -91,12 +96,12 @@ func plain(lang string, err error) string {
 		return own.in(lang)
 	}
 	if e, is := errors.AsType[*connect.Error](err); is {
-		return e.Message()
+		return reported(e.Message()).in(lang)
 	}
 	return err.Error()
 }
 
-// sentence capitalizes text, unless it begins with a name, and ends it with a full stop.
+// sentence capitalizes text, unless it begins with a name in Latin letters, and ends it with a full stop.
 func sentence(text string) string {
 	for _, word := range []string{
 		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "type ", "too ", "network ", "node ",
@@ -104,6 +109,9 @@ func sentence(text string) string {
 		if strings.HasPrefix(text, word) {
 			text = strings.ToUpper(text[:1]) + text[1:]
 		}
+	}
+	if first, size := utf8.DecodeRuneInString(text); unicode.Is(unicode.Cyrillic, first) {
+		text = string(unicode.ToUpper(first)) + text[size:]
 	}
 	return strings.TrimSuffix(text, ".") + "."
 }

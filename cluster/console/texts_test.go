@@ -50,9 +50,6 @@ func TestEveryTextIsTranslated(t *testing.T) {
 	for _, text := range quorumTexts {
 		used[text] = true
 	}
-	for _, text := range troubles {
-		used[text] = true
-	}
 	verbs := regexp.MustCompile(`%[a-z]`)
 	for text := range singular {
 		if !used[text] {
