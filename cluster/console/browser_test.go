@@ -36,7 +36,8 @@ func TestPagesAreAccessible(t *testing.T) {
 	if err != nil {
 		t.Skip("axe-core is not here; `make check` installs it")
 	}
-	f := &fake{hasTasks: true}
+	f := &fake{}
+	f.hasTasks.Store(true)
 	f.change(withSecondSite)
 	f.change(withPolicies)
 	f.change(func(s *apipb.StatusResponse) {

@@ -214,7 +214,8 @@ func fillIn(t *testing.T, b *http.Client, address, link, typed, step string) (ur
 }
 
 func equippedFake() *fake {
-	f := &fake{plain: true, hasTasks: true}
+	f := &fake{plain: true}
+	f.hasTasks.Store(true)
 	f.change(withSecondSite)
 	f.change(withPolicies)
 	return f

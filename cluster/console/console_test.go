@@ -319,7 +319,7 @@ func TestRussian(t *testing.T) {
 	c, s := serve(t, &fake{})
 	b := browser(t, c, s, "anna")
 	send(t, b, s.URL+"/language", url.Values{"language": {"ru"}})
-	has(t, b, s.URL+"/", `<html lang="ru">`, "Том Volume1 требует внимания.", "WS08R2-S2 has no path")
+	has(t, b, s.URL+"/", `<html lang="ru">`, "У WS08R2-S2 нет пути к LUN тома Volume1.", "Данные идут через другой узел")
 	has(t, b, s.URL+"/machine?name=vWS08-FS01", "vWS08-FS01: запускается.")
 	has(t, b, s.URL+"/node?name=nobody", "Узла &#34;nobody&#34; нет.")
 	has(t, b, s.URL+"/machines?find="+url.QueryEscape("запускается"), "Машин: 1 из 7")

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/dynamicpb"
 
+	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 )
 
@@ -88,7 +89,7 @@ func (f *fake) recordAndRespond(next connect.UnaryFunc) connect.UnaryFunc {
 		if !fixed || connect.CodeOf(err) != connect.CodeUnimplemented {
 			return res, err
 		}
-		if method.Name() == "TaskList" && !f.hasTasks {
+		if method.Name() == "TaskList" && (!f.hasTasks.Load() || access.CallerOf(ctx).Role == access.TagUser) {
 			text = ""
 		}
 		text = strings.NewReplacer("TEXT", fmt.Sprintf("%q", f.userText("shop")), "WHEN", fmt.Sprint(pointMs)).Replace(text)

@@ -39,7 +39,7 @@ type fake struct {
 	statuses atomic.Int64 // number of Status calls
 	busy     atomic.Bool  // another operation blocks a restore
 	plain    bool         // no harmful texts and no faults
-	hasTasks bool         // operations are in progress, so every page has the task bar
+	hasTasks atomic.Bool  // operations are in progress, so every page has the task bar
 	alone    bool         // the node is in no cluster
 	large    int          // number of extra nodes, which run 4,000 VMs
 	// changes are made to each status; guarded by mu.

@@ -52,6 +52,8 @@ type outcome struct {
 	Node   string // name of a node to link to
 	Report *apipb.Report
 	Facts  []fact // results to read or copy; their names are translated
+	// ShowsPage shows the job's own page even if it was quick, because its link to the VM is the next step.
+	ShowsPage bool
 	// Partial means that some of several operations have failed. Facts has the result of each.
 	Partial bool
 }
@@ -208,7 +210,8 @@ func (c *Console) toJob(w http.ResponseWriter, r *http.Request, j *job) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	to := "/job?id=" + url.QueryEscape(j.id)
-	if end := j.end; j.back != "" && end != nil && j.err == nil && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
+	end := j.end
+	if j.back != "" && end != nil && j.err == nil && !end.ShowsPage && end.Report == nil && len(end.Facts)+len(end.Next) == 0 {
 		setResultCookie(w, end.Text.in(langOf(r)))
 		to = j.back
 	}

@@ -315,7 +315,7 @@ func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) heal
 		h.Acts = []act{off}
 	}
 	if g.Detail != "" && g.State != "online" {
-		h.Texts = append(h.Texts, sentence(a.reportedText(g.Detail)))
+		h.Texts = append(h.Texts, sentence(p.reportedText(g.Detail)))
 	}
 	return h
 }

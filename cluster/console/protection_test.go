@@ -13,6 +13,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 )
 
@@ -61,11 +62,14 @@ func (f *fake) BackupTargetList(
 }
 
 func (f *fake) BackupList(
-	_ context.Context, r *connect.Request[apipb.BackupListRequest],
+	ctx context.Context, r *connect.Request[apipb.BackupListRequest],
 ) (*connect.Response[apipb.BackupListResponse], error) {
 	if r.Msg.Target == "far" {
 		<-f.hangs
 		return connect.NewResponse(&apipb.BackupListResponse{Faults: []string{"the share is not mounted"}}), nil
+	}
+	if r.Msg.Machine == "" && access.CallerOf(ctx).Role == access.TagUser {
+		return connect.NewResponse(&apipb.BackupListResponse{}), nil
 	}
 	r.Msg.Machine = cmp.Or(r.Msg.Machine, "vWS08-OLD") // the list of all VMs has a deleted one
 	return connect.NewResponse(&apipb.BackupListResponse{Points: []*apipb.BackupPointInfo{
@@ -159,11 +163,7 @@ func TestProtectionIsShownByRole(t *testing.T) {
 			}
 		}
 	}
-	page := pageWith(t, browser(t, c, s, "rita"), s.URL, "has no backup")
-	hasAll(t, page, "A backup to nas is running.", `vWS08-FS01</bdi></a> <span class="quiet">has its latest`)
-	if strings.Contains(page, `vWS08-DC01</bdi></a> <span class="quiet">has`) {
-		t.Error("the summary lists a VM that has a recent restore point")
-	}
+	hasAll(t, pageWith(t, browser(t, c, s, "rita"), s.URL, "2 VMs have no recent backup."), "A backup to nas is running.")
 }
 
 // pageWith reads a page until it has a text.

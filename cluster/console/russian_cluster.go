@@ -804,8 +804,12 @@ var russianCluster = map[string]string{
 	"there is no volume %q":                         "тома %q нет",
 	"these VMs run on the volume: %s. Choose what to do with them": "" +
 		"на томе работают машины: %s. Выберите, что с ними сделать",
-	"took %s, paused for %s":  "длительность: %s, пауза: %s",
-	"vCPUs":                   "Виртуальные процессоры",
-	"warnings and errors":     "предупреждения и ошибки",
-	"whenever the node fails": "при каждом отказе узла",
+	"took %s, paused for %s":        "длительность: %s, пауза: %s",
+	"vCPUs":                         "Виртуальные процессоры",
+	"warnings and errors":           "предупреждения и ошибки",
+	"whenever the node fails":       "при каждом отказе узла",
+	"%d VMs have no recent backup.": "Машин без свежей резервной копии: %d.",
+	"No VM has one of your tags.":   "Ни у одной машины нет ваших меток.",
+	"Reload the page to try again.": "Обновите страницу, чтобы повторить.",
+	"Your VMs":                      "Ваши машины",
 }

@@ -89,7 +89,7 @@ var restoreFromTrash = wizard{
 			Command: clusterctl("trash restore", in.get("entry")).with("--volume", in.get("volume")).with("--as", in.get("as")).
 				when(in.ticked("replace"), "--replace").String(),
 			run: reporting(service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) outcome {
-				end := outcome{Text: say("%s was restored.", res.Name), Made: res.Name}
+				end := outcome{Text: say("%s was restored.", res.Name), Made: res.Name, ShowsPage: true}
 				for _, text := range res.Warnings {
 					end.Facts = append(end.Facts, fact{a.T("Warning"), a.reportedText(text)})
 				}

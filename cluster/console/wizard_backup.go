@@ -134,9 +134,9 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 
 func restored(to *apipb.BackupUpdate) outcome {
 	if to.GetWarning() != "" {
-		return outcome{Text: say("%s was restored, but: %s", to.Name, reported(to.Warning)), Made: to.Name}
+		return outcome{Text: say("%s was restored, but: %s", to.Name, reported(to.Warning)), Made: to.Name, ShowsPage: true}
 	}
-	return outcome{Text: say("%s was restored, and is off.", to.GetName()), Made: to.GetName()}
+	return outcome{Text: say("%s was restored, and is off.", to.GetName()), Made: to.GetName(), ShowsPage: true}
 }
 
 var restoreInPlace = wizard{
@@ -223,5 +223,5 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 	if err := start(ctx, api, g.Name, ""); err != nil {
 		return outcome{}, fault("%s was restored, but does not start: %s", g.Name, err)
 	}
-	return outcome{Text: say("%s was restored, and was told to start.", g.Name), Made: g.Name}, nil
+	return outcome{Text: say("%s was restored, and was told to start.", g.Name), Made: g.Name, ShowsPage: true}, nil
 }

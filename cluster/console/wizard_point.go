@@ -38,7 +38,8 @@ var verifyPoint = wizard{
 			if err == nil {
 				_, err = followPoint(stream, tell)
 			}
-			return outcome{Text: say("The backup of %s is intact.", point.Machine)}, err
+			made := groupNamed(a.Status, point.Machine).GetName() // empty for a deleted VM
+			return outcome{Text: say("The backup of %s is intact.", point.Machine), Made: made, ShowsPage: true}, err
 		}
 		return p, nil
 	},

@@ -146,7 +146,7 @@ var failOverReplica = wizard{
 				if err == nil {
 					_, err = followReplica(stream, tell)
 				}
-				return outcome{Text: say("%s belongs to this cluster now.", name), Made: name}, err
+				return outcome{Text: say("%s belongs to this cluster now.", name), Made: name, ShowsPage: true}, err
 			},
 		}
 		if r.Force {
@@ -190,7 +190,8 @@ var testReplica = wizard{
 					return outcome{}, err
 				}
 				done, err := followReplica(stream, tell)
-				return outcome{Text: say("%s was started. Delete it when the test is over.", done.GetMachine()), Made: done.GetMachine()}, err
+				name := done.GetMachine()
+				return outcome{Text: say("%s was started. Delete it when the test is over.", name), Made: name, ShowsPage: true}, err
 			},
 		}, nil
 	},

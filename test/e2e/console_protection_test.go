@@ -78,7 +78,7 @@ func (c webConsole) backups(machine, target string) {
 	c.openTab("Backups")
 	b.Sees("clusterctl backup target add")
 	b.Press("Summary")
-	b.Sees(machine + " has no backup")
+	b.Sees("no recent backup")
 	c.s.Must("s1", "backup", "target", "add", target)
 	c.mark(machine, "earlier")
 	b.Press(machine)

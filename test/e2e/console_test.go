@@ -53,7 +53,7 @@ func TestWebConsole(t *testing.T) {
 	b.Press("VMs")
 	b.Press("web1")
 	c.wizard("More actions", "Move to another volume", map[string]string{"Volume": "Volume2"}, "web1 is on Volume2 now")
-	c.wizard("Networks", "Configure a network", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
+	c.wizard("Networks", "Change", map[string]string{"Network": "192.168.100.", "Name": "Clients"}, "was changed")
 	c.buttons()
 	c.everyPage()
 	c.checkpoints("shop")

@@ -1,0 +1,373 @@
+package console
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"quorate/cluster/access/accesspb"
+	"quorate/cluster/api/apipb"
+)
+
+// pagesOfCalls says where in the console each API call is made: on a page ("/path"), in a wizard ("wizard NAME"), by a
+// button ("button NAME"), or by a route that is not a page ("route FUNCTION").
+var pagesOfCalls = map[string]string{
+	"Describe":              "wizard vnet",
+	"SanDiscover":           "wizard san-login",
+	"SanLogin":              "wizard san-login",
+	"SanList":               "/san",
+	"Validate":              "wizard validate",
+	"NodeSet":               "wizard node-set",
+	"NodeDrain":             "wizard drain",
+	"NodeResume":            "wizard resume",
+	"QuarantineClear":       "button clear",
+	"FenceList":             "/fencing",
+	"FenceSet":              "wizard fence",
+	"FenceTest":             "wizard fence-test",
+	"FenceNow":              "wizard fence-now",
+	"Shutdown":              "wizard shutdown",
+	"ShutdownCancel":        "wizard shutdown-cancel",
+	"ShutdownPlan":          "/maintenance",
+	"Disarm":                "wizard disarm",
+	"Arm":                   "wizard arm",
+	"GroupSet":              "wizard group-policy",
+	"GroupCreate":           "wizard group",
+	"GroupMove":             "button give",
+	"ResourceSet":           "wizard resource",
+	"ResourceRemove":        "wizard resource-remove",
+	"RuleSet":               "wizard rule",
+	"RuleRemove":            "wizard rule-remove",
+	"Explain":               "/machine",
+	"Plan":                  "/what-if",
+	"PlacementSet":          "wizard placement",
+	"PlacementShow":         "/placement",
+	"BalanceShow":           "/placement",
+	"BalanceSet":            "wizard balance",
+	"BalanceRun":            "wizard balance-run",
+	"UpdateShow":            "/maintenance",
+	"UpdateCancel":          "wizard update-cancel",
+	"FailoverList":          "/failovers",
+	"Status":                "/{$}",
+	"QuorumSet":             "wizard quorum",
+	"DiskAdd":               "wizard disk-add",
+	"CsvEnable":             "wizard volume",
+	"CsvAdd":                "wizard volume",
+	"CsvCheck":              "wizard volume-check",
+	"CsvMove":               "button coordinate",
+	"CsvMaintenance":        "wizard volume-close",
+	"CsvRemove":             "wizard volume-remove",
+	"CsvSet":                "wizard volume-warn",
+	"CsvTraffic":            "/storage",
+	"CsvUnmap":              "wizard volume-unmap",
+	"CsvGrow":               "wizard volume-grow",
+	"VmCreate":              "wizard machine",
+	"VmImport":              "wizard import",
+	"VmCreateProgress":      "wizard machine",
+	"VmAdd":                 "wizard protect",
+	"VmRemove":              "wizard vm-remove",
+	"VmDelete":              "wizard delete",
+	"VmClone":               "wizard vm-clone",
+	"VmTemplate":            "wizard vm-template",
+	"VmRename":              "wizard vm-rename",
+	"VmStart":               "button start",
+	"VmStop":                "button stop",
+	"VmControl":             "button vm-pause",
+	"VmSave":                "button save",
+	"VmDiscardState":        "button vm-discard",
+	"PeerSet":               "wizard peer",
+	"PeerRemove":            "wizard peer-remove",
+	"PeerConfirm":           "wizard peer-confirm",
+	"ReplicaPoints":         "/replica",
+	"ReplicaEnable":         "wizard replicate",
+	"ReplicaDisable":        "wizard replica-disable",
+	"ReplicaSync":           "wizard replica-sync",
+	"ReplicaFailover":       "wizard replica-failover",
+	"ReplicaTest":           "wizard replica-test",
+	"CheckpointList":        "/machine",
+	"CheckpointCreate":      "wizard checkpoint",
+	"CheckpointRevert":      "button checkpoint-revert",
+	"CheckpointRevertCheck": "wizard vm-revert",
+	"TrashList":             "/trash",
+	"TrashRestore":          "wizard trash-restore",
+	"TrashSet":              "wizard trash-keep",
+	"CheckpointDelete":      "button checkpoint-delete",
+	"VmMove":                "wizard vm-owner",
+	"VmShow":                "/machine",
+	"VmMedium":              "wizard vm-cd",
+	"VmChange":              "wizard vm-size",
+	"MediaList":             "/media",
+	"MediaRemove":           "wizard media-remove",
+	"VmScreenshot":          "route screenshot",
+	"VmSendKeys":            "wizard vm-keys",
+	"VmMoveStorage":         "wizard move",
+	"VmConsole":             "route remotes",
+	"VmVnc":                 "route remotes",
+	"LiveMigrate":           "button migrate",
+	"QuickMigrate":          "wizard vm-migrate",
+	"MigrationCheck":        "wizard vm-migrate",
+	"MigrationList":         "/migrations",
+	"MigrationCancel":       "button cancel",
+	"MigrationSet":          "wizard migration-limits",
+	"TaskList":              "/tasks",
+	"TaskCancel":            "button task-cancel",
+	"NotifyList":            "/notifications",
+	"NotifyAdd":             "wizard notify-mail",
+	"NotifyRemove":          "wizard notify-remove",
+	"NotifyTest":            "wizard notify-test",
+	"BackupTargetList":      "/backups",
+	"BackupTargetSet":       "wizard target",
+	"BackupTargetRemove":    "wizard target-remove",
+	"BackupScheduleList":    "/backups",
+	"BackupScheduleSet":     "wizard schedule",
+	"BackupScheduleRemove":  "wizard schedule-remove",
+	"BackupStatus":          "/backups",
+	"BackupRun":             "button backup",
+	"BackupJobs":            "/backups",
+	"BackupCancel":          "button backup-cancel",
+	"BackupList":            "/points",
+	"BackupShow":            "wizard restore",
+	"BackupFetch":           "wizard fetch",
+	"BackupRemove":          "wizard point-remove",
+	"BackupVerify":          "wizard verify",
+	"BackupRestore":         "wizard restore",
+	"Events":                "/events",
+	"EventAdd":              "wizard note",
+	"NetworkSet":            "wizard network",
+	"VirtualNetworkSet":     "wizard vnet",
+	"VirtualNetworkRemove":  "wizard vnet-remove",
+	"ClusterSet":            "wizard cluster",
+	"ClusterCpu":            "/settings",
+	"ClusterCpuSet":         "wizard cpu-model",
+	"ClusterUpgrade":        "wizard upgrade",
+	"ConfigList":            "/account",
+	"TrustShow":             "/settings",
+	"VmInventory":           "/machines",
+	"VmUsage":               "/machines",
+	"UploadBegin":           "route beginUpload",
+	"UploadWrite":           "route writeUpload",
+	"UploadFinish":          "route finishUpload",
+	"UploadList":            "/media",
+	"UploadCancel":          "wizard upload-discard",
+}
+
+// callsWithoutPage gives the reason for each call that the console does not make.
+var callsWithoutPage = map[string]string{
+	"Version":      "the pages of nodes show the version of each node, from Status",
+	"ReplicaList":  "/replicas shows the same replicas and peers from Status, which also responds without quorum",
+	"TaskShow":     "/tasks has the same details for every task, from TaskList",
+	"MediaAdd":     "it cannot resume, so /media uploads with UploadBegin, UploadWrite and UploadFinish",
+	"BalanceTest":  "it replays a file that only clusterctl records; /placement shows both commands",
+	"UserRenew":    "it renews the certificate of an access file, whose private key only clusterctl has",
+	"ConsoleLogin": "it makes the code with which a user of clusterctl gets into the console",
+}
+
+// callsOfUsers returns the names of the calls that a reader, an operator or an administrator may make.
+func callsOfUsers() (names []string) {
+	protoregistry.GlobalFiles.RangeFilesByPackage(apipb.File_cluster_api_apipb_api_proto.Package(), func(f protoreflect.FileDescriptor) bool {
+		for i := range f.Services().Len() {
+			methods := f.Services().Get(i).Methods()
+			for j := range methods.Len() {
+				allow, _ := proto.GetExtension(methods.Get(j).Options(), accesspb.E_Allow).(*accesspb.Callers)
+				if allow.GetReader() || allow.GetOperator() || allow.GetAdministrator() {
+					names = append(names, string(methods.Get(j).Name()))
+				}
+			}
+		}
+		return true
+	})
+	return names
+}
+
+// consoleCode is the console's source, as a graph of names.
+type consoleCode struct {
+	declarations map[string][]ast.Node // functions, variables, and methods with a dot in front
+	entrances    map[string]ast.Node   // by the notation of pagesOfCalls
+	texts        string                // the templates, and the code without the tables of wizards and buttons
+}
+
+func readConsoleCode(t *testing.T) consoleCode {
+	t.Helper()
+	code := consoleCode{declarations: map[string][]ast.Node{}, entrances: map[string]ast.Node{}}
+	sources, _ := filepath.Glob("*.go") // the patterns are valid
+	templates, _ := filepath.Glob("templates/*.html")
+	for _, path := range slices.Concat(sources, templates) {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.HasSuffix(path, "_test.go") || strings.HasPrefix(path, "russian") {
+			continue
+		}
+		if !strings.HasPrefix(path, "section_") {
+			code.texts += string(text)
+		}
+		if filepath.Ext(path) == ".go" {
+			file, err := parser.ParseFile(token.NewFileSet(), path, text, parser.SkipObjectResolution)
+			if err != nil {
+				t.Fatal(err)
+			}
+			code.addDeclarations(file)
+		}
+	}
+	return code
+}
+
+func (c consoleCode) addDeclarations(file *ast.File) {
+	for _, d := range file.Decls {
+		switch d := d.(type) {
+		case *ast.FuncDecl:
+			name := d.Name.Name
+			if d.Recv != nil {
+				name = "." + name
+			}
+			c.add(name, &ast.FuncLit{Type: d.Type, Body: d.Body})
+		case *ast.GenDecl:
+			for _, spec := range d.Specs {
+				if v, is := spec.(*ast.ValueSpec); is {
+					c.add(v.Names[0].Name, v)
+				}
+			}
+		}
+	}
+}
+
+// add records a declaration. The tables of the sections are not part of the graph: their entries are its entrances.
+func (c consoleCode) add(name string, declaration ast.Node) {
+	for suffix, prefix := range map[string]string{"Views": "", "Wizards": "wizard ", "Acts": "button "} {
+		if !slices.Contains([]string{"cluster", "vm", "account"}, strings.TrimSuffix(name, suffix)) || !strings.HasSuffix(name, suffix) {
+			continue
+		}
+		for n := range ast.Preorder(declaration) {
+			if entry, is := n.(*ast.KeyValueExpr); is {
+				if key, err := strconv.Unquote(literalOf(entry.Key)); err == nil {
+					c.entrances[prefix+key] = entry.Value
+				}
+			}
+		}
+		return
+	}
+	c.declarations[name] = append(c.declarations[name], declaration)
+	if strings.HasSuffix(name, "Routes") {
+		for n := range ast.Preorder(declaration) {
+			switch n := n.(type) {
+			case *ast.SelectorExpr:
+				c.entrances["route "+n.Sel.Name] = n
+			case *ast.RangeStmt: // over a table of routes
+				c.entrances["route "+types.ExprString(n.X)] = n.X
+			}
+		}
+	}
+}
+
+func literalOf(e ast.Expr) string {
+	if literal, is := e.(*ast.BasicLit); is {
+		return literal.Value
+	}
+	return ""
+}
+
+var serviceType = regexp.MustCompile(`(?i)service(client)?$`)
+
+// localNames returns the parameters and variables of a declaration, which hide the package's names.
+func localNames(declaration ast.Node) map[string]bool {
+	names := map[string]bool{}
+	for n := range ast.Preorder(declaration) {
+		switch n := n.(type) {
+		case *ast.Field:
+			for _, name := range n.Names {
+				names[name.Name] = true
+			}
+		case *ast.AssignStmt:
+			for _, name := range n.Lhs {
+				names[types.ExprString(name)] = true
+			}
+		case *ast.RangeStmt:
+			if n.Value != nil {
+				names[types.ExprString(n.Value)] = true
+			}
+		}
+	}
+	return names
+}
+
+// methodsFrom returns the names of the methods that code can call, directly or through the console's functions.
+func (c consoleCode) methodsFrom(start ast.Node) map[string]bool {
+	called, seen := map[string]bool{}, map[string]bool{}
+	todo := []ast.Node{start}
+	follow := func(name string) {
+		if !seen[name] {
+			seen[name], todo = true, append(todo, c.declarations[name]...)
+		}
+	}
+	for ; len(todo) > 0; todo = todo[1:] {
+		local, members := localNames(todo[0]), map[ast.Expr]bool{}
+		for n := range ast.Preorder(todo[0]) {
+			switch n := n.(type) {
+			case *ast.Ident:
+				if !local[n.Name] && !members[n] {
+					follow(n.Name)
+				}
+			case *ast.KeyValueExpr:
+				members[n.Key] = true
+			case *ast.CallExpr:
+				if method, is := n.Fun.(*ast.SelectorExpr); is {
+					called[method.Sel.Name] = true
+				}
+			case *ast.SelectorExpr:
+				members[n.Sel] = true
+				follow("." + n.Sel.Name)
+				if serviceType.MatchString(types.ExprString(n.X)) { // a method expression, as in service.VmStart
+					called[n.Sel.Name] = true
+				}
+			}
+		}
+	}
+	return called
+}
+
+// TestEveryCallHasAPage checks that the console has a control for everything that a role may do, or a reason why not.
+func TestEveryCallHasAPage(t *testing.T) {
+	code, calls := readConsoleCode(t), callsOfUsers()
+	makers := map[string][]string{} // by call
+	for _, entrance := range slices.Sorted(maps.Keys(code.entrances)) {
+		for method := range code.methodsFrom(code.entrances[entrance]) {
+			makers[method] = append(makers[method], entrance)
+		}
+	}
+	for _, call := range calls {
+		place, reason := pagesOfCalls[call], callsWithoutPage[call]
+		kind, name, _ := strings.Cut(place, " ")
+		switch {
+		case place == "" && reason == "":
+			t.Errorf("%s is neither in pagesOfCalls nor in callsWithoutPage; these make the call: %q", call, makers[call])
+		case reason != "" && (place != "" || len(makers[call]) > 0):
+			t.Errorf("%s is said to have no page, but %q make the call", call, makers[call])
+		case reason != "":
+		case !slices.Contains(makers[call], place):
+			t.Errorf("%s is not called by %q; these make the call: %q", call, place, makers[call])
+		case kind == "wizard" && wizards()[name].title == "", kind == "button" && acts[name].do == nil, name == "" && views[place].make == nil:
+			t.Errorf("%s: the console does not serve %q", call, place)
+		case (kind == "wizard" || kind == "button") && !strings.Contains(code.texts, `"`+name+`"`) &&
+			!strings.Contains(code.texts, `"`+name+"&") && !strings.Contains(code.texts, "do="+name):
+			t.Errorf("%s: no page leads to the %s", call, place)
+		}
+	}
+	for call := range merged(pagesOfCalls, callsWithoutPage) {
+		if !slices.Contains(calls, call) {
+			t.Errorf("%s is listed, but is not a call that users may make", call)
+		}
+	}
+}

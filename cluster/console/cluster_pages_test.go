@@ -1,0 +1,151 @@
+package console
+
+import (
+	"errors"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	"quorate/internal/testkit/skip"
+)
+
+// clusterPages has what each page shows of the fake cluster.
+var clusterPages = map[string][]string{
+	"/tasks":                  {"2 tasks in progress", "25 %", "10 GiB / 40 GiB", "took 8.5 s"},
+	"/backups":                {"2 of 3 VMs have a backup.", "all VMs, except vWS08-WEB01", "22:00-05:00 Europe/Berlin", "3 TiB / 8 TiB"},
+	"/points":                 {"vWS08-OLD", "not in this cluster"},
+	"/points?name=vWS08-DC01": {"full, 12 GiB, encrypted", "damaged"},
+	"/replicas":               {"sent to site-b", "received from site-b", "1 min 35 s"},
+	"/replica?name=crm":       {"crm is replicated from site-b.", "the file systems were frozen"},
+	"/trash":                  {"the deleted VM", "An entry is kept for 7 d"},
+	"/placement":              {"90 %", "on different nodes", "above 70 % for five minutes"},
+	"/migrations":             {"WS08R2-S2 → WS08R2-S1", "in about 6 s"},
+	"/failovers":              {"8.3 s", "target: 12 s"},
+	"/failover?id=3":          {"Until it was fenced", "2.3 s", "vWS08-EX01"},
+	"/notifications":          {"The messages to chat are not delivered.", "3 events wait"},
+	"/fencing":                {"1 of 2 nodes has a fence agent.", "whenever the node fails"},
+	"/maintenance":            {"42 s, at most 5 min 40 s", "exit status 100"},
+	"/what-if?node=WS08R2-S1": {"The cluster would keep quorum.", "clusterctl plan --kill WS08R2-S1"},
+	"/settings":               {"x86-64-v3", "SHA-256 9f86", "a node may be silent for 5 s"},
+	"/volume?name=Volume1":    {"612 GiB / 1 TiB", "redirected", "vWS08-SQL01"},
+	"/san":                    {"naa.6004", "Cluster Disk 1"},
+	"/group?name=Files":       {"depends on ip", "0 of 1 within 6 h"},
+}
+
+// TestClusterPages checks that each page shows the cluster with users' texts escaped, and offers a reader no change.
+func TestClusterPages(t *testing.T) {
+	f := equippedFake()
+	f.plain = false
+	c, s := serve(t, f)
+	anna, rita := browser(t, c, s, "anna"), browser(t, c, s, "rita")
+	for path, wants := range clusterPages {
+		pageWith(t, anna, s.URL+path, strings.Fields(wants[0])[0])
+		has(t, anna, s.URL+path, append(wants, "!<img", "!cannot be read")...)
+		has(t, rita, s.URL+path, "!/wizard?do=", `!action="/do"`, "!only root")
+	}
+	for _, path := range []string{"/replica?name=erp", "/failover?id=4", "/volume?name=Volume9"} {
+		if status, _ := read(t, anna, s.URL+path); status != http.StatusNotFound {
+			t.Errorf("%s has status %d, want 404", path, status)
+		}
+	}
+}
+
+// TestTaskBar checks that every page has the tasks in progress, and that a user can cancel what the role allows.
+func TestTaskBar(t *testing.T) {
+	f := equippedFake()
+	c, s := serve(t, f)
+	anna, oleg := browser(t, c, s, "anna"), browser(t, c, s, "oleg")
+	for _, path := range []string{"/", "/machines", "/wizard?do=validate", "/node?name=nobody"} {
+		hasAll(t, pageWith(t, anna, s.URL+path, "2 tasks in progress"), "clusterctl task cancel 7", "clusterctl task cancel 8")
+	}
+	page := pageWith(t, oleg, s.URL+"/nodes", "clusterctl task cancel 7")
+	if strings.Contains(page, "task cancel 8") {
+		t.Error("an operator is offered to cancel a clone, which only administrators may")
+	}
+	hasAll(t, send(t, oleg, s.URL+"/do", formOf(t, page, "task cancel 7")), "The task of vWS08-SQL01 was told to stop.", "nodes are up")
+	if got, want := f.lastRequest("TaskCancel"), (&apipb.TaskRequest{Id: 7}); !proto.Equal(got, want) {
+		t.Errorf("request to TaskCancel = %v, want %v", got, want)
+	}
+}
+
+// TestTaskBarFollowsTheCluster checks that the bar appears on a form without disturbing what the user has typed.
+func TestTaskBarFollowsTheCluster(t *testing.T) {
+	f := &fake{plain: true}
+	c, s := serve(t, f)
+	b := signedIn(t, c, s)
+	b.Open(s.URL + "/wizard?do=note")
+	b.Fill("Text", "half a sentence")
+	f.hasTasks.Store(true)
+	b.Sees("2 tasks in progress")
+	b.Until("keep the typed text", `document.querySelector("#f-text").value === "half a sentence"`)
+	f.hasTasks.Store(false)
+	b.Until("see the bar go", `!document.querySelector("#task-bar details")`)
+}
+
+var pageLink = regexp.MustCompile(`href="(/[a-z-]*)[?"]`)
+
+// TestPagesOfAUserByTag checks that such a user gets complete pages, no link to a page about the whole cluster, and
+// nothing from the caches that an administrator's pages have filled.
+func TestPagesOfAUserByTag(t *testing.T) {
+	c, s := serve(t, equippedFake())
+	anna := browser(t, c, s, "anna")
+	pageWith(t, anna, s.URL+"/points", "vWS08-OLD")
+	pageWith(t, anna, s.URL+"/", "2 tasks in progress")
+	u := user{name: "tanja", role: access.TagUser, grants: access.NewGrants(access.Grant{Role: access.Administrator, Tag: "shop"})}
+	for _, path := range []string{"/", "/tasks", "/backups", "/points", "/replicas", "/trash", "/migrations", "/events"} {
+		p, file, err := c.show(t.Context(), u, path, url.Values{}, "en")
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		p.Tasks = c.taskBarOf(p)
+		var out strings.Builder
+		if err := c.pages.ExecuteTemplate(&out, file, p); err != nil || p.Tasks != nil {
+			t.Fatalf("%s: error = %v, tasks = %v; want neither", path, err, p.Tasks)
+		}
+		if text := out.String(); strings.Contains(text, "cannot be read") || path == "/points" && strings.Contains(text, "vWS08-OLD") {
+			t.Errorf("%s has a part that the user may not read:\n%s", path, text)
+		}
+		for _, m := range pageLink.FindAllStringSubmatch(out.String(), -1) {
+			if !p.mayOpen(m[1]) {
+				t.Errorf("%s links to %s, which the user cannot open", path, m[1])
+			}
+		}
+	}
+	for _, path := range []string{"/nodes", "/volume", "/settings", "/what-if"} {
+		if _, _, err := c.show(t.Context(), u, path, url.Values{}, "en"); !errors.Is(err, errRole) {
+			t.Errorf("%s: error = %v, want a refusal", path, err)
+		}
+	}
+}
+
+// TestPicturesOfTheCluster takes screenshots of the pages and forms for the cluster as a whole.
+func TestPicturesOfTheCluster(t *testing.T) {
+	if os.Getenv("SHOTS") == "" {
+		skip.OnRequest(t, "SHOTS names the folder for them")
+	}
+	c, s := serve(t, equippedFake())
+	b := signedIn(t, c, s)
+	shots := func(prefix string, paths ...string) {
+		for _, path := range paths {
+			b.Open(s.URL + path)
+			b.Shots(prefix + strings.NewReplacer("/", "-", "?", "-", "=", "-", "&", "-").Replace(path))
+		}
+	}
+	shots("cluster", slices.Collect(maps.Keys(clusterPages))...)
+	shots("cluster", "/networks", "/wizard?do=schedule", "/wizard?do=replica-failover&name=crm", "/wizard?do=resource&name=Files&type=disk",
+		"/wizard?do=volume-grow&name=Volume1", "/")
+	b.Press("2 tasks in progress")
+	b.Shots("cluster-task-bar")
+	b.Press("anna")
+	b.Press("Русский")
+	shots("russian", "/backups", "/placement", "/maintenance", "/")
+}
