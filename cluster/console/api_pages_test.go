@@ -98,12 +98,12 @@ var pagesOfCalls = map[string]string{
 	"ReplicaTest":           "wizard replica-test",
 	"CheckpointList":        "/machine",
 	"CheckpointCreate":      "wizard checkpoint",
-	"CheckpointRevert":      "button checkpoint-revert",
+	"CheckpointRevert":      "wizard vm-revert",
 	"CheckpointRevertCheck": "wizard vm-revert",
 	"TrashList":             "/trash",
 	"TrashRestore":          "wizard trash-restore",
 	"TrashSet":              "wizard trash-keep",
-	"CheckpointDelete":      "button checkpoint-delete",
+	"CheckpointDelete":      "wizard vm-checkpoints-delete",
 	"VmMove":                "wizard vm-owner",
 	"VmShow":                "/machine",
 	"VmMedium":              "wizard vm-cd",
@@ -161,6 +161,15 @@ var pagesOfCalls = map[string]string{
 	"UploadFinish":          "route finishUpload",
 	"UploadList":            "/media",
 	"UploadCancel":          "wizard upload-discard",
+
+	"AccountList":        "/users",
+	"AccountAdd":         "wizard user-add",
+	"AccountSet":         "wizard user-roles",
+	"AccountRemove":      "wizard user-remove",
+	"OwnAccount":         "/account",
+	"OwnPasswordSet":     "route passwordPage",
+	"OwnSecondFactorSet": "route secondFactorPage",
+	"DirectoryList":      "/users",
 }
 
 // callsWithoutPage gives the reason for each call that the console does not make.

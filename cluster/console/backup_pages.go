@@ -28,6 +28,9 @@ func backupsPage(a viewRequest) error {
 		}
 	}
 	a.Health = a.worst(a.T("%d of %d VMs have a backup.", len(all)-without, len(all)), "backup")
+	if without > 0 && a.Health.Sign == "well" {
+		a.Health.Sign = "risk"
+	}
 	targets, count := a.targetsPanel()
 	if count > 0 {
 		a.offerButtons(a.opener("schedule", a.T("Schedule backups")), a.opener("backup-run", a.T("Back up now")))

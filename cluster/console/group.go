@@ -37,7 +37,9 @@ func groups(a viewRequest) error {
 type groupView struct {
 	Resources panel
 	Policy    *panel
-	Why       *apipb.ExplainResponse
+	Runs      bool
+	Places    []*apipb.NodeVerdict // the nodes on which the group could run, or why not
+	Notes     []string
 	Events    []*apipb.Event
 }
 
@@ -47,8 +49,10 @@ func group(a viewRequest) (err error) {
 		return fault("there is no service %q", a.q.Get("name"))
 	}
 	v := &groupView{Resources: a.resourcesPanel(g), Policy: a.groupPolicyPanel(g)}
-	if v.Why, err = a.why(g.Name); err != nil {
-		return err
+	if why, _ := a.why(g.Name); why != nil { // the page is useful without it
+		v.Runs, v.Notes = g.State == "online", why.Notes
+		v.Places = slices.DeleteFunc(append([]*apipb.NodeVerdict{{Node: why.Best, Why: why.Why}}, why.Nodes...),
+			func(n *apipb.NodeVerdict) bool { return n.Node == "" || n.Node == g.Owner && v.Runs })
 	}
 	a.Health = health{Sign: cmp.Or(signOf(g.State), "well"), Title: strings.TrimSuffix(g.Name+": "+a.Word(g.State)+", "+g.Owner, ", ") + "."}
 	if g.State == "online" {

@@ -80,6 +80,7 @@ var assembledEvents = map[string]string{
 	"room-short":         "if s1 failed, there would be no capacity for db (2048 MiB)",
 	"san-path-lost":      "s1 has lost its path over 10.0.0.1:3260 to Volume1",
 	"san-path-restored":  "s1 reaches the SAN over 10.0.0.1:3260 again",
+	"sign-in-failed":     "3 sign-ins failed on s1: as anna, an unknown name; from 10.0.0.7",
 	"witness-lost":       "the witness on Cluster Disk 1 is lost: no node can host it, and its vote does not count",
 }
 
