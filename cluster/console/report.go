@@ -45,7 +45,7 @@ var (
 	// englishProse matches words that do not occur in names.
 	englishProse = regexp.MustCompile(`(?:^| )(?:the|an?|its?|of|is|are|was|has|to|not?|on|in|for|with|that)(?: |$)`)
 	// separator matches where a text that has no pattern is split into parts that may have one.
-	separator = regexp.MustCompile(`^[:;,.] |; |: |\. `)
+	separator = regexp.MustCompile(`[:;,.] `)
 )
 
 // reportPatterns returns the patterns, the most specific first.
@@ -84,7 +84,7 @@ func newReportPattern(english, russian string) reportPattern {
 // These limit the work for one text, which may contain what a user or a guest has written.
 const (
 	maxReportBytes    = 2000
-	maxReportAttempts = 60
+	maxReportAttempts = 200
 )
 
 // reportTranslator translates one text.
