@@ -214,12 +214,12 @@ func TestPicturesOfTrouble(t *testing.T) {
 
 // recordADay fills a console with one day of metrics.
 func recordADay(t *testing.T, c *Console) {
+	recordADayOfVM(c, "vWS08-SQL01")
 	now := time.Now()
 	for i := range 24 * 60 {
 		info, _ := (&fake{}).BalanceShow(t.Context(), nil)
 		use := info.Msg.Nodes[0].Load
 		use.Used.CpuMilli += int64(i % 700 * 10)
-		use.Machines["vWS08-SQL01"].CpuMilli += int64(i * 7 % 600)
 		c.records.add(now.Add(time.Duration(i-24*60)*time.Minute), info.Msg)
 	}
 }

@@ -73,6 +73,8 @@ func (m *vmDetails) Runs() bool {
 // ConfiguredMemory returns the memory in the VM's settings, in bytes.
 func (m *vmDetails) ConfiguredMemory() int64 { return m.Config.MemoryMiB << 20 }
 
+func (m *vmDetails) isReplica(r *apipb.ReplicaInfo) bool { return r.Machine == m.Name }
+
 // isStopped reports whether the VM is off and has no saved state.
 func (m *vmDetails) isStopped() bool { return m.Group == nil || m.Group.State == "offline" }
 
@@ -197,7 +199,7 @@ func (v *machineView) fillOverview(a viewRequest) {
 	}
 	v.Day = a.q.Get("range") == "day"
 	v.Charts, v.LastBackup = a.vmCharts(g, usage, v.Day), a.console.vmBackupStanding(g.Name)
-	if i := slices.IndexFunc(a.Status.Replicas, func(r *apipb.ReplicaInfo) bool { return r.Machine == g.Name }); i >= 0 {
+	if i := slices.IndexFunc(a.Status.Replicas, v.isReplica); i >= 0 {
 		v.Replica = a.Status.Replicas[i]
 	}
 }
@@ -230,6 +232,8 @@ func (v *machineView) fillMenu(a viewRequest) {
 	offer(online && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with a check"))
 	offer(settled && isOff(g) && len(a.Status.Nodes) > 1, "vm-owner", a.T("Change the owner"))
 	offer(settled && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
+	offer(admin && a.Administers() && g != nil && len(a.Status.Peers) > 0 && !slices.ContainsFunc(a.Status.Replicas, v.isReplica),
+		"replicate", a.T("Replicate"))
 	offer(online, "vm-keys", a.T("Send keys"))
 	offer(admin && g == nil && !v.Template, "protect", a.T("Make it highly available"))
 	offer(admin && (v.isStopped() || g.Checkpoints > 0), "vm-clone", a.T("Clone"))

@@ -15,8 +15,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// Every node keeps one day of node and VM metrics in memory, so that pages can show the load history. For
-// 4,000 VMs that is about 15 MB. Use Prometheus for a longer history.
+// Every node keeps one day of metrics in memory, so that pages can show the load history. Those of VMs are in
+// usageHistory. Use Prometheus for a longer history.
 const (
 	recordInterval = time.Minute
 	hourSamples    = 60
@@ -25,14 +25,14 @@ const (
 	daySamples = 24 * 60 / dayStep
 )
 
-// sample is the resource usage of a node or VM at one time.
+// sample is the resource usage of a node at one time.
 type sample struct {
 	minute uint32 // since 1970
 	cpu    uint32 // thousandths of a CPU
 	memory uint32 // MiB
 }
 
-// series holds the samples of one node or VM, oldest first.
+// series holds the samples of one node, oldest first.
 type series struct{ hour, day []sample }
 
 func (s *series) add(x sample) {
@@ -51,7 +51,7 @@ func within(all []sample, now uint32, minutes uint32) []sample {
 	return all[old:]
 }
 
-// records holds the recorded metrics, keyed by "node/NAME" or "vm/NAME".
+// records holds the recorded metrics, keyed by "node/NAME".
 type records struct {
 	mu  sync.Mutex
 	all map[string]*series
@@ -77,9 +77,6 @@ func (r *records) add(now time.Time, info *apipb.BalanceInfo) {
 			continue
 		}
 		put("node/"+n.Node, n.Load.GetUsed())
-		for name, use := range n.Load.GetMachines() {
-			put("vm/"+name, use)
-		}
 	}
 	// Drop series that have had no sample for a day.
 	maps.DeleteFunc(r.all, func(_ string, s *series) bool { return s.hour[len(s.hour)-1].minute+24*60 < minute })
@@ -114,7 +111,7 @@ type chart struct {
 	MemoryNow       string
 }
 
-// charts returns the charts of the last hour and day for a node or VM, with cpus and memoryMiB as 100 %. It
+// charts returns the charts of the last hour and day for a node, with cpus and memoryMiB as 100 %. It
 // returns nothing until there are two samples.
 func (r *records) charts(p *page, name string, cpus, memoryMiB uint64) (out []chart) {
 	r.mu.Lock()

@@ -2,6 +2,7 @@ package console
 
 // russianVM holds the texts of the pages for VMs.
 var russianVM = map[string]string{
+	"Replicate":                                 "Реплицировать",
 	"#cloud-config":                             "#cloud-config",
 	"%d in %s, %d used":                         "%d за %s, использовано: %d",
 	"%d VMs are selected: select at most %d":    "Выбрано машин: %d. Выберите не больше %d",

@@ -9,9 +9,8 @@ import (
 	"quorate/cluster/api/apipb"
 )
 
-// ownButtons holds the labels of wizard links on the page of the VM or node that they act on.
+// ownButtons holds the labels of wizard links on the page of the node that they act on.
 var ownButtons = map[string]phrase{
-	"protect": say("Make it highly available"), "delete": say("Delete this VM"), "move": say("Move to another volume"),
 	"drain": say("Drain this node"), "resume": say("Resume this node"),
 }
 

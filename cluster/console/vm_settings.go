@@ -226,7 +226,7 @@ func (p page) vmWatchSection(m *vmDetails) vmSection {
 func (p page) vmRulesSection(m *vmDetails) vmSection {
 	s := vmSection{ID: "vm-rules", Title: p.T("Placement rules"), IsList: true}
 	if p.Administers() {
-		s.Links = []link{{"/placement", p.T("Change")}}
+		s.Links = []link{{"/wizard?do=rule&groups=" + escape(m.Name), p.T("Add a rule")}}
 	}
 	for _, r := range p.Status.Rules {
 		for _, member := range r.Groups {
@@ -237,7 +237,13 @@ func (p page) vmRulesSection(m *vmDetails) vmSection {
 			if r.Kind == "apart" {
 				text = p.T("on different nodes: %s", strings.Join(r.Groups, ", "))
 			}
-			s.Devices = append(s.Devices, vmDevice{Name: r.Name, Text: joinNonEmpty(text, r.Broken)})
+			rule := vmDevice{Name: r.Name, Text: joinNonEmpty(text, r.Broken)}
+			if p.Administers() {
+				rule.Links = []link{
+					{"/wizard?do=rule&rule=" + escape(r.Name), p.T("Change")}, {"/wizard?do=rule-remove&rule=" + escape(r.Name), p.T("Remove")},
+				}
+			}
+			s.Devices = append(s.Devices, rule)
 		}
 	}
 	return s

@@ -162,19 +162,19 @@ func TestRecords(t *testing.T) {
 	for i := range 3 * 24 * 60 {
 		r.add(now.Add(time.Duration(i)*time.Minute), info.Msg)
 	}
-	s := r.all["vm/vWS08-SQL01"]
+	s := r.all["node/WS08R2-S1"]
 	if len(s.hour) != hourSamples || len(s.day) != daySamples {
 		t.Errorf("got %d samples for the hour and %d for the day, want %d and %d", len(s.hour), len(s.day), hourSamples, daySamples)
 	}
-	charts := r.charts(&page{}, "vm/vWS08-SQL01", 2, 4<<10)
-	if len(charts) != 2 || charts[0].CPUNow != "35\u00a0%" || charts[0].MemoryNow != "50\u00a0%" ||
-		!strings.HasSuffix(charts[0].CPU, "100.0,65.0") {
-		t.Errorf("charts = %+v, want two charts at 35 %% CPU and 50 %% memory", charts)
+	charts := r.charts(&page{}, "node/WS08R2-S1", 16, 24<<10)
+	if len(charts) != 2 || charts[0].CPUNow != "25\u00a0%" || charts[0].MemoryNow != "50\u00a0%" ||
+		!strings.HasSuffix(charts[0].CPU, "100.0,75.0") {
+		t.Errorf("charts = %+v, want two charts at 25 %% CPU and 50 %% memory", charts)
 	}
-	delete(info.Msg.Nodes[0].Load.Machines, "vWS08-SQL01")
+	info.Msg.Nodes[0].Node = "WS08R2-S2"
 	r.add(now.Add(5*24*time.Hour), info.Msg)
-	if r.all["vm/vWS08-SQL01"] != nil || r.all["node/WS08R2-S1"] == nil {
-		t.Error("want the records of a VM that has been gone for a day dropped, and those of its node kept")
+	if r.all["node/WS08R2-S1"] != nil || r.all["node/WS08R2-S2"] == nil {
+		t.Error("want the records of a node that has been gone for a day dropped, and those of another kept")
 	}
 }
 

@@ -32,11 +32,11 @@ function size(bytes) {
  * @param {number} chunkSize
  */
 async function readChunk(file, at, chunkSize) {
-  const data = await file.slice(at.offset, at.offset + chunkSize).arrayBuffer().catch(() => undefined)
+  const part = file.slice(at.offset, at.offset + chunkSize), data = await part.arrayBuffer().catch(() => undefined)
   if (!data?.byteLength) throw new FinalError(text("unreadable"))
   const sum = new Uint8Array(await crypto.subtle.digest("SHA-256", data))
   const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new Uint8Array([...at.digest, ...sum])))
-  return { data, sum, next: { offset: at.offset + data.byteLength, digest } }
+  return { part, sum, next: { offset: at.offset + data.byteLength, digest } }
 }
 
 /** Transfer is the upload of one file, with its row on the page. */
@@ -63,7 +63,7 @@ class Transfer {
   /**
    * @param {string} step
    * @param {Record<string, string>} query
-   * @param {ArrayBuffer} [body]
+   * @param {Blob} [body]
    * @returns {Promise<Reply>}
    */
   async call(step, query, body) {
@@ -99,9 +99,9 @@ class Transfer {
     /** @param {Position} at */
     const read = at => at.offset < file.size ? readChunk(file, at, chunkSize) : undefined
     for (let chunk = await read(this.at); chunk;) { // the next chunk is read while this one is sent
-      const { data, sum, next } = chunk
+      const { part, sum, next } = chunk
       const query = { id, volume, offset: String(this.at.offset), digest: hex(this.at.digest), sha256: hex(sum) }
-      chunk = (await Promise.all([read(next), this.call("chunk", query, data)]))[0]
+      chunk = (await Promise.all([read(next), this.call("chunk", query, part)]))[0]
       this.at = next
       this.bar.value = next.offset
       this.status.textContent = text("progress").replace("{1}", size(next.offset)).replace("{2}", size(file.size))
