@@ -51,7 +51,9 @@ func (s uploadService) place(volume string) (*member.Member, agent.MediaPlace, e
 }
 
 // UploadBegin implements the service.
-func (s uploadService) UploadBegin(ctx context.Context, r *connect.Request[apipb.MediumStart]) (*connect.Response[apipb.UploadInfo], error) {
+func (s uploadService) UploadBegin(
+	ctx context.Context, r *connect.Request[apipb.MediumStart],
+) (*connect.Response[apipb.UploadInfo], error) {
 	m, err := s.h.member()
 	if err != nil {
 		return nil, err

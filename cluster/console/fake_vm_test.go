@@ -79,7 +79,9 @@ func (f *fake) descriptionOf(name string) string {
 	return map[string]string{"vWS08-SQL01": f.userText("The database of the ledger"), fakeTemplate: "Debian 12 with cloud-init"}[name]
 }
 
-func (f *fake) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest]) (*connect.Response[apipb.VmShowResponse], error) {
+func (f *fake) VmShow(
+	ctx context.Context, r *connect.Request[apipb.VmShowRequest],
+) (*connect.Response[apipb.VmShowResponse], error) {
 	s, _ := f.Status(ctx, nil)
 	name, g := r.Msg.Name, groupNamed(s.Msg, r.Msg.Name)
 	if g == nil && name != fakeTemplate {
@@ -117,7 +119,9 @@ func (f *fake) VmInventory(
 	return connect.NewResponse(res), err
 }
 
-func (f *fake) VmUsage(ctx context.Context, _ *connect.Request[apipb.VmUsageRequest]) (*connect.Response[apipb.VmUsageResponse], error) {
+func (f *fake) VmUsage(
+	ctx context.Context, _ *connect.Request[apipb.VmUsageRequest],
+) (*connect.Response[apipb.VmUsageResponse], error) {
 	s, err := f.Status(ctx, nil)
 	res := &apipb.VmUsageResponse{}
 	for i, g := range s.Msg.Groups {
@@ -129,7 +133,9 @@ func (f *fake) VmUsage(ctx context.Context, _ *connect.Request[apipb.VmUsageRequ
 	return connect.NewResponse(res), err
 }
 
-func (f *fake) VmScreenshot(context.Context, *connect.Request[apipb.VmScreenshotRequest]) (*connect.Response[apipb.VmScreenshotResponse], error) {
+func (f *fake) VmScreenshot(
+	context.Context, *connect.Request[apipb.VmScreenshotRequest],
+) (*connect.Response[apipb.VmScreenshotResponse], error) {
 	f.vms.screenshots.Add(1)
 	screen, out := image.NewRGBA(image.Rect(0, 0, 640, 400)), &bytes.Buffer{}
 	draw.Draw(screen, screen.Rect, image.NewUniform(color.RGBA{16, 64, 112, 255}), image.Point{}, draw.Src)
@@ -138,7 +144,9 @@ func (f *fake) VmScreenshot(context.Context, *connect.Request[apipb.VmScreenshot
 	return connect.NewResponse(&apipb.VmScreenshotResponse{Png: out.Bytes()}), err
 }
 
-func (f *fake) VmChange(_ context.Context, r *connect.Request[apipb.VmChangeRequest]) (*connect.Response[apipb.VmChangeResponse], error) {
+func (f *fake) VmChange(
+	_ context.Context, r *connect.Request[apipb.VmChangeRequest],
+) (*connect.Response[apipb.VmChangeResponse], error) {
 	res := &apipb.VmChangeResponse{Running: true}
 	if r.Msg.GetSet().GetMemoryMib() != 0 {
 		res.Waits = []*apipb.VmDifference{{Setting: "memory_mib"}}
@@ -146,27 +154,39 @@ func (f *fake) VmChange(_ context.Context, r *connect.Request[apipb.VmChangeRequ
 	return recordAndReply(f, r.Msg, res)
 }
 
-func (f *fake) GroupSet(_ context.Context, r *connect.Request[apipb.GroupSetRequest]) (*connect.Response[apipb.GroupSetResponse], error) {
+func (f *fake) GroupSet(
+	_ context.Context, r *connect.Request[apipb.GroupSetRequest],
+) (*connect.Response[apipb.GroupSetResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.GroupSetResponse{})
 }
 
-func (f *fake) VmMedium(_ context.Context, r *connect.Request[apipb.VmMediumRequest]) (*connect.Response[apipb.VmMediumResponse], error) {
+func (f *fake) VmMedium(
+	_ context.Context, r *connect.Request[apipb.VmMediumRequest],
+) (*connect.Response[apipb.VmMediumResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.VmMediumResponse{})
 }
 
-func (f *fake) VmClone(_ context.Context, r *connect.Request[apipb.VmCloneRequest]) (*connect.Response[apipb.VmCloneResponse], error) {
+func (f *fake) VmClone(
+	_ context.Context, r *connect.Request[apipb.VmCloneRequest],
+) (*connect.Response[apipb.VmCloneResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.VmCloneResponse{Volume: "Volume1"})
 }
 
-func (f *fake) VmRename(_ context.Context, r *connect.Request[apipb.VmRenameRequest]) (*connect.Response[apipb.VmRenameResponse], error) {
+func (f *fake) VmRename(
+	_ context.Context, r *connect.Request[apipb.VmRenameRequest],
+) (*connect.Response[apipb.VmRenameResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.VmRenameResponse{})
 }
 
-func (f *fake) VmTemplate(_ context.Context, r *connect.Request[apipb.VmTemplateRequest]) (*connect.Response[apipb.VmTemplateResponse], error) {
+func (f *fake) VmTemplate(
+	_ context.Context, r *connect.Request[apipb.VmTemplateRequest],
+) (*connect.Response[apipb.VmTemplateResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.VmTemplateResponse{})
 }
 
-func (f *fake) VmControl(_ context.Context, r *connect.Request[apipb.VmControlRequest]) (*connect.Response[apipb.VmControlResponse], error) {
+func (f *fake) VmControl(
+	_ context.Context, r *connect.Request[apipb.VmControlRequest],
+) (*connect.Response[apipb.VmControlResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.VmControlResponse{})
 }
 
@@ -174,11 +194,15 @@ func (f *fake) VmMove(_ context.Context, r *connect.Request[apipb.VmMoveRequest]
 	return recordAndReply(f, r.Msg, &apipb.VmMoveResponse{Group: &apipb.GroupInfo{Owner: r.Msg.To}})
 }
 
-func (f *fake) MediaRemove(_ context.Context, r *connect.Request[apipb.MediaRemoveRequest]) (*connect.Response[apipb.MediaRemoveResponse], error) {
+func (f *fake) MediaRemove(
+	_ context.Context, r *connect.Request[apipb.MediaRemoveRequest],
+) (*connect.Response[apipb.MediaRemoveResponse], error) {
 	return recordAndReply(f, r.Msg, &apipb.MediaRemoveResponse{})
 }
 
-func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListRequest]) (*connect.Response[apipb.MediaListResponse], error) {
+func (f *fake) MediaList(
+	context.Context, *connect.Request[apipb.MediaListRequest],
+) (*connect.Response[apipb.MediaListResponse], error) {
 	all := []*apipb.MediumInfo{
 		{Name: "debian.iso", Kind: "iso", Size: 600 << 20, Machines: []string{"vWS08-SQL01"}},
 		{Name: "virtio-win.iso", Kind: "iso", Size: 700 << 20},
@@ -193,7 +217,9 @@ func (f *fake) MediaList(context.Context, *connect.Request[apipb.MediaListReques
 type uploadResponse = connect.Response[apipb.UploadInfo]
 
 func fakeUploadInfo(p media.Partial) *apipb.UploadInfo {
-	return &apipb.UploadInfo{Id: p.ID, Name: p.Name, Size: p.Size, Received: p.Received, Digest: p.Digest, ChunkSize: media.ChunkSize, By: p.By}
+	return &apipb.UploadInfo{
+		Id: p.ID, Name: p.Name, Size: p.Size, Received: p.Received, Digest: p.Digest, ChunkSize: media.ChunkSize, By: p.By,
+	}
 }
 
 func (f *fake) UploadBegin(_ context.Context, r *connect.Request[apipb.MediumStart]) (*uploadResponse, error) {
@@ -212,12 +238,16 @@ func (f *fake) UploadWrite(_ context.Context, r *connect.Request[apipb.UploadWri
 	return connect.NewResponse(fakeUploadInfo(p)), err
 }
 
-func (f *fake) UploadFinish(_ context.Context, r *connect.Request[apipb.UploadFinishRequest]) (*connect.Response[apipb.MediaAddResponse], error) {
+func (f *fake) UploadFinish(
+	_ context.Context, r *connect.Request[apipb.UploadFinishRequest],
+) (*connect.Response[apipb.MediaAddResponse], error) {
 	_, err := f.vms.library.Complete(r.Msg.Id, r.Msg.Digest, r.Msg.Replace, func(string) error { return nil })
 	return connect.NewResponse(&apipb.MediaAddResponse{}), err
 }
 
-func (f *fake) UploadList(context.Context, *connect.Request[apipb.UploadListRequest]) (*connect.Response[apipb.UploadListResponse], error) {
+func (f *fake) UploadList(
+	context.Context, *connect.Request[apipb.UploadListRequest],
+) (*connect.Response[apipb.UploadListResponse], error) {
 	res := &apipb.UploadListResponse{}
 	if f.vms.library.Folder == "" {
 		return connect.NewResponse(res), nil

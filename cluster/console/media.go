@@ -87,7 +87,8 @@ var removeMedium = wizard{
 }
 
 var discardUpload = wizard{
-	title: "Discard an upload", intro: "What was received is deleted. Otherwise that happens a day after the last data.", back: backTo("/media"),
+	title: "Discard an upload", intro: "What was received is deleted. Otherwise that happens a day after the last data.",
+	back: backTo("/media"),
 	fields: func(_ viewRequest, in input) ([]field, error) {
 		return []field{carried(in, "id"), carried(in, "volume")}, nil
 	},

@@ -126,7 +126,8 @@ func (c *Console) finishUpload(_ http.ResponseWriter, r *http.Request, u user) (
 	if err != nil {
 		return nil, errButton
 	}
-	res, err := message(c.uploadClient(u).UploadFinish(r.Context(),
-		connect.NewRequest(&apipb.UploadFinishRequest{Id: in.get("id"), Volume: in.get("volume"), Digest: digest, Replace: in.ticked("replace")})))
+	res, err := message(c.uploadClient(u).UploadFinish(r.Context(), connect.NewRequest(&apipb.UploadFinishRequest{
+		Id: in.get("id"), Volume: in.get("volume"), Digest: digest, Replace: in.ticked("replace"),
+	})))
 	return &apipb.UploadInfo{Volume: res.GetMedium().GetVolume(), Received: res.GetMedium().GetSize()}, err
 }

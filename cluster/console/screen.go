@@ -76,7 +76,7 @@ func (a viewRequest) remote(path string) error {
 		}
 	}
 	_, err = fs.Stat(files, remotes[path].needs)
-	a.View = &remoteView{path, name, err == nil, a.OperatesVM(res.Msg.Group.GetTags()), "clusterctl " + remotes[path].command + " " + shell.Quote(name)}
+	a.View = &remoteView{path, name, err == nil, a.OperatesVM(res.Msg.Group.GetTags()), command(remotes[path].command, shell.Quote(name))}
 	return nil
 }
 

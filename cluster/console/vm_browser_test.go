@@ -87,7 +87,8 @@ func TestSelectionSurvivesSearch(t *testing.T) {
 	b.Open(s.URL + "/machines?find=vm-061")
 	b.Run(`document.querySelector("#select-all").click(); ""`)
 	b.Sees("Selected: 10")
-	b.Run(`{ const e = document.querySelector("main [name=find]"); e.value = "DC01"; e.dispatchEvent(new Event("input", {bubbles: true})) } ""`)
+	b.Run(`Object.assign(document.querySelector("main [name=find]"), {value: "DC01"})
+  .dispatchEvent(new Event("input", {bubbles: true})); ""`)
 	b.Sees("1 of 4007 VMs")
 	b.Fill("Select vWS08-DC01", "yes")
 	b.Press("Migrate")
@@ -99,7 +100,8 @@ func TestSelectionSurvivesSearch(t *testing.T) {
 		t.Errorf("requests = %q, want 11 migrations to a01", done)
 	}
 	b.Open(s.URL + "/machine?name=vm-0619")
-	b.Until("see a second thumbnail", `(e => e.src.includes("&at=") && e.complete && e.naturalWidth === 640)(document.querySelector("main img"))`)
+	b.Until("see a second thumbnail",
+		`(e => e.src.includes("&at=") && e.complete && e.naturalWidth === 640)(document.querySelector("main img"))`)
 	b.Press("More actions")
 	b.Press("Reset")
 	b.Press("Do it")

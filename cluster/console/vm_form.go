@@ -139,9 +139,10 @@ func readSettings(p *page, settings []vmSetting, in input, before url.Values) (f
 				flags = append(flags, "--"+s.Name, shell.Quote(word))
 			}
 		}
-		if s.Kind == "choice" {
+		switch s.Kind {
+		case "choice":
 			value = optionText(s.Options, value)
-		} else if s.Kind == "tick" {
+		case "tick":
 			value = p.yesOrNo(value)
 		}
 		facts = append(facts, fact{p.T(s.Label), cmp.Or(value, p.T("none"))})

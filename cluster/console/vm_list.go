@@ -87,8 +87,10 @@ func machines(a viewRequest) error {
 	}
 	if a.OperatesSomeVM() && !a.Status.Stale {
 		v.Bulk = []option{
-			{Value: "vms-start", Text: a.T("Start")}, {Value: "vms-stop", Text: a.T("Shut down")},
-			{Value: "vms-migrate", Text: a.T("Migrate")}, {Value: "vms-backup", Text: a.T("Back up")},
+			{Value: "vms-start", Text: a.T("Start")},
+			{Value: "vms-stop", Text: a.T("Shut down")},
+			{Value: "vms-migrate", Text: a.T("Migrate")},
+			{Value: "vms-backup", Text: a.T("Back up")},
 		}
 		if a.AdministersSomeVM() {
 			v.Bulk = append(v.Bulk, option{Value: "vms-tag", Text: a.T("Change tags")})

@@ -44,14 +44,17 @@ func (p page) failbackOptions() []option {
 
 func (p page) vmPriorityOptions() []option {
 	return []option{
-		{Value: "high", Text: p.T("high")}, {Value: "medium", Text: p.T("medium")}, {Value: "low", Text: p.T("low")},
+		{Value: "high", Text: p.T("high")},
+		{Value: "medium", Text: p.T("medium")},
+		{Value: "low", Text: p.T("low")},
 		{Value: "no-auto-start", Text: p.T("no automatic start")},
 	}
 }
 
 func (p page) watchActionOptions() []option {
 	return []option{
-		{Value: "event", Text: p.T("record an event")}, {Value: "reset", Text: p.T("reset the VM")},
+		{Value: "event", Text: p.T("record an event")},
+		{Value: "reset", Text: p.T("reset the VM")},
 		{Value: "move", Text: p.T("restart it on another node")},
 	}
 }

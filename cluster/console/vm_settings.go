@@ -165,7 +165,8 @@ func (p page) vmDisksSection(m *vmDetails) vmSection {
 		s.Devices = append(s.Devices, vmDevice{
 			Name: d.Path, Text: joinNonEmpty(text...), Pending: m.pendingFor("disk "+d.Path) != nil || m.pendingFor("limits of "+d.Path) != nil,
 			Links: []link{
-				{m.Wizard("vm-disk-grow", "disk", d.Path), p.T("Grow")}, {m.Wizard("vm-disk-set", "disk", d.Path), p.T("Change")},
+				{m.Wizard("vm-disk-grow", "disk", d.Path), p.T("Grow")},
+				{m.Wizard("vm-disk-set", "disk", d.Path), p.T("Change")},
 				{m.Wizard("vm-disk-remove", "disk", d.Path), p.T("Remove")},
 			},
 		})

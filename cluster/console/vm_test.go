@@ -80,6 +80,26 @@ func TestInventoryShowsUserByTagOnlyTheirVMs(t *testing.T) {
 	}
 }
 
+func TestUserByTagGetsButtonsByVM(t *testing.T) {
+	c, _ := serve(t, annotatedFake(&fake{plain: true}))
+	u := user{name: "tina", role: access.TagUser, grants: access.NewGrants(
+		access.Grant{Role: access.Administrator, Tag: "production"}, access.Grant{Role: access.Reader, Tag: "finance"})}
+	for _, test := range []struct{ path, with, without string }{
+		{vmPath("vWS08-SQL01", "settings"), "do=vm-size", "do=rule"},
+		{vmPath("vWS08-SQL01", ""), "Shut down", "/node?"},
+		{vmPath("Бухгалтерия-1С", "settings"), "debian.iso", "/wizard"},
+		{"/machines", `name="vm" value="vWS08-SQL01"`, `name="vm" value="Бухгалтерия-1С"`},
+		{"/machines", "do=machine", "do=import"},
+		{"/media", "do=machine", `type="file"`},
+	} {
+		at, _ := url.Parse(test.path)
+		page, err := c.makeContent(u, at, "en")
+		if err != nil || !strings.Contains(page, test.with) || strings.Contains(page, test.without) {
+			t.Errorf("%s: want %q and not %q, got %v and:\n%s", test.path, test.with, test.without, err, page)
+		}
+	}
+}
+
 var (
 	shownInput  = regexp.MustCompile(`<input (?:id="f-[^"]+"|type="hidden") name="([^"]+)" value="([^"]*)"`)
 	shownChoice = regexp.MustCompile(`(?s)<select id="[^"]+" name="([^"]+)".*?<option value="([^"]*)" selected`)
@@ -142,7 +162,7 @@ var vmFormCases = []struct{ wizard, answers, command, result, request string }{
 	{"vm-rename", "new-name=shop", "vm set NAME --name shop", "is now named shop", `new_name: "shop"`},
 	{"vm-template", "", "vm template NAME", "is a template", ``},
 	{"vm-owner", "to=WS08R2-S1", "vm move NAME --to WS08R2-S1", "is WS08R2-S1", `to: "WS08R2-S1"`},
-	{"vm-clone", "new-name=shop&hostname=s", "vm clone NAME shop --hostname s", "was created", `new_name: "shop" cloud_init { hostname: "s" }`},
+	{"vm-clone", "new-name=shop&hostname=s", "clone NAME shop --hostname s", "was created", `new_name: "shop" cloud_init { hostname: "s" }`},
 }
 
 func TestVMFormsSendOnlyWhatWasChanged(t *testing.T) {

@@ -51,8 +51,11 @@ var importMachine = wizard{
 		return plan{
 			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line + "\n" + protectCommands(m.Name, m.Volume, false),
 			Facts: []fact{
-				{a.T("Memory"), quantity.Text(m.MemoryMib << 20)}, {a.T("CPUs"), strconv.Itoa(int(m.Cpus))}, {a.T("System"), m.Os},
-				{a.T("Firmware"), m.Firmware}, {a.T("Directory"), m.Folder},
+				{a.T("Memory"), quantity.Text(m.MemoryMib << 20)},
+				{a.T("CPUs"), strconv.Itoa(int(m.Cpus))},
+				{a.T("System"), m.Os},
+				{a.T("Firmware"), m.Firmware},
+				{a.T("Directory"), m.Folder},
 			},
 			run: func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 				tell(say("The disks are being copied."))
@@ -78,7 +81,8 @@ func importSettings(a viewRequest, r *apipb.VmImportRequest) []vmSetting {
 			func(network string) { r.Networks = []*apipb.ImportNetwork{{Network: network}} }),
 		textSetting(choose(field{Name: "os", Label: "System"}, orDefault(unchanged, a.systemOptions()...)...), storeIn(&r.Os)),
 		textSetting(choose(field{Name: "firmware", Label: "Firmware"}, orDefault(unchanged, firmwareOptions...)...), storeIn(&r.Firmware)),
-		textSetting(field{Name: "vm", Label: "VM of the appliance", Hint: "Needed if the appliance has several.", Advanced: true}, storeIn(&r.Vm)),
+		textSetting(field{Name: "vm", Label: "VM of the appliance", Hint: "Needed if the appliance has several.", Advanced: true},
+			storeIn(&r.Vm)),
 		textSetting(field{Name: "boot-disk", Label: "File of the boot disk", Hint: "Empty: as in the files.", Advanced: true},
 			storeIn(&r.BootDisk)),
 		booleanSetting(tick(field{Name: "discard-state", Label: "Import a suspended VM without its memory", Advanced: true}, false),

@@ -42,7 +42,8 @@ var newMachine = wizard{
 			facts = append(facts, fact{"cloud-init", a.T("yes")})
 		}
 		p := plan{
-			Title: a.T("Create %s?", r.Name), Facts: facts, Command: command(slices.Concat([]string{"vm create", shell.Quote(r.Name)}, flags, seedFlags)...),
+			Title: a.T("Create %s?", r.Name), Facts: facts,
+			Command: command(slices.Concat([]string{"vm create", shell.Quote(r.Name)}, flags, seedFlags)...),
 		}
 		err = cmp.Or(err, p.creates(a, in, r.Name, r.Volume, func(ctx context.Context, api service) (string, error) {
 			res, err := message(api.VmCreate(ctx, connect.NewRequest(r)))
@@ -160,7 +161,8 @@ func cloudInitFields(in input) []field {
 // cloudInitOf returns what cloudInitFields were given, or nil, and the flags for the same.
 func cloudInitOf(in input, nics int) (*apipb.CloudInit, []string, error) {
 	c := cloudinit.Config{
-		Keys: []byte(in.get("ssh-keys")), Hostname: in.get("hostname"), Address: in.get("address"), Gateway: in.get("gateway"), DNS: in.list("dns"),
+		Keys:     []byte(in.get("ssh-keys")),
+		Hostname: in.get("hostname"), Address: in.get("address"), Gateway: in.get("gateway"), DNS: in.list("dns"),
 	}
 	flags := flagged("--hostname", c.Hostname, "--address", c.Address, "--gateway", c.Gateway, "--dns", strings.Join(c.DNS, ","))
 	if len(c.Keys) > 0 {

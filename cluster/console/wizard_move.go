@@ -23,7 +23,8 @@ var moveStorage = wizard{
 			return nil, fault("there is no other volume that is online: add one under Storage")
 		}
 		return []field{
-			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")}, choose(field{Name: "to", Label: "Volume"}, volumes...),
+			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")},
+			choose(field{Name: "to", Label: "Volume"}, volumes...),
 			{Name: "bandwidth", Label: "Bandwidth limit", Hint: "As in 100 MiB/s. Empty: no limit.", Kind: "text", Advanced: true},
 		}, nil
 	},

@@ -55,7 +55,8 @@ var newCheckpoint = vmForm{
 		return plan{
 			Title: a.T("Make a checkpoint of %s?", m.Name), Command: command(withSwitches(words, in, "memory", "freeze")...),
 			Facts: []fact{
-				{a.T("Name"), r.Checkpoint}, {a.T("Keep its memory too"), a.yesOrNo(in.get("memory"))},
+				{a.T("Name"), r.Checkpoint},
+				{a.T("Keep its memory too"), a.yesOrNo(in.get("memory"))},
 				{a.T("Freeze its file systems"), a.yesOrNo(in.get("freeze"))},
 			},
 			run: calling(service.CheckpointCreate, r, say("%s has the checkpoint “%s” now.", m.Name, r.Checkpoint)),

@@ -46,7 +46,9 @@ func diskLimitSettings(d *apipb.VmDiskInfo, advanced bool, iops, throughput func
 	}
 }
 
-var addVMDisk = vmForm{title: "Add a disk", intro: "The disk is thin provisioned."}.adding(func(a viewRequest, m *vmDetails) (vmEdit, error) {
+var addVMDisk = vmForm{
+	title: "Add a disk", intro: "The disk is thin provisioned.",
+}.adding(func(a viewRequest, m *vmDetails) (vmEdit, error) {
 	d := &apipb.VmDiskAdd{}
 	settings := append([]vmSetting{
 		diskSizeSetting(field{Name: "size", Label: "Size", Hint: "As in 40 GiB.", Must: !a.Administers()}, storeIn(&d.Size)),
@@ -61,7 +63,8 @@ var addVMDisk = vmForm{title: "Add a disk", intro: "The disk is thin provisioned
 				orDefault(a.T("by its name"), names([]string{"raw", "qcow2"})...)...), storeIn(&d.Format)))
 	}
 	return vmEdit{
-		settings, []string{"vm disk add", shell.Quote(m.Name)},
+		settings,
+		[]string{"vm disk add", shell.Quote(m.Name)},
 		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_AddDisk{AddDisk: d}}),
 	}, nil
 })

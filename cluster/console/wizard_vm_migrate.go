@@ -82,7 +82,8 @@ var migrateVM = vmForm{
 
 // checkLiveMigration returns what the cluster finds about a migration, or what prevents it.
 func (a viewRequest) checkLiveMigration(r *apipb.LiveMigrateRequest, estimate bool) (plan, error) {
-	res, err := message(a.api.MigrationCheck(a.ctx, connect.NewRequest(&apipb.MigrationCheckRequest{Vm: r.Vm, To: r.To, FactsAlone: !estimate})))
+	check := &apipb.MigrationCheckRequest{Vm: r.Vm, To: r.To, FactsAlone: !estimate}
+	res, err := message(a.api.MigrationCheck(a.ctx, connect.NewRequest(check)))
 	if err != nil {
 		return plan{}, err
 	}
@@ -94,8 +95,11 @@ func (a viewRequest) checkLiveMigration(r *apipb.LiveMigrateRequest, estimate bo
 		return plan{}, fault("%s cannot be migrated: %s", r.Vm, strings.Join(prevents, "; "))
 	}
 	p := plan{Warning: strings.Join(findings["warning"], "; "), Facts: []fact{
-		{a.T("From"), res.From}, {a.T("To"), res.To}, {a.T("Network"), res.Network},
-		{a.T("Expected duration"), shortMilliseconds(max(0, res.ExpectedMs))}, {a.T("Expected pause"), shortMilliseconds(res.ExpectedPauseMs)},
+		{a.T("From"), res.From},
+		{a.T("To"), res.To},
+		{a.T("Network"), res.Network},
+		{a.T("Expected duration"), shortMilliseconds(max(0, res.ExpectedMs))},
+		{a.T("Expected pause"), shortMilliseconds(res.ExpectedPauseMs)},
 	}}
 	if res.ExpectedMs < 0 {
 		p.Warning = joinNonEmpty(a.T("The memory changes faster than it can be copied."), p.Warning)

@@ -63,7 +63,9 @@ func (f selectionForm) wizard() wizard {
 }
 
 func selectedVMs(s *apipb.StatusResponse, in input) []*apipb.GroupInfo {
-	return slices.DeleteFunc(slices.Clone(s.Groups), func(g *apipb.GroupInfo) bool { return !isMachine(g) || !slices.Contains(in["vm"], g.Name) })
+	return slices.DeleteFunc(slices.Clone(s.Groups), func(g *apipb.GroupInfo) bool {
+		return !isMachine(g) || !slices.Contains(in["vm"], g.Name)
+	})
 }
 
 func (f selectionForm) prepare(a viewRequest, in input) (plan, error) {

@@ -15,7 +15,8 @@ func (f vmForm) setting(settings func(a viewRequest, m *vmDetails, set *apipb.Vm
 	return f.editing(func(a viewRequest, _ input, m *vmDetails) (vmEdit, error) {
 		set := &apipb.VmSet{Hardware: &apipb.VmSetHardware{}}
 		return vmEdit{
-			settings(a, m, set), []string{"vm set", shell.Quote(m.Name)},
+			settings(a, m, set),
+			[]string{"vm set", shell.Quote(m.Name)},
 			changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_Set{Set: set}}),
 		}, m.Unreadable
 	})
@@ -36,14 +37,16 @@ var cpuModelOptions = names([]string{"cluster", "host", "x86-64-v2", "x86-64-v3"
 
 var setVMSize = vmForm{
 	title: "Memory and CPUs",
-	intro: "A running VM gets more memory and CPUs at once, up to the maximums that it was started with. Other changes apply at its next start.",
+	intro: "A running VM gets more memory and CPUs at once, up to the maximums that it was started with. " +
+		"Other changes apply at its next start.",
 }.setting(func(_ viewRequest, m *vmDetails, set *apipb.VmSet) []vmSetting {
 	c := m.Config
 	return []vmSetting{
 		memorySetting(field{Name: "memory", Label: "Memory", Value: sizeOrEmpty(c.MemoryMiB << 20), Must: true}, into(&set.MemoryMib)),
 		numberSetting(field{Name: "cpus", Label: "CPUs", Value: strconv.Itoa(c.CPUs), Must: true}, "0", intoNumber(&set.Cpus)),
 		memorySetting(field{
-			Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs.", Value: sizeOrEmpty(c.MaxMemoryMiB << 20),
+			Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs.",
+			Value: sizeOrEmpty(c.MaxMemoryMiB << 20),
 		}, into(&set.MaxMemoryMib)),
 		numberSetting(field{
 			Name: "max-cpus", Label: "Maximum CPUs", Hint: "Empty: none can be added while the VM runs.", Value: numberOrEmpty(int64(c.MaxCPUs)),
@@ -87,7 +90,8 @@ var setVMBoot = vmForm{
 
 var setVMFirmware = vmForm{
 	title: "Firmware",
-	intro: "The firmware, Secure Boot, its certificates and the TPM can be changed only while the VM is off. The rest applies at its next start.",
+	intro: "The firmware, Secure Boot, its certificates and the TPM can be changed only while the VM is off. " +
+		"The rest applies at its next start.",
 }.setting(func(a viewRequest, m *vmDetails, set *apipb.VmSet) []vmSetting {
 	c, h := m.Config, set.Hardware
 	return []vmSetting{
@@ -138,8 +142,9 @@ var setVMFailover = vmForm{
 			Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Must: true,
 			Value: cmp.Or(p.GetFailback(), "never"), Options: a.failbackOptions(),
 		}, into(&r.Failback)),
-		numberSetting(field{Name: "failovers", Label: "Failover limit", Hint: "Empty: no limit.", Value: numberOrEmpty(int64(p.GetMaxFailovers()))},
-			"unlimited", intoNumber(&r.MaxFailovers)),
+		numberSetting(field{
+			Name: "failovers", Label: "Failover limit", Hint: "Empty: no limit.", Value: numberOrEmpty(int64(p.GetMaxFailovers())),
+		}, "unlimited", intoNumber(&r.MaxFailovers)),
 		durationSetting(field{Name: "failover-period", Label: "Period of the limit", Value: shortMilliseconds(p.GetFailoverPeriodMs())},
 			into(&r.FailoverPeriodMs)),
 		namesSetting(field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, with commas."},
@@ -180,7 +185,8 @@ var setVMWatch = vmForm{
 			r.WatchService = &value
 			return []string{cmp.Or(value, "none")}, nil
 		}},
-		textSetting(choose(field{Name: "watch-action", Label: "On failure", Value: w.GetAction()}, a.watchActionOptions()...), into(&r.WatchAction)),
+		textSetting(choose(field{Name: "watch-action", Label: "On failure", Value: w.GetAction()}, a.watchActionOptions()...),
+			into(&r.WatchAction)),
 		durationSetting(field{
 			Name: "watch-after", Label: "Tolerate a failure for", Hint: "Empty: the default.", Value: shortMilliseconds(w.GetAfterMs()),
 		}, into(&r.WatchAfterMs)),
@@ -188,7 +194,8 @@ var setVMWatch = vmForm{
 			Name: "watch-limit", Label: "Limit of actions", Hint: "Empty: the default.", Value: numberOrEmpty(int64(w.GetLimit())), Advanced: true,
 		}, "0", intoNumber(&r.WatchLimit)),
 		durationSetting(field{
-			Name: "watch-period", Label: "Period of the limit", Hint: "Empty: the default.", Value: shortMilliseconds(w.GetPeriodMs()), Advanced: true,
+			Name: "watch-period", Label: "Period of the limit", Hint: "Empty: the default.", Value: shortMilliseconds(w.GetPeriodMs()),
+			Advanced: true,
 		}, into(&r.WatchPeriodMs)),
 	}
 })

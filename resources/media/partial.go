@@ -270,7 +270,8 @@ func lockPartial(dir *os.File, id string, flags int) (*os.File, error) {
 	}
 	// Another request may have published or removed the file before the lock was taken. A second link would lead to another file.
 	var opened, named unix.Stat_t
-	if lock(f) != nil || unix.Fstat(int(f.Fd()), &opened) != nil || unix.Fstatat(int(dir.Fd()), name, &named, unix.AT_SYMLINK_NOFOLLOW) != nil ||
+	if lock(f) != nil || unix.Fstat(int(f.Fd()), &opened) != nil ||
+		unix.Fstatat(int(dir.Fd()), name, &named, unix.AT_SYMLINK_NOFOLLOW) != nil ||
 		opened.Ino != named.Ino || opened.Mode&unix.S_IFMT != unix.S_IFREG || opened.Nlink > 1 {
 		return nil, errors.Join(ErrConflict, f.Close())
 	}
