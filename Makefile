@@ -54,10 +54,11 @@ build: deps ## build the programs into bin/
 	$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/ ./cmd/...
 
 .PHONY: package
-package: deps ## build the packages: bin/quorate_VERSION_amd64.deb and bin/quorate-VERSION.x86_64.rpm
-	@.ci/packages $(NPM)
+package: deps ## build the .deb, the .rpm, and the archives with clusterctl for Windows and macOS, in bin/
+	@.ci/packages $(NPM) zip
 	@cluster/console/web/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
+	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/clients '$(VERSION)' '$(abspath $(BIN))'
 
 .PHONY: sources
 sources: deps ## the archive of sources that must be published beside the packages

@@ -9,6 +9,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
@@ -80,6 +82,16 @@ func FindConfig(dir, cluster string) (Config, error) {
 	return Config{}, err
 }
 
+// ConfiguredClusters returns the sorted names of the clusters that have an access file in dir, even a damaged one.
+func ConfiguredClusters(dir string) (names []string) {
+	for _, f := range configFiles(dir) {
+		c, _ := readConfig(f) // FindConfig reports the error
+		names = append(names, cmp.Or(c.Cluster, strings.TrimSuffix(filepath.Base(f), filepath.Ext(f))))
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // makeAnother tells the administrator how to get an access file.
 const makeAnother = "run `clusterctl config export` as root on one of the cluster's nodes, and save the output"
 
@@ -126,7 +138,8 @@ func readConfig(path string) (c Config, err error) {
 	if err != nil {
 		return c, fmt.Errorf("%s is damaged: %w; %s in this file", path, err, makeAnother)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
+	// Windows reports mode 0666 for every writable file (package os, Chmod). There, the ACL of the user's profile protects the file.
+	if info.Mode().Perm()&0o077 != 0 && runtime.GOOS != "windows" {
 		return c, fmt.Errorf("%s holds a private key, and others may read it: run `chmod 600 %s`", path, path)
 	}
 	c.path = path

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"runtime"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,6 +25,7 @@ type app struct {
 	out, err io.Writer
 	now      func() time.Time
 	zone     *time.Location
+	system   string // as in runtime.GOOS
 
 	output outputFormat
 	socket string
@@ -36,7 +38,7 @@ type app struct {
 }
 
 func newApp(in io.Reader, out, err io.Writer) *app {
-	return &app{in: in, out: out, err: err, now: time.Now, zone: time.Local, output: formatTable}
+	return &app{in: in, out: out, err: err, now: time.Now, zone: time.Local, system: runtime.GOOS, output: formatTable}
 }
 
 // execute runs one command line and returns the exit status.

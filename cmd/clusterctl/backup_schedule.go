@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"slices"
 	"strings"
@@ -82,6 +83,10 @@ func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []stri
 		return (&cmdBackupScheduleList{c.app}).run(ctx, cl, nil)
 	}
 	c.req.CallersTimeZone = ownZone()
+	if c.app.system == "windows" && c.req.CallersTimeZone == "" && c.req.TimeZone == nil && c.req.Every != nil {
+		// Windows has its own names for zones, and Go does not map them to those of the IANA.
+		fmt.Fprintln(c.app.err, "A new schedule that is made from Windows uses UTC, unless you add a zone, as in --time-zone Europe/Berlin.")
+	}
 	res, err := cl.Cluster.BackupScheduleSet(ctx, connect.NewRequest(&c.req))
 	if err != nil {
 		return err

@@ -185,7 +185,7 @@ Only root on a node can add a target.`,
 			if req.Settings, err = c.settings.given(); err != nil {
 				return err
 			}
-			if args[0] != "" && !strings.Contains(args[0], ":") {
+			if args[0] != "" && !strings.Contains(args[0], ":") && !c.app.remote() {
 				if req.Directory, err = filepath.Abs(args[0]); err != nil {
 					return err
 				}

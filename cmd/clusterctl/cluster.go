@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -217,24 +216,4 @@ func (c *cmdClusterUpgrade) run(ctx context.Context, cl *client.Client, _ []stri
 		c.app.printf("The database format is now %d (before: %d).\n", to, from)
 	}
 	return nil
-}
-
-// connect connects to the cluster that --cluster names, or to clusterd on this node.
-func (a *app) connect() (*client.Client, error) {
-	if a.clusterName == "" {
-		return client.Local(a.socket), nil
-	}
-	dir, err := client.ConfigDir()
-	if err != nil {
-		return nil, err
-	}
-	c, err := client.FindConfig(dir, a.clusterName)
-	if errors.Is(err, client.ErrNoConfig) {
-		return nil, &statusError{client.ExitNotFound, "--cluster: " + err.Error()}
-	}
-	if err != nil {
-		return nil, err
-	}
-	a.access = &c
-	return client.Remote(c)
 }

@@ -15,7 +15,9 @@ import (
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	restoreTerminal := prepareTerminal()
 	status := newApp(os.Stdin, os.Stdout, os.Stderr).execute(ctx, os.Args[1:])
+	restoreTerminal()
 	stop()
 	os.Exit(status)
 }

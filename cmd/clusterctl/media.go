@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
+	"path"
 	"time"
 
 	"connectrpc.com/connect"
@@ -58,7 +58,7 @@ func (c *cmdMediaList) run(ctx context.Context, cl *client.Client, _ []string) e
 	for _, m := range res.Msg.Media {
 		where := m.Volume
 		if where == "" {
-			where = filepath.Dir(m.Path)
+			where = path.Dir(m.Path)
 		}
 		g.rows = append(g.rows,
 			row(m.Name, m.Kind, formatSize(m.Size), time.UnixMilli(m.ModifiedMs).In(c.app.zone).Format("2006-01-02 15:04"), where, list(m.Machines)))

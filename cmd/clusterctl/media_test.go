@@ -163,10 +163,10 @@ func TestLocalPathsAreRefusedForRemoteCluster(t *testing.T) {
 		{"/srv/a.iso", "/srv/a.iso", "/srv/a.iso"},
 		{"./here.iso", dir + "/here.iso", "clusterctl media add ./here.iso"},
 	} {
-		if got, err := (&app{}).fileOrMedium(c.named); got != c.here || err != nil {
+		if got, err := (&app{system: "linux"}).fileOrMedium(c.named); got != c.here || err != nil {
 			t.Errorf("fileOrMedium(%q) on a node = %q, %v, want %q", c.named, got, err, c.here)
 		}
-		got, err := (&app{clusterName: "c"}).fileOrMedium(c.named)
+		got, err := (&app{system: "linux", clusterName: "c"}).fileOrMedium(c.named)
 		if err != nil {
 			got = err.Error()
 		}

@@ -3,7 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
+	"path"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -107,7 +107,7 @@ func (c *cmdVMCreate) run(ctx context.Context, cl *client.Client, args []string)
 	}
 	c.app.printf("%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
 		args[0], res.Msg.Folder, shell.Quote(args[0]))
-	if volumes := filepath.Dir(filepath.Dir(res.Msg.Folder)); filepath.IsAbs(c.req.Iso) && !strings.HasPrefix(c.req.Iso, volumes+"/") {
+	if volumes := path.Dir(path.Dir(res.Msg.Folder)); path.IsAbs(c.req.Iso) && !strings.HasPrefix(c.req.Iso, volumes+"/") {
 		c.app.printf("As long as it uses %s, it can migrate live only to nodes that have this file. All nodes have the files below %s.\n",
 			c.req.Iso, volumes)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -112,24 +111,7 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 	if c.from == "" {
 		return c.request(ctx, cl, args)
 	}
-	if c.app.clusterName != "" {
-		return usage("--from reads files with ssh on a node: run this command there as root, without --cluster")
-	}
-	remote, err := mountRemote(ctx, c.from)
-	if err != nil {
-		return err
-	}
-	defer remote.close()
-	c.shown = remote.restoreURL
-	for i, file := range args {
-		if !filepath.IsAbs(file) {
-			if !filepath.IsLocal(file) {
-				return usage("%s is not in the directory that --from names", file)
-			}
-			args[i] = filepath.Join(remote.dir, file)
-		}
-	}
-	return withMessage(c.request(ctx, cl, args), remote.restoreURL)
+	return c.requestFrom(ctx, cl, args)
 }
 
 // chooseNetworks reads --network.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"os"
+	"path"
 	"path/filepath"
 	"strings"
 
@@ -55,11 +56,11 @@ func (c *cmdVMInsert) run(ctx context.Context, cl *client.Client, args []string)
 // fileOrMedium returns the argument in the form that clusterd expects. A name without a slash refers to an
 // uploaded image, unless the command runs on a node and the current directory has a file with this name.
 func (a *app) fileOrMedium(named string) (string, error) {
-	if named == "" || filepath.IsAbs(named) {
+	if named == "" || path.IsAbs(named) {
 		return named, nil
 	}
-	away := a.clusterName != ""
-	if !strings.Contains(named, "/") {
+	away := a.remote()
+	if !strings.Contains(named, "/") && (a.system != "windows" || !strings.Contains(named, `\`)) {
 		if _, err := os.Stat(named); err != nil || away {
 			return named, nil
 		}

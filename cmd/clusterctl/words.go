@@ -9,8 +9,8 @@ import (
 
 	"quorate/cluster/notify"
 	"quorate/internal/choice"
+	"quorate/internal/vmwords"
 	"quorate/resources"
-	"quorate/resources/vm"
 )
 
 // wordList describes the words that a flag accepts.
@@ -24,22 +24,22 @@ type wordList struct {
 
 // wordLists maps each flag name to the words that the flag accepts.
 var wordLists = map[string]wordList{
-	"bus":          {words: vm.DiskBuses},
-	"boot":         {words: vm.BootOrders},
-	"card":         {words: vm.CardModels},
-	"clock":        {words: vm.Clocks},
+	"bus":          {words: vmwords.DiskBuses},
+	"boot":         {words: vmwords.BootOrders},
+	"card":         {words: vmwords.CardModels},
+	"clock":        {words: vmwords.Clocks},
 	"compress":     {words: []string{"auto", "on", "off"}},
 	"converge":     {words: []string{"wait", "pause", "bandwidth", "throttle"}, many: true},
-	"disk-bus":     {words: vm.DiskBuses},
-	"firmware":     {words: vm.Firmwares},
+	"disk-bus":     {words: vmwords.DiskBuses},
+	"firmware":     {words: vmwords.Firmwares},
 	"format":       {words: []string{"raw", "qcow2"}},
 	"force":        {words: []string{"stop", "save", "wait"}},
-	"freeze":       {words: vm.FreezeModes},
+	"freeze":       {words: vmwords.FreezeModes},
 	"level":        {words: []string{"off", "rules", "low", "medium", "high"}},
-	"model":        {words: vm.CardModels},
+	"model":        {words: vmwords.CardModels},
 	"on-failure":   {words: []string{"move", "stay"}},
-	"on-shutdown":  {words: vm.ShutdownActs},
-	"os":           {words: vm.Systems},
+	"on-shutdown":  {words: vmwords.ShutdownActs},
+	"os":           {words: vmwords.Systems},
 	"priority":     {words: []string{"high", "medium", "low", "no-auto-start"}},
 	"quorum":       {words: modes()},
 	"role":         {words: []string{"cluster", "cluster-and-client", "none"}},

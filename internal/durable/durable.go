@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"syscall"
+	"runtime"
 	"time"
 )
 
@@ -48,10 +48,8 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 // WriteLike is like Write, but takes the owner and mode from like, which describes the previous file.
 func WriteLike(path string, data []byte, like fs.FileInfo) error {
 	return write(path, data, func(f *os.File) error {
-		if st, is := like.Sys().(*syscall.Stat_t); is {
-			if err := f.Chown(int(st.Uid), int(st.Gid)); err != nil {
-				return err
-			}
+		if err := copyOwner(f, like); err != nil {
+			return err
 		}
 		return f.Chmod(like.Mode().Perm())
 	})
@@ -83,6 +81,9 @@ func Rename(from, to string) error {
 
 // SyncDir makes the entries of a directory durable.
 func SyncDir(path string) error {
+	if runtime.GOOS == "windows" {
+		return nil // FlushFileBuffers needs write access, which os.Open does not give
+	}
 	d, err := os.Open(path)
 	if err != nil {
 		return err

@@ -2,18 +2,10 @@
 // system disk is full or read-only.
 package tempdir
 
-import (
-	"os"
+import "os"
 
-	"golang.org/x/sys/unix"
-)
-
-const (
-	// fallback is in memory, and only root can write to it.
-	fallback = "/run"
-	// minFree is the free space in bytes that makes a directory usable.
-	minFree = 4 << 20
-)
+// fallback is in memory, and only root can write to it.
+const fallback = "/run"
 
 // Usable returns os.TempDir, or /run if only that can take new files.
 func Usable() string { return firstUsable(os.TempDir(), fallback) }
@@ -27,8 +19,7 @@ func firstUsable(preferred, other string) string {
 }
 
 func usable(dir string) bool {
-	var st unix.Statfs_t
-	if unix.Statfs(dir, &st) != nil || st.Blocks > 0 && st.Bavail*uint64(st.Bsize) < minFree {
+	if !hasSpace(dir) {
 		return false
 	}
 	// Creating a file also finds a lack of inodes, and a file system that an error has made read-only.

@@ -3,14 +3,16 @@ package vm
 import (
 	"cmp"
 	"time"
+
+	"quorate/internal/vmwords"
 )
 
 // FreezeModes are the values of Settings.Freeze. The first one is the default.
-var FreezeModes = []string{"auto", freezeAlways, freezeNever}
+var FreezeModes = vmwords.FreezeModes
 
 const (
-	freezeAlways = "always"
-	freezeNever  = "never"
+	freezeAlways = vmwords.FreezeAlways
+	freezeNever  = vmwords.FreezeNever
 )
 
 // The default and the limits of Settings.FreezeEvery.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"quorate/internal/vmwords"
 	"quorate/resources"
 	"quorate/resources/vm/firmware"
 	"quorate/resources/vm/swtpm"
@@ -16,29 +17,29 @@ import (
 // Values of the settings that describe a VM's hardware. The first one of each list is the
 // default of an empty setting.
 var (
-	Systems      = []string{"linux", "windows", "other"}
-	Firmwares    = []string{BIOS, UEFI}
-	Clocks       = []string{"utc", LocalClock}
-	DiskBuses    = []string{VirtIO, SCSI, SATA}
-	CardModels   = []string{VirtIO, E1000E}
-	BootOrders   = []string{"disk", BootCD, BootNetwork}
-	ShutdownActs = []string{"restart", StayOff}
+	Systems      = vmwords.Systems
+	Firmwares    = vmwords.Firmwares
+	Clocks       = vmwords.Clocks
+	DiskBuses    = vmwords.DiskBuses
+	CardModels   = vmwords.CardModels
+	BootOrders   = vmwords.BootOrders
+	ShutdownActs = vmwords.ShutdownActs
 )
 
 // Values with a meaning for this package.
 const (
-	BIOS       = "bios"
-	UEFI       = "uefi"
-	LocalClock = "local"
-	VirtIO     = "virtio"
-	SCSI       = "scsi"
-	SATA       = "sata"
+	BIOS       = vmwords.BIOS
+	UEFI       = vmwords.UEFI
+	LocalClock = vmwords.LocalClock
+	VirtIO     = vmwords.VirtIO
+	SCSI       = vmwords.SCSI
+	SATA       = vmwords.SATA
 	Flash      = "flash" // the memory of the firmware, for its variables
-	E1000E     = "e1000e"
-	StayOff    = "stay-off"
+	E1000E     = vmwords.E1000E
+	StayOff    = vmwords.StayOff
 	// BootCD and BootNetwork are the devices that a VM can boot from before its disk.
-	BootCD      = "cd"
-	BootNetwork = "network"
+	BootCD      = vmwords.BootCD
+	BootNetwork = vmwords.BootNetwork
 )
 
 // Number of slots per bus. NICs and virtio disks share the PCI slots.

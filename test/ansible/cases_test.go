@@ -80,7 +80,7 @@ func TestRole(t *testing.T) {
 func packages(t *testing.T, dir string) (old, newer string) {
 	t.Helper()
 	sh := exec.CommandContext(t.Context(), "sh", "-ec", `
-make -C ../.. package "BIN=$1/bin"
+make -C ../.. package "BIN=$1/bin" CLIENTS=
 mv "$1"/bin/quorate_*.deb "$1/old.deb"
 dpkg-deb --raw-extract "$1/old.deb" "$1/tree"
 sed -i 's/^Version: .*/&+1/' "$1/tree/DEBIAN/control"

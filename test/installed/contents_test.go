@@ -23,19 +23,13 @@ func output(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// built builds both packages, and returns their paths.
-func built(t *testing.T) (deb, rpm string) {
+func onlyFile(t *testing.T, dir, pattern string) string {
 	t.Helper()
-	dir := t.TempDir()
-	output(t, "make", "-C", "../..", "package", "BIN="+dir)
-	one := func(pattern string) string {
-		found, err := filepath.Glob(filepath.Join(dir, pattern))
-		if err != nil || len(found) != 1 {
-			t.Fatalf("files that match %s = %q, %v, want one", pattern, found, err)
-		}
-		return found[0]
+	found, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil || len(found) != 1 {
+		t.Fatalf("files that match %s = %q, %v, want one", pattern, found, err)
 	}
-	return one("quorate_*_amd64.deb"), one("quorate-*.x86_64.rpm")
+	return found[0]
 }
 
 // files lists the files that both packages must contain.
@@ -54,7 +48,10 @@ var files = []string{
 // TestPackages checks that both packages contain all files, and name their dependencies as their distribution
 // does.
 func TestPackages(t *testing.T) {
-	deb, rpm := built(t)
+	dir := t.TempDir()
+	output(t, "make", "-C", "../..", "package", "BIN="+dir, testedClients)
+	checkClients(t, dir)
+	deb, rpm := onlyFile(t, dir, "quorate_*_amd64.deb"), onlyFile(t, dir, "quorate-*.x86_64.rpm")
 	unpacked := t.TempDir()
 	output(t, "dpkg-deb", "--extract", deb, unpacked)
 	listed := strings.Fields(output(t, "rpm", "-qlp", rpm))

@@ -51,7 +51,7 @@ func TestInFreshDebian(t *testing.T) {
 		t.Fatal(err)
 	}
 	output(t, "git", "clone", "--quiet", "file://"+top, checkout)
-	output(t, "make", "-C", checkout, "package")
+	output(t, "make", "-C", checkout, "package", "CLIENTS=")
 	output(t, "debootstrap", "--variant=minbase", "--include=ca-certificates,iproute2", "bookworm", root)
 	debs, err := filepath.Glob(filepath.Join(checkout, "bin", "quorate_*.deb"))
 	if err != nil || len(debs) != 1 {

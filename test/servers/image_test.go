@@ -66,7 +66,7 @@ rm -rf "$root"`
 const releaseScript = `set -e
 git clone --quiet --no-checkout "$1" "$3/source"
 git -C "$3/source" checkout --quiet "$2"
-make -C "$3/source" package
+make -C "$3/source" package CLIENTS=
 mv "$3"/source/bin/quorate_*.deb "$3/previous.deb"
 rm -rf "$3/source"`
 

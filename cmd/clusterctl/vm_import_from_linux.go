@@ -7,11 +7,14 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/cluster/client"
 )
 
 // remoteDir is a directory on another computer that is mounted on this node during an import, so that each
@@ -124,3 +127,25 @@ func (r *remoteDir) close() {
 
 // restoreURL replaces the local mount point in text with the URL that the user typed.
 func (r *remoteDir) restoreURL(text string) string { return strings.ReplaceAll(text, r.dir, r.url) }
+
+// requestFrom imports files of the directory that --from names.
+func (c *cmdVMImport) requestFrom(ctx context.Context, cl *client.Client, args []string) error {
+	if c.app.clusterName != "" {
+		return usage("--from reads files with ssh on a node: run this command there as root, without --cluster")
+	}
+	remote, err := mountRemote(ctx, c.from)
+	if err != nil {
+		return err
+	}
+	defer remote.close()
+	c.shown = remote.restoreURL
+	for i, file := range args {
+		if !filepath.IsAbs(file) {
+			if !filepath.IsLocal(file) {
+				return usage("%s is not in the directory that --from names", file)
+			}
+			args[i] = filepath.Join(remote.dir, file)
+		}
+	}
+	return withMessage(c.request(ctx, cl, args), remote.restoreURL)
+}
