@@ -225,7 +225,7 @@ soak-fences: lab-deps ## fence a node with 64 writes in flight: live, killed, st
 
 .PHONY: lab
 lab: lab-deps build ## start a lab cluster on this host and leave it running
-	$(BIN)/clusterlab up
+	$(BIN)/clusterlab up --console
 
 .PHONY: generate
 generate: ## generate the protobuf code and docs/api.md

@@ -29,7 +29,7 @@ everything again.`,
 	root.PersistentFlags().StringVar(&a.name, "name", os.Getenv("CLUSTERLAB_NAME"),
 		"name of the lab, to run several at the same time (CLUSTERLAB_NAME)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
-	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon())
+	root.AddCommand(a.up(), a.down(), a.status(), a.exec(), a.logs(), a.cut(), a.heal(), a.san(), a.daemon(), a.forwardConsole())
 	root.AddCommand(a.powerCommands()...)
 	return root
 }

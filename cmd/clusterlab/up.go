@@ -11,6 +11,7 @@ import (
 
 func (a *app) up() *cobra.Command {
 	var o lab.Options
+	var console bool
 	cmd := &cobra.Command{
 		Use: "up", Short: "Start a lab", Args: args(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -22,6 +23,9 @@ func (a *app) up() *cobra.Command {
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "The lab is running in %s after %.1f s: nodes %v, SAN at %s.\n",
 				l.Dir(), time.Since(begin).Seconds(), l.Nodes(), lab.Portal)
+			if console {
+				return offerConsole(cmd.OutOrStdout(), l.Dir())
+			}
 			return nil
 		},
 	}
@@ -30,6 +34,7 @@ func (a *app) up() *cobra.Command {
 	f.StringVar(&o.SAN, "san", lab.SANTgt, "iSCSI target of the SAN: tgt, or lio (of the Linux kernel, in a QEMU guest: slower and stricter)")
 	f.StringVar(&o.Bin, "bin", "", "directory with clusterd and noded (default: that of clusterlab)")
 	f.BoolVar(&o.NoDaemons, "no-daemons", false, "start nodes without clusterd and noded")
+	f.BoolVar(&console, "console", false, "make the web console reachable at 127.0.0.1:7443, or at a free port")
 	f.StringVar(&o.Cache, "cache", "", "directory for downloads")
 	return cmd
 }

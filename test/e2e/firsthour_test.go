@@ -36,7 +36,7 @@ func followFirstHour(t *testing.T, s *stage.Stage) {
 	}
 	line, ran := "", 0
 	for _, part := range chapter.Split(string(page), -1) {
-		if strings.HasPrefix(part, "7.") {
+		if strings.HasPrefix(part, "8.") {
 			s.Kill("s2")
 			running(s, "s1")
 		}

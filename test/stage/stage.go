@@ -25,7 +25,7 @@ const (
 	// Cluster is the cluster's name.
 	Cluster = "ws08r2-cl01"
 	// Address is the cluster's IP address.
-	Address = "192.168.100.200"
+	Address = lab.ClusterAddress
 )
 
 // Stage is a lab together with the test's observations of it.
