@@ -134,7 +134,11 @@ func (c *Cluster) Administrator(n *Node) *client.Client {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	f := res.Msg
+	return c.remote(n, res.Msg)
+}
+
+func (c *Cluster) remote(n *Node, f *apipb.ConfigExportResponse) *client.Client {
+	c.t.Helper()
 	remote, err := client.Remote(client.Config{
 		Cluster: f.Cluster, Nodes: []string{n.opt.Listen}, CA: string(f.Ca), Certificate: string(f.Certificate), Key: string(f.Key),
 	})
