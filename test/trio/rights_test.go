@@ -19,8 +19,11 @@ import (
 	"quorate/cluster/client"
 )
 
-// The users with rights by tag have them for ownTag. Everything that they must not see has "secret" in its name.
+// The users with rights by tag have them for ownTag. The name of everything that they must not see begins with secret.
 const (
+	secret             = "secret-"
+	foreignCheckpoint  = "secret-checkpoint"
+	foreignDescription = "secret-description"
 	ownTag, foreignTag = "blue", "secret-tag"
 	ownVM, foreignVM   = "shop", "secret-sql"
 	deletedVM          = "secret-old"
@@ -63,8 +66,10 @@ func newTenants(t *testing.T) tenants {
 	c.Until("all VMs are backed up", func() bool { return len(c.points("")) == 3 })
 	c.awaitNoTask()
 	c.must(c.api.VmDelete(ctx, connect.NewRequest(&apipb.VmDeleteRequest{Name: deletedVM})))
-	for _, name := range []string{ownVM, foreignVM} {
-		c.must(c.api.CheckpointCreate(ctx, connect.NewRequest(&apipb.CheckpointCreateRequest{Name: name, Checkpoint: name + "-before"})))
+	describe := &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{Description: new(foreignDescription)}}
+	c.must(c.api.VmChange(ctx, connect.NewRequest(&apipb.VmChangeRequest{Name: foreignVM, Change: describe})))
+	for name, checkpoint := range map[string]string{ownVM: "before", foreignVM: foreignCheckpoint} {
+		c.must(c.api.CheckpointCreate(ctx, connect.NewRequest(&apipb.CheckpointCreateRequest{Name: name, Checkpoint: checkpoint})))
 	}
 	c.must(c.api.GroupCreate(ctx, connect.NewRequest(&apipb.GroupCreateRequest{Name: foreignService})))
 	c.must(c.api.RuleSet(ctx, connect.NewRequest(&apipb.RuleSetRequest{
@@ -162,17 +167,17 @@ func (c tenants) tryEveryCall(u user, vms ...string) {
 // checkHidden checks that a response names nothing of the other department, except for the VM that the request has named.
 func (c tenants) checkHidden(u user, r rpc, vm, text string) {
 	c.t.Helper()
-	if strings.Contains(vm, "secret") {
+	if strings.Contains(vm, secret) {
 		text = strings.ReplaceAll(text, fmt.Sprintf("%q", vm), "")
 	}
-	if strings.Contains(text, "secret") {
+	if strings.Contains(text, secret) {
 		c.t.Errorf("%s: %s for %q reveals: %s", u, r.Name(), vm, text)
 	}
 }
 
 func TestEachRoleMakesOnlyItsCalls(t *testing.T) {
 	c := newTenants(t)
-	everything, foreign := c.stateOf(""), c.stateOf("secret")
+	everything, foreign := c.stateOf(""), c.stateOf(secret)
 	for _, byTag := range []bool{false, true} {
 		c.tryEveryCall(c.addUser("reader", byTag), ownVM, foreignVM, deletedVM, foreignService)
 	}
@@ -187,7 +192,7 @@ func TestEachRoleMakesOnlyItsCalls(t *testing.T) {
 	for _, u := range []user{operator, admin} {
 		c.tryEveryCall(u, foreignVM, deletedVM, foreignService, ownVM)
 	}
-	if now := c.stateOf("secret"); now != foreign {
+	if now := c.stateOf(secret); now != foreign {
 		t.Errorf("users with rights by tag have changed\n%s\ninto\n%s", foreign, now)
 	}
 
