@@ -77,7 +77,7 @@ func TestEachRoleUsesOnlyItsPages(t *testing.T) {
 func (c tenants) forgedRequestsAreRefused(admin visitor, forms []form) {
 	forms = slices.Clone(forms)
 	for _, path := range c.routesInSource() {
-		forms = append(forms, form{method: http.MethodPost, action: path, buttons: []url.Values{nil}})
+		forms = append(forms, form{method: http.MethodPost, action: path, values: url.Values{}, buttons: []url.Values{nil}})
 	}
 	for _, f := range forms {
 		if f.method != http.MethodPost {

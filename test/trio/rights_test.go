@@ -87,7 +87,7 @@ func (c tenants) awaitNoTask() {
 	c.t.Helper()
 	c.Until("no task is in progress", func() bool {
 		res, err := c.api.TaskList(c.t.Context(), connect.NewRequest(&apipb.TaskListRequest{}))
-		return err == nil && len(res.Msg.Tasks) == 0
+		return err == nil && !slices.ContainsFunc(res.Msg.Tasks, func(t *apipb.TaskInfo) bool { return t.EndedMs == 0 })
 	})
 }
 
