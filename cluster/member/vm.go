@@ -51,7 +51,7 @@ func (m *Member) Find(name, volume string) (string, error) {
 	states := map[string]string{}
 	m.DB.View(func(s *pb.State) {
 		volumes = slices.Sorted(maps.Keys(s.Volumes))
-		if g := s.Groups[name]; g != nil { // another volume may hold a copy in progress
+		if g := s.Groups[name]; g.GetVolume() != "" { // another volume may hold a copy in progress
 			volumes = []string{g.Volume}
 		}
 		for _, v := range volumes {
