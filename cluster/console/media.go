@@ -103,7 +103,7 @@ var discardUpload = wizard{
 		}
 		u := all[i]
 		return plan{
-			Title: a.T("Discard the upload of %s?", u.Name), Command: "# " + a.T("clusterctl has no command for this."),
+			Title: a.T("Discard the upload of %s?", u.Name), Command: "# " + a.T("There is no command for this."),
 			Facts: []fact{{a.T("User"), u.By}, {a.T("Size"), a.T("%s of %s are uploaded.", quantity.Text(u.Received), quantity.Text(u.Size))}},
 			run: func(ctx context.Context, _ service, _ func(phrase)) (outcome, error) {
 				_, err := a.console.uploadClient(a.User).UploadCancel(ctx, connect.NewRequest(&apipb.UploadCancelRequest{Id: u.Id, Volume: u.Volume}))

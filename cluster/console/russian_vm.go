@@ -62,7 +62,7 @@ var russianVM = map[string]string{
 	"Clone":                                     "Клонировать",
 	"Clone %s as %s?":                           "Клонировать %s как %s?",
 	"cloud-init":                                "cloud-init",
-	"clusterctl has no command for this.":       "В clusterctl для этого нет команды.",
+	"There is no command for this.":             "В clusterctl для этого нет команды.",
 	"Convert %s to a template?":                 "Преобразовать %s в шаблон?",
 	"Convert %s to a VM?":                       "Преобразовать %s в машину?",
 	"Convert to a template":                     "Преобразовать в шаблон",
