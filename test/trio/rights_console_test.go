@@ -105,11 +105,16 @@ func (c tenants) tryEverything(v visitor, who string, addresses []string, forms 
 		}
 		c.checkHides(who, address, page, hidden...)
 	}
+	previous := "" // a page also shows the result of the previous button
 	for _, f := range slices.DeleteFunc(slices.Clone(forms), form.endsSession) {
 		for _, button := range append(slices.Clone(f.buttons), url.Values{"step": {"do"}}) {
 			values := f.with(button)
 			_, page := v.send(f.method, f.action, values, nil)
-			c.checkHides(who, f.action+"?"+values.Encode(), page, hidden...)
+			request := f.action + "?" + values.Encode()
+			c.checkHides(who, request+" after "+previous, page, hidden...)
+			if f.action == "/do" {
+				previous = request
+			}
 		}
 	}
 }

@@ -138,6 +138,9 @@ func (c tenants) try(u user, r rpc, request proto.Message) (text string, code co
 	if err != nil {
 		code = connect.CodeOf(err)
 	}
+	if code == connect.CodeInternal && strings.Contains(err.Error(), "INTERNAL_ERROR") { // HTTP/2 resets the stream
+		c.t.Errorf("%s: %s(%v) makes the handler panic", u, r.Name(), request)
+	}
 	return fmt.Sprint(responses, err), code
 }
 
@@ -192,6 +195,7 @@ func TestEachRoleMakesOnlyItsCalls(t *testing.T) {
 	for _, u := range []user{operator, admin} {
 		c.tryEveryCall(u, foreignVM, deletedVM, foreignService, ownVM)
 	}
+	c.namesakeGetsNoRestorePoints(admin)
 	if now := c.stateOf(secret); now != foreign {
 		t.Errorf("users with rights by tag have changed\n%s\ninto\n%s", foreign, now)
 	}
@@ -252,15 +256,19 @@ func (c tenants) foreignDisksAreOutOfReach(u user) {
 			c.t.Errorf("%T(%v) = %s, want a refusal", request, request, text)
 		}
 	}
+}
 
-	// A new VM may take the name of a deleted one, but not its restore points.
-	namesake := create(&apipb.VmCreateRequest{Hardware: own})
-	namesake.Name = deletedVM
+// namesakeGetsNoRestorePoints creates a VM with the name of a deleted one.
+func (c tenants) namesakeGetsNoRestorePoints(u user) {
+	namesake := &apipb.VmCreateRequest{
+		Name: deletedVM, MemoryMib: 64, Cpus: 1, DiskSize: 1 << 20, Hardware: &apipb.VmHardware{Tags: []string{ownTag}},
+	}
 	ctx := c.t.Context()
 	c.must(u.Cluster.VmCreate(ctx, connect.NewRequest(namesake)))
 	c.must(u.Cluster.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: deletedVM})))
-	if res, err := u.Cluster.BackupList(ctx, connect.NewRequest(&apipb.BackupListRequest{})); err != nil || len(res.Msg.Points) != 1 {
-		c.t.Errorf("restore points of the user = %v, %v, want only that of %s", res, err, ownVM)
+	res, err := u.Cluster.BackupList(ctx, connect.NewRequest(&apipb.BackupListRequest{}))
+	if c.must(nil, err); strings.Contains(res.Msg.String(), deletedVM) {
+		c.t.Errorf("restore points of the user = %v, want none of %s", res.Msg, deletedVM)
 	}
 	restore := &apipb.BackupRestoreRequest{Point: &apipb.BackupChoice{Machine: deletedVM}, NewName: "thief"}
 	if text, code := c.try(u, rpcFor(c.t, u.Client, restore), restore); code != connect.CodeNotFound {
