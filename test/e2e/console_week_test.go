@@ -29,13 +29,13 @@ func TestFirstWeekInTheBrowser(t *testing.T) {
 	b, _ := a.Beside(1)
 	a.Create()
 	b.Create("--name", secondSite)
-	enrolment := strings.TrimSpace(b.Must("s1", "replica", "peer", "enroll", "--address", b.AddressesAcross()))
 	a.Must("s1", "backup", "target", "add", t.TempDir())
 	first, second := signInWithPassword(t, a), signInWithPassword(t, b)
 	first.signInWithSecondFactor()
 	for _, c := range []webConsole{first, second} {
 		c.wizard("Storage", "Add a shared volume", map[string]string{"Name": "Volume1"}, "Volume1 is there")
 	}
+	enrolment := strings.TrimSpace(b.Must("s1", "replica", "peer", "enroll", "--address", b.AddressesAcross()))
 	a.Must("s1", "replica", "peer", "add", enrolment, "--address", a.AddressesAcross())
 
 	first.uploadISO("setup.iso")
