@@ -54,7 +54,8 @@ func TestPagesAreAccessible(t *testing.T) {
 	for path := range views {
 		name := map[string]string{
 			"/replica": "crm", "/volume": "Volume1", "/failover": "&id=3", "/what-if": "&node=WS08R2-S1",
-			"/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files", "/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
+			"/points": "vWS08-SQL01", "/node": "WS08R2-S1", "/group": "Files",
+			"/machine": "vWS08-SQL01", "/screen": "vWS08-SQL01", "/serial": "vWS08-SQL01",
 		}[path]
 		if path != "/job" && path != "/event" {
 			paths = append(paths, strings.TrimSuffix(path, "{$}")+"?name="+name)

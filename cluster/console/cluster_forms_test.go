@@ -25,7 +25,8 @@ var protectionForms = []formCase{
 	{
 		"schedule", "window=22:00-05:00&zone=Europe/Berlin",
 		"backup schedule --name default --target nas --every 1d --keep 7d,4w,12m --window 22:00-05:00 --time-zone Europe/Berlin --all",
-		`BackupScheduleSet name: "default" target: "nas" all: true every: "1d" keep: "7d,4w,12m" window: "22:00-05:00" time_zone: "Europe/Berlin"`,
+		`BackupScheduleSet name: "default" target: "nas" all: true every: "1d" keep: "7d,4w,12m" window: "22:00-05:00"
+		time_zone: "Europe/Berlin"`,
 	},
 	{
 		"schedule&schedule=databases", "every=2h", "--machines vWS08-SQL01 --tag shop",
@@ -114,7 +115,10 @@ var clusterForms = []formCase{
 	{"notify-test&name=ops", "", "notify test ops", `NotifyTest name: "ops"`},
 	{"notify-remove&name=ops", "", "notify remove ops", `NotifyRemove name: "ops"`},
 	{"note", "text=new switch", "events add 'new switch' --level info", `EventAdd text: "new switch" level: "info"`},
-	{"node-set&name=WS08R2-S1", "classes=big, gpu", "node set WS08R2-S1 --class big,gpu", `NodeSet node: "WS08R2-S1" classes {names: ["big", "gpu"]}`},
+	{
+		"node-set&name=WS08R2-S1", "classes=big, gpu", "node set WS08R2-S1 --class big,gpu",
+		`NodeSet node: "WS08R2-S1" classes {names: ["big", "gpu"]}`,
+	},
 	{
 		"fence&node=WS08R2-S1", "timeout=3 min", "fence set WS08R2-S1 fence_ipmilan --always --stay-off=false --agent-timeout 3m",
 		`FenceSet node: "WS08R2-S1" agent: "fence_ipmilan" always: true stay_off: false timeout_ms: 180000`,
@@ -179,7 +183,7 @@ var serviceForms = []formCase{
 var (
 	inputTag  = regexp.MustCompile(`<input [^>]*name="([^"]+)" value="([^"]*)"[^>]*>`)
 	textTag   = regexp.MustCompile(`(?s)<textarea [^>]*name="([^"]+)"[^>]*>(.*?)</textarea>`)
-	selectTag = regexp.MustCompile(`<select [^>]*name="([^"]+)"[^>]*>(?:<option value="[^"]*">[^<]*</option>)*<option value="([^"]*)" selected`)
+	selectTag = regexp.MustCompile(`<select [^>]*name="([^"]+)"[^>]*>(?:<option [^>]*">[^<]*</option>)*<option value="([^"]*)" selected`)
 )
 
 // untouchedForm returns what a browser submits if the user changes nothing in a wizard.

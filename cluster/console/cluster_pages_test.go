@@ -77,6 +77,19 @@ func TestTaskBar(t *testing.T) {
 	}
 }
 
+// TestOwnJobIsCancelled checks that a verification outlives its page, and that only its user sees and cancels it.
+func TestOwnJobIsCancelled(t *testing.T) {
+	c, s := serve(t, &fake{})
+	anna, oleg := browser(t, c, s, "anna"), browser(t, c, s, "oleg")
+	form, _ := fillIn(t, oleg, s.URL, "verify&name=vWS08-DC01&point=endless&target=nas", "", "do")
+	cancel := "job-cancel&job=" + form.Get("form")
+	has(t, oleg, s.URL+"/nodes", "1 task in progress", "Verify a backup", "do=job-cancel")
+	has(t, anna, s.URL+"/tasks", "!Verify a backup")
+	has(t, anna, s.URL+"/wizard?do="+cancel, "no such task of yours")
+	fillIn(t, oleg, s.URL, cancel, "", "do")
+	pageWith(t, oleg, s.URL+"/job?id="+form.Get("form"), "You have cancelled it.")
+}
+
 // TestTaskBarFollowsTheCluster checks that the bar appears on a form without disturbing what the user has typed.
 func TestTaskBarFollowsTheCluster(t *testing.T) {
 	f := &fake{plain: true}

@@ -65,7 +65,8 @@ var fixedResponses = map[protoreflect.Name]string{
 	"Shutdown": "", "ShutdownCancel": "", "Disarm": "", "Arm": "", "UpdateCancel": "",
 	"ClusterCpu": `model: "x86-64-v3" auto: true baseline: "x86-64-v3" models: ["x86-64-v2", "x86-64-v3"]
 		nodes {name: "WS08R2-S1" processor: "AMD EPYC 7313" accelerator: "kvm" most: "x86-64-v3"}`,
-	"TrustShow": `authorities {id: 1 since_ms: WHEN shown: true fingerprint: "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"}
+	"TrustShow": `authorities {id: 1 since_ms: WHEN shown: true
+		fingerprint: "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"}
 		nodes {name: "WS08R2-S1" signs: true}`,
 	"ClusterSet": "", "ClusterCpuSet": "", "ClusterUpgrade": "",
 	"CsvCheck": `files: 12 findings {what: TEXT}`, "CsvGrow": `from: 1099511627776 to: 2199023255552`,
@@ -156,8 +157,11 @@ func (f *fake) ReplicaTest(
 }
 
 func (f *fake) BackupVerify(
-	_ context.Context, r *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate],
+	ctx context.Context, r *connect.Request[apipb.BackupVerifyRequest], out *connect.ServerStream[apipb.BackupUpdate],
 ) error {
-	f.keepRequest("BackupVerify", r.Msg)
+	if f.keepRequest("BackupVerify", r.Msg); r.Msg.Point.Point == "endless" {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	return out.Send(&apipb.BackupUpdate{Done: true})
 }

@@ -76,7 +76,8 @@ var setFence = wizard{
 			return plan{}, err
 		}
 		r := &apipb.FenceSetRequest{
-			Node: f.Node, Agent: f.Agent, Always: new(in.ticked("always")), StayOff: new(in.ticked("stay-off")), TimeoutMs: new(in.millis("timeout")),
+			Node: f.Node, Agent: f.Agent, Always: new(in.ticked("always")), StayOff: new(in.ticked("stay-off")),
+			TimeoutMs: new(in.millis("timeout")),
 		}
 		return plan{
 			Title: a.T("Change the settings?"),

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"net/http"
 	"net/url"
@@ -36,6 +37,9 @@ type job struct {
 	again   string // URL of the wizard, with the answers filled in
 	back    string // page that shows the result; optional
 	began   time.Time
+	// cancellable allows the user to call cancel.
+	cancellable bool
+	cancel      context.CancelFunc
 
 	mu   sync.Mutex // guards the following fields
 	step phrase
@@ -97,10 +101,14 @@ func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	}
 	j.user, j.began, j.done = u.name, time.Now(), make(chan struct{})
 	c.jobs.all[id] = j
+	ctx, cancel := context.WithTimeout(context.Background(), jobTime)
+	j.cancel = cancel
 	go func() {
-		ctx, cancel := context.WithTimeout(context.Background(), jobTime)
 		defer cancel()
 		end, err := do(ctx, c.client(u), j.setStep)
+		if err != nil && errors.Is(ctx.Err(), context.Canceled) {
+			err = fault("you have cancelled it")
+		}
 		c.Log.Info("console task finished", zap.String("user", u.name), zap.String("task", j.title), zap.Error(err))
 		c.forgetCaches()
 		j.mu.Lock()
@@ -150,6 +158,7 @@ type jobView struct {
 	Step, Command string
 	Again         string // URL of the wizard, set after a failure
 	Back          string
+	Cancel        []form
 	outcome
 }
 
@@ -161,7 +170,7 @@ func jobPage(a viewRequest) error {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	v := &jobView{Command: j.command, Back: cmp.Or(j.back, "/")}
+	v := &jobView{Command: j.command, Back: cmp.Or(j.back, "/"), Cancel: a.jobButtons(j)}
 	if j.end != nil {
 		v.outcome = *j.end
 	}

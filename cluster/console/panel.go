@@ -144,7 +144,9 @@ const panelTime = 4 * time.Second
 
 func textCell(text string) panelCell { return panelCell{Text: text} }
 
-func numberCell[N int | uint32 | uint64](n N) panelCell { return panelCell{Text: fmt.Sprint(n)} }
+func numberCell[N int | int64 | uint32 | uint64](n N) panelCell {
+	return panelCell{Text: fmt.Sprint(n)}
+}
 
 func sizeCell(bytes int64) panelCell { return panelCell{Text: unbroken(quantity.Text(bytes))} }
 

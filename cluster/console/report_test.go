@@ -97,7 +97,8 @@ func TestEventsAndProblemsAreTranslated(t *testing.T) {
 			return false
 		}
 		// A pattern may also have a place for a reason, or be put together from others.
-		if russian := russianReport(pattern); !known[pattern] && !known[pattern+"%s"] && (russian == pattern || englishProse.MatchString(russian)) {
+		russian := russianReport(pattern)
+		if !known[pattern] && !known[pattern+"%s"] && (russian == pattern || englishProse.MatchString(russian)) {
 			t.Errorf("%s: russian_reports.txt lacks\n%s", where, pattern)
 		}
 		return true

@@ -812,4 +812,11 @@ var russianCluster = map[string]string{
 	"No VM has one of your tags.":   "Ни у одной машины нет ваших меток.",
 	"Reload the page to try again.": "Обновите страницу, чтобы повторить.",
 	"Your VMs":                      "Ваши машины",
+	"Cancel a task":                 "Отмена задачи",
+	"Cancel this task?":             "Отменить эту задачу?",
+	"It ends without a result.":     "Она завершится без результата.",
+	"The task was cancelled.":       "Задача отменена.",
+	"this node runs no such task of yours that can be cancelled": "" +
+		"на этом узле нет такой вашей задачи, которую можно отменить",
+	"you have cancelled it": "вы её отменили",
 }

@@ -46,7 +46,9 @@ func sanPage(a viewRequest) error {
 	if a.showPanels(luns); len(a.Status.SanPaths) == 0 {
 		return nil
 	}
-	paths := panel{ID: "paths", Title: a.T("Paths"), Columns: a.headings("Disk", "Node", "Portal", "State"), Search: a.T("Disk, node or portal")}
+	paths := panel{
+		ID: "paths", Title: a.T("Paths"), Columns: a.headings("Disk", "Node", "Portal", "State"), Search: a.T("Disk, node or portal"),
+	}
 	showPaged(a, paths, a.Status.SanPaths, func(p *apipb.SanPathInfo) []string { return []string{p.Disk, p.Node, p.Portal, p.State} },
 		func(p *apipb.SanPathInfo) panelRow {
 			return panelRow{

@@ -52,6 +52,7 @@ func clusterWizards() map[string]wizard {
 		"verify":           verifyPoint,
 		"restore":          restoreInPlace,
 		"restore-copy":     restoreCopy,
+		"job-cancel":       cancelJob,
 		"restore-deleted":  restoreDeleted,
 		"point-remove":     removePoint,
 		"fetch":            fetchPoint,

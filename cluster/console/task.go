@@ -109,7 +109,9 @@ func tasksPage(a viewRequest) error {
 	if jobs := a.console.jobs.startedBy(a.User); len(jobs) > 0 {
 		own := panel{ID: "jobs", Title: a.T("Your forms on this node"), Columns: a.headings("Form", "State", "Started")}
 		for _, j := range jobs[:min(maxOwnJobs, len(jobs))] {
-			own.Rows = append(own.Rows, panelRow{ID: j.id, Cells: append(a.jobCells(j), panelCell{AtMs: j.began.UnixMilli()})})
+			own.Rows = append(own.Rows, panelRow{
+				ID: j.id, Cells: append(a.jobCells(j), panelCell{AtMs: j.began.UnixMilli()}), Buttons: a.jobButtons(j),
+			})
 		}
 		a.showPanels(own)
 	}
@@ -135,6 +137,31 @@ func (p page) jobCells(j *job) []panelCell {
 		state = textCell(j.end.Text.in(p.Lang))
 	}
 	return []panelCell{{Text: p.T(j.title), Link: "/job?id=" + escape(j.id)}, state}
+}
+
+func (p page) jobButtons(j *job) []form {
+	if !j.cancellable || j.ended() {
+		return nil
+	}
+	return []form{{"/wizard?do=job-cancel&job=" + escape(j.id), p.T("Cancel")}}
+}
+
+var cancelJob = wizard{
+	title: "Cancel a task", intro: "It ends without a result.", operators: true, byTag: true, back: backTo("/tasks"), fields: carrying("job"),
+	prepare: func(a viewRequest, in input) (plan, error) {
+		j := a.console.jobs.of(a.User, in.get("job"))
+		if j == nil || a.jobButtons(j) == nil {
+			return plan{}, fault("this node runs no such task of yours that can be cancelled")
+		}
+		return plan{
+			Title: a.T("Cancel this task?"), Facts: []fact{{a.T("Form"), a.T(j.title)}}, Command: j.command + "\n^C",
+			run: func(context.Context, service, func(phrase)) (outcome, error) {
+				j.cancel()
+				<-j.done
+				return outcome{Text: say("The task was cancelled.")}, nil
+			},
+		}, nil
+	},
 }
 
 // taskBar is the list of the operations in progress at the bottom of every page.
@@ -189,7 +216,8 @@ func (c *Console) taskBarOf(p page) *taskBar {
 	for _, j := range c.jobs.startedBy(p.User) {
 		if !j.ended() && p.Path != "/job?id="+escape(j.id) {
 			bar.Count++
-			bar.Rows, preview = append(bar.Rows, panelRow{ID: j.id, Cells: p.jobCells(j)}), append(preview, p.T(j.title))
+			bar.Rows = append(bar.Rows, panelRow{ID: j.id, Cells: p.jobCells(j), Buttons: p.jobButtons(j)})
+			preview = append(preview, p.T(j.title))
 		}
 	}
 	if bar.Preview = strings.Join(preview, "; "); bar.Count == 0 {

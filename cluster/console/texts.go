@@ -104,7 +104,7 @@ func plain(lang string, err error) string {
 // sentence capitalizes text, unless it begins with a name in Latin letters, and ends it with a full stop.
 func sentence(text string) string {
 	for _, word := range []string{
-		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "type ", "too ", "network ", "node ",
+		"the ", "there ", "this ", "it ", "its ", "one ", "all ", "no ", "your ", "you ", "type ", "too ", "network ", "node ",
 	} {
 		if strings.HasPrefix(text, word) {
 			text = strings.ToUpper(text[:1]) + text[1:]

@@ -85,7 +85,8 @@ var restoreFromTrash = wizard{
 			return plan{}, err
 		}
 		p := plan{
-			Title: a.T("Restore %s from the trash?", res.Name), PointMs: res.Entry.GetAtMs(), Facts: []fact{{a.T("What"), a.discardedText(res.Entry)}},
+			Title: a.T("Restore %s from the trash?", res.Name), PointMs: res.Entry.GetAtMs(),
+			Facts: []fact{{a.T("What"), a.discardedText(res.Entry)}},
 			Command: clusterctl("trash restore", in.get("entry")).with("--volume", in.get("volume")).with("--as", in.get("as")).
 				when(in.ticked("replace"), "--replace").String(),
 			run: reporting(service.TrashRestore, request(false), func(res *apipb.TrashRestoreResponse) outcome {

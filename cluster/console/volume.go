@@ -60,7 +60,7 @@ func volumePage(a viewRequest) error {
 	a.offerButtons(open("volume-remove", a.T("Remove")))
 	access := panel{ID: "access", Title: a.T("Access of the nodes"), Columns: a.headings("Node", "State", "Pauses", "Longest pause")}
 	for _, on := range v.On {
-		row := panelRow{ID: on.Node, Cells: []panelCell{a.nameCell(on.Node), a.stateCell(on.State, on.Reason), textCell(fmt.Sprint(on.Pauses)), {}}}
+		row := panelRow{ID: on.Node, Cells: []panelCell{a.nameCell(on.Node), a.stateCell(on.State, on.Reason), numberCell(on.Pauses), {}}}
 		if on.Pauses > 0 {
 			row.Cells[3] = textCell(a.spanText(on.LongestPauseMs))
 		}

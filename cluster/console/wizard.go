@@ -24,6 +24,9 @@ type wizard struct {
 	byTag bool
 	// atOnce applies a harmless change without a confirmation. The plan is shown only on request.
 	atOnce bool
+	// cancellable means that the job can be ended at any time without leaving anything behind. Other jobs are
+	// cancelled through their tasks in the cluster.
+	cancellable bool
 	// back returns the page to which Cancel leads, and which shows the result of a quick job. It is optional.
 	back   func(in input) string
 	fields func(a viewRequest, in input) ([]field, error)
@@ -162,7 +165,9 @@ func (c *Console) beginPlan(z wizard, v *wizardView, in input, u user) (*job, er
 			return z.do(ctx, api, in, tell)
 		}
 	}
-	return c.begin(&job{id: v.Form, title: z.title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), back: v.Back}, u, run)
+	return c.begin(&job{
+		id: v.Form, title: z.title, command: v.Plan.Command, again: "/wizard?" + again.Encode(), back: v.Back, cancellable: z.cancellable,
+	}, u, run)
 }
 
 // errRole is returned to users who open the URL of a wizard that their role does not allow.

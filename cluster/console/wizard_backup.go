@@ -174,7 +174,8 @@ func checkReplace(a viewRequest, in input) (plan, error) {
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		return replace(ctx, api, in, tell)
 	}
-	to, err := checkRestore(a, point, &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g)})
+	check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g)}
+	to, err := checkRestore(a, point, check)
 	if disks := to.GetDroppedDisks(); len(disks) > 0 {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
 	}

@@ -85,7 +85,10 @@ var setGroupPolicy = wizard{
 				Value: fmt.Sprint(p.GetMaxFailovers()),
 			},
 			durationField(field{Name: "period", Label: "Period", Advanced: true}, p.GetFailoverPeriodMs()),
-			{Name: "after", Label: "Starts after", Kind: "several", Options: groupOptions(a.Status, g.GetName()), Values: p.GetAfter(), Advanced: true},
+			{
+				Name: "after", Label: "Starts after", Kind: "several", Options: groupOptions(a.Status, g.GetName()), Values: p.GetAfter(),
+				Advanced: true,
+			},
 			durationField(field{Name: "delay", Label: "Delay after their start", Advanced: true}, p.GetAfterDelayMs()),
 		}, err
 	},

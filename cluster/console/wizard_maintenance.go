@@ -43,7 +43,8 @@ var shutDownCluster = wizard{
 	operators: true, back: backTo("/maintenance"),
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		return []field{
-			choose(field{Name: "how", Label: "VMs"}, option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}),
+			choose(field{Name: "how", Label: "VMs"},
+				option{Value: "save", Text: a.T("save them")}, option{Value: "stop", Text: a.T("shut them down")}),
 			reasonField(),
 			{Name: "confirm", Label: "Type the name of the cluster", Kind: "text", Must: true},
 		}, nil

@@ -13,7 +13,7 @@ import (
 
 var verifyPoint = wizard{
 	title: "Verify a backup", intro: "All data of the restore point is read and verified against its checksums. The VM is not affected.",
-	operators: true, byTag: true, back: backToNamed("/points"),
+	operators: true, byTag: true, cancellable: true, back: backToNamed("/points"),
 	fields: func(a viewRequest, in input) ([]field, error) {
 		return append(pointFields(a, in),
 			field{Name: "boot", Label: "Also start a copy without networks, to see that it boots", Kind: "tick"},

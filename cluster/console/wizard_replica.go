@@ -65,7 +65,8 @@ var syncReplica = wizard{
 		}
 		return plan{
 			Title: a.T("Replicate %s?", r.Machine), Command: clusterctl("replica sync", r.Machine).String(),
-			run: calling(service.ReplicaSync, &apipb.ReplicaRequest{Machine: r.Machine}, say("%s has a new restore point of %s.", r.Peer, r.Machine)),
+			run: calling(service.ReplicaSync, &apipb.ReplicaRequest{Machine: r.Machine},
+				say("%s has a new restore point of %s.", r.Peer, r.Machine)),
 		}, nil
 	},
 }
@@ -234,9 +235,10 @@ var setPeer = wizard{
 	prepare: func(a viewRequest, in input) (plan, error) {
 		r := &apipb.PeerSetRequest{Name: in.get("peer"), Addresses: in.list("addresses"), Bandwidth: new(in.rate("bandwidth"))}
 		return plan{
-			Title:   a.T("Change %s?", r.Name),
-			Command: clusterctl("replica peer set", r.Name).withList("--address", r.Addresses, "").with("--bandwidth", rateValue(*r.Bandwidth)).String(),
-			run:     calling(service.PeerSet, r, say("%s was changed.", r.Name)),
+			Title: a.T("Change %s?", r.Name),
+			Command: clusterctl("replica peer set", r.Name).withList("--address", r.Addresses, "").
+				with("--bandwidth", rateValue(*r.Bandwidth)).String(),
+			run: calling(service.PeerSet, r, say("%s was changed.", r.Name)),
 		}, nil
 	},
 }

@@ -11,8 +11,8 @@ import (
 
 var validateCluster = wizard{
 	title: "Validate the cluster", intro: "Tests networks, servers and storage. Tests that would disturb the running cluster are skipped.",
-	operators: true,
-	fields:    func(viewRequest, input) ([]field, error) { return nil, nil },
+	operators: true, cancellable: true,
+	fields: func(viewRequest, input) ([]field, error) { return nil, nil },
 	check: func(a viewRequest, _ input) (plan, error) {
 		return plan{
 			Title: a.T("Validate %s?", a.Status.Cluster.Name), Facts: []fact{{a.T("Nodes"), strconv.Itoa(len(a.Status.Nodes))}},
