@@ -54,10 +54,16 @@ var reportPatterns = sync.OnceValue(func() (all []reportPattern) {
 	for entry := range slices.Chunk(lines, 2) {
 		all = append(all, newReportPattern(entry[0], entry[1]))
 	}
-	fixed := func(p reportPattern) int { return len(p.english) - 2*len(p.slots) }
-	slices.SortStableFunc(all, func(x, y reportPattern) int { return cmp.Compare(fixed(y), fixed(x)) })
+	slices.SortStableFunc(all, func(x, y reportPattern) int { return cmp.Compare(y.fixedLength(), x.fixedLength()) })
 	return all
 })
+
+// fixedLength returns the length of the pattern without its values.
+func (p reportPattern) fixedLength() int { return len(p.english) - len("%s")*len(p.slots) }
+
+// distinctLength is the fixedLength from which a pattern does not match by chance. A shorter one, such as "%s is %s",
+// fits only if its values are names or have a translation.
+const distinctLength = 32
 
 func newReportPattern(english, russian string) reportPattern {
 	p := reportPattern{english: english, russian: russianSlot.Split(russian, -1)}
@@ -130,7 +136,8 @@ func (t *reportTranslator) apply(p reportPattern, text string) (russian string, 
 		if p.slots[i] != wordSlot {
 			translation = t.translate(value)
 		}
-		if p.slots[i] == wordSlot && translation == "" || p.slots[i] == nameSlot && translation == value && englishProse.MatchString(value) {
+		isProse := p.slots[i] == nameSlot && translation == value && englishProse.MatchString(value)
+		if p.slots[i] == wordSlot && translation == "" || isProse && p.fixedLength() < distinctLength {
 			return "", false
 		}
 		russian += translation + p.russian[i+1]

@@ -139,8 +139,9 @@ func TestRussianReport(t *testing.T) {
 		"there is no quorum: 1 of 3 votes, and 2 are needed":   "нет кворума: голосов 1 из 3, а нужно 2",
 		"no node can run it; not s1: it is down; not s2: it does not reach Volume1": "ни один узел не может её запустить; " +
 			"не s1: он не работает; не s2: ему недоступен Volume1",
-		"Check the SAN: clusterctl csv show 'a is b'": "Проверьте SAN: clusterctl csv show 'a is b'",
-		"the frobnicator is out of order":             "the frobnicator is out of order",
+		"Check the SAN: clusterctl csv show 'a is b'":                       "Проверьте SAN: clusterctl csv show 'a is b'",
+		"the virtual network lan was added, with the bridge br7, on s2 br8": "добавлена сеть машин lan с мостом br7, on s2 br8",
+		"the frobnicator is out of order":                                   "the frobnicator is out of order",
 	} {
 		if got := russianReport(english); got != want {
 			t.Errorf("russianReport(%q) = %q, want %q", english, got, want)
