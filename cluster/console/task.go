@@ -85,7 +85,8 @@ func tasksPage(a viewRequest) error {
 		}
 		return panelRow{
 			ID: strconv.FormatUint(t.Id, 10), Acts: a.cancelButton(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
-				{Text: a.operationTitle(t), Reason: t.Detail}, a.nameCell(t.Machine), a.taskState(t), began,
+				{Text: a.operationTitle(t), Reason: t.Detail},
+				a.nameCell(t.Machine), a.taskState(t), began,
 				textCell(cmp.Or(t.By, a.T("the cluster itself"))),
 			},
 		}

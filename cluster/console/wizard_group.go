@@ -96,7 +96,9 @@ var setGroupPolicy = wizard{
 
 func (p page) priorityOptions() []option {
 	return []option{
-		{Value: "high", Text: p.T("high")}, {Value: "medium", Text: p.T("medium")}, {Value: "low", Text: p.T("low")},
+		{Value: "high", Text: p.T("high")},
+		{Value: "medium", Text: p.T("medium")},
+		{Value: "low", Text: p.T("low")},
 		{Value: "no-auto-start", Text: p.T("no automatic start")},
 	}
 }
