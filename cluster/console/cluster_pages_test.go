@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
@@ -57,6 +58,15 @@ func TestClusterPages(t *testing.T) {
 			t.Errorf("%s has status %d, want 404", path, status)
 		}
 	}
+}
+
+// TestStalledCallHoldsUpOnlyItsPart checks pages whose calls wait for a node that is down.
+func TestStalledCallHoldsUpOnlyItsPart(t *testing.T) {
+	t.Parallel()
+	c, s := serve(t, &fake{stalls: []protoreflect.Name{"MediaList", "BalanceShow", "TaskList"}})
+	b := browser(t, c, s, "anna")
+	has(t, b, s.URL+"/wizard?do=machine", "no images are offered", `value="check"`)
+	has(t, b, s.URL+"/placement", "This cannot be read", "Nodes in reserve")
 }
 
 // TestTaskBar checks that every page has the tasks in progress, and that a user can cancel what the role allows.

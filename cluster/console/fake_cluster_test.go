@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -84,6 +85,10 @@ func (f *fake) recordAndRespond(next connect.UnaryFunc) connect.UnaryFunc {
 		method, _ := r.Spec().Schema.(protoreflect.MethodDescriptor)
 		if request, is := r.Any().(proto.Message); is && method.Name() != "Status" {
 			f.keepRequest(method.Name(), request)
+		}
+		if slices.Contains(f.stalls, method.Name()) {
+			<-ctx.Done()
+			return nil, ctx.Err()
 		}
 		res, err := next(ctx, r)
 		text, fixed := fixedResponses[method.Name()]

@@ -32,6 +32,8 @@ type fake struct {
 	asked []string // the requests received, with their users; guarded by mu
 	// requests has the latest request of each call; guarded by mu.
 	requests map[protoreflect.Name]proto.Message
+	// stalls lists the calls that never respond.
+	stalls []protoreflect.Name
 	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.

@@ -819,4 +819,6 @@ var russianCluster = map[string]string{
 	"this node runs no such task of yours that can be cancelled": "" +
 		"на этом узле нет такой вашей задачи, которую можно отменить",
 	"you have cancelled it": "вы её отменили",
+	"A volume does not respond, so no images are offered. Reload the page to try again.": "" +
+		"Том не отвечает, поэтому образы не предлагаются. Обновите страницу, чтобы повторить.",
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
@@ -109,7 +110,16 @@ func isDiskImage(kind string) bool {
 // isImportable reports whether an image may be a part of a VM to import, such as its description, a disk or an archive.
 func isImportable(kind string) bool { return kind != "iso" && kind != "empty" }
 
+// libraryTime limits a form's wait for the media library. A form may read it twice within viewTime.
+const libraryTime = 3 * time.Second
+
+// mediaLibrary returns no images while a volume stalls, such as after the loss of its coordinator. The form then says
+// so, and still works without an image.
 func (a viewRequest) mediaLibrary() ([]*apipb.MediumInfo, error) {
-	res, err := message(a.api.MediaList(a.ctx, connect.NewRequest(&apipb.MediaListRequest{})))
+	res, err := readWithin(a, libraryTime, service.MediaList, &apipb.MediaListRequest{})
+	if connect.CodeOf(err) == connect.CodeDeadlineExceeded {
+		a.Said = a.T("A volume does not respond, so no images are offered. Reload the page to try again.")
+		return nil, nil
+	}
 	return res.GetMedia(), err
 }
