@@ -69,7 +69,8 @@ func (d *Database) accountAdd(c *pb.Command, k *pb.AccountAdd) *pb.Result {
 		return refuseTooManyGrants(a.Name)
 	}
 	if len(d.accountsWhere(func(a *pb.Account) bool { return a.Directory == "" })) >= maxAccounts {
-		return refuse(pb.Code_CODE_REFUSED, "there are %d local users, which is the limit: remove some with `clusterctl user remove`", maxAccounts)
+		return refuse(pb.Code_CODE_REFUSED, "there are %d local users, which is the limit: remove some with `clusterctl user remove`",
+			maxAccounts)
 	}
 	d.storeAccount(c, a)
 	d.event(c, Info, "user-added", a.Name, "the local user %s was added with the role %s", a.Name, GrantsText(a.Grants))
@@ -108,8 +109,8 @@ func refuseTooManyGrants(name string) *pb.Result {
 }
 
 func refuseUnknownAccount(name string) *pb.Result {
-	return refuse(pb.Code_CODE_NOT_FOUND, "there is no user %q who signs in with a password or through a directory: see `clusterctl user list`",
-		name)
+	return refuse(pb.Code_CODE_NOT_FOUND, "there is no user %q who signs in with a password or through a directory: "+
+		"see `clusterctl user list`", name)
 }
 
 func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
@@ -119,7 +120,8 @@ func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
 		return refuseUnknownAccount(k.Name)
 	case len(k.IfStamp) > 0 && !bytes.Equal(k.IfStamp, old.Stamp):
 		return refuse(pb.Code_CODE_REFUSED, "the user %s was changed meanwhile: sign in again", old.Name)
-	case old.Directory != "" && (len(k.Grants) > 0 || k.OnlyTheseGrants || k.PasswordHash != "" || k.SecondFactor != nil || k.RemoveSecondFactor):
+	case old.Directory != "" && (len(k.Grants) > 0 || k.OnlyTheseGrants || k.PasswordHash != "" ||
+		k.SecondFactor != nil || k.RemoveSecondFactor):
 		return refuse(pb.Code_CODE_REFUSED, "the password and the groups of %s are managed in the directory %s: "+
 			"root on a node gives roles to groups with `clusterctl directory grant`", old.Name, old.Directory)
 	}

@@ -58,7 +58,9 @@ func directoryNamed(m *member.Member, name string) (d *pb.UserDirectory, err err
 }
 
 // proposeForDirectory executes a command, and returns the directory that it has changed.
-func proposeForDirectory(ctx context.Context, m *member.Member, name string, c *pb.Command) (*connect.Response[apipb.DirectoryInfo], error) {
+func proposeForDirectory(
+	ctx context.Context, m *member.Member, name string, c *pb.Command,
+) (*connect.Response[apipb.DirectoryInfo], error) {
 	if _, err := m.Propose(ctx, c); err != nil {
 		return nil, err
 	}

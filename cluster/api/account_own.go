@@ -25,7 +25,12 @@ func (a accountService) OwnAccount(
 		return nil, err
 	}
 	res := &apipb.OwnAccountResponse{Fingerprint: m.ID.IssuerFingerprint()}
-	m.DB.View(func(s *pb.State) { res.Account = accountInfo(s, s.Accounts[access.CallerOf(ctx).User]) })
+	m.DB.View(func(s *pb.State) {
+		res.Account = accountInfo(s, s.Accounts[access.CallerOf(ctx).User])
+		if s.UserDirectories[res.Account.GetDirectory()].GetOidc() != nil {
+			res.Fingerprint = "" // such a user has no password for `clusterctl login`
+		}
+	})
 	return connect.NewResponse(res), nil
 }
 

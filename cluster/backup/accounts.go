@@ -40,10 +40,15 @@ func accounts(now, saved *pb.State) (out []Step) {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.UserDirectories)) {
-		if cluster.UserDirectoryNamed(now, name) == nil {
-			set := &pb.UserDirectorySet{Directory: proto.CloneOf(saved.UserDirectories[name]), Add: true}
-			out = append(out, Step{"directory " + name, &pb.Command{Kind: &pb.Command_UserDirectorySet{UserDirectorySet: set}}})
+		d, is := proto.CloneOf(saved.UserDirectories[name]), proto.CloneOf(cluster.UserDirectoryNamed(now, name))
+		set := &pb.UserDirectorySet{Directory: d, Add: is == nil}
+		if is != nil { // an earlier restore may have lacked only the secret
+			if is.Secret != "" || d.Secret == "" || !proto.Equal(is.Ldap, d.Ldap) || !proto.Equal(is.Oidc, d.Oidc) {
+				continue
+			}
+			is.Secret, set.Directory = d.Secret, is
 		}
+		out = append(out, Step{"directory " + name, &pb.Command{Kind: &pb.Command_UserDirectorySet{UserDirectorySet: set}}})
 	}
 	return out
 }

@@ -107,7 +107,8 @@ func (s *LoginServer) Login(ctx context.Context, user, password, code string) (n
 	transport := &http.Transport{
 		DisableKeepAlives: true, DialTLSContext: func(ctx context.Context, _, _ string) (net.Conn, error) { return s.dial(ctx, s.verify) },
 	}
-	service := apipbconnect.NewLoginServiceClient(&http.Client{Transport: transport}, "https://clusterd", connect.WithReadMaxBytes(bounded.Settings))
+	service := apipbconnect.NewLoginServiceClient(&http.Client{Transport: transport}, "https://clusterd",
+		connect.WithReadMaxBytes(bounded.Settings))
 	res, err := service.Login(ctx, connect.NewRequest(&apipb.LoginRequest{User: user, Password: password, Code: code, SigningRequest: csr}))
 	if err != nil {
 		return "", c, err

@@ -68,7 +68,7 @@ var russianAccount = map[string]string{
 	"operator":                              "оператор",
 	"admin":                                 "администратор",
 	"no role":                               "нет роли",
-	"%s for the tag %s":                     "%s для метки %s",
+	"%s for the tag %s":                     "%s для тега %s",
 	"Roles":                                 "Роли",
 	"Users who sign in":                     "Учётные записи",
 	"from the directory %s":                 "из каталога %s",
@@ -102,10 +102,10 @@ var russianAccount = map[string]string{
 	"sees everything":                   "видит всё",
 	"also starts, stops and migrates":   "также запускает, останавливает и переносит",
 	"also creates, changes and deletes": "также создаёт, изменяет и удаляет",
-	"Roles by tag":                      "Роли по меткам",
-	"Reader of the tags":                "Читатель для меток",
-	"Operator of the tags":              "Оператор для меток",
-	"Admin of the tags":                 "Администратор для меток",
+	"Roles by tag":                      "Роли по тегам",
+	"Reader of the tags":                "Читатель для тегов",
+	"Operator of the tags":              "Оператор для тегов",
+	"Admin of the tags":                 "Администратор для тегов",
 	"Add the user %s?":                  "Добавить пользователя %s?",
 	"The roles of %s":                   "Роли пользователя %s",
 	"A new password for %s":             "Новый пароль для %s",
@@ -118,11 +118,11 @@ var russianAccount = map[string]string{
 	"The user %s was enabled.":          "Пользователь %s включён.",
 	"The user %s was removed.":          "Пользователь %s удалён.",
 	"there is no user %q":               "Пользователя %q нет",
-	"the user would have no role: choose one, or enter a tag": "У пользователя не будет роли: выберите роль или введите метку",
+	"the user would have no role: choose one, or enter a tag": "У пользователя не будет роли: выберите роль или введите тег",
 	"At least 10 characters. The user can change it.":         "Не менее 10 символов. Пользователь может его сменить.",
 	"Also remove the second factor, which the user has lost":  "Также удалить второй фактор, который пользователь потерял",
-	"One tag per line. A user who has no role for the whole cluster sees only the VMs with these tags.": "По одной метке в строке. " +
-		"Пользователь без роли для всего кластера видит только ВМ с этими метками.",
+	"One tag per line. A user who has no role for the whole cluster sees only the VMs with these tags.": "По одному тегу в строке. " +
+		"Пользователь без роли для всего кластера видит только машины с этими тегами.",
 	"A local user signs in with a password, also while the directory is down.": "Локальный пользователь входит с паролем, " +
 		"даже когда каталог недоступен.",
 	"A user who loses a right is signed out, and needs `clusterctl login` again.": "Если пользователь теряет право, его сеансы " +

@@ -129,7 +129,8 @@ var addUser = wizard{
 	title: "Add a local user", intro: "A local user signs in with a password, also while the directory is down.",
 	atOnce: true, back: backTo("/users"),
 	fields: func(a viewRequest, _ input) ([]field, error) {
-		return slices.Concat([]field{{Name: "name", Label: "User name", Kind: "text", Must: true}}, roleFields(a, nil), newPasswordFields), nil
+		return slices.Concat([]field{{Name: "name", Label: "User name", Kind: "text", Must: true}}, roleFields(a, nil),
+			[]field{{Kind: "heading", Label: "Password"}}, newPasswordFields), nil
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		request := &apipb.AccountAddRequest{Name: in.get("name")}

@@ -64,6 +64,7 @@ func newFake(t *testing.T) *fake {
 	opt := connect.WithInterceptors(f)
 	mux.Handle(apipbconnect.NewClusterServiceHandler(f, opt))
 	mux.Handle(apipbconnect.NewNodeServiceHandler(f, opt))
+	mux.Handle(apipbconnect.NewAccountServiceHandler(fakeAccounts{}, opt))
 	l, err := net.Listen("unix", f.socket)
 	if err != nil {
 		t.Fatal(err)

@@ -14672,7 +14672,7 @@ func (*OwnAccountRequest) Descriptor() ([]byte, []int) {
 type OwnAccountResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Account       *AccountInfo           `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`         // not set for a user who only has certificates
-	Fingerprint   string                 `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // SHA-256 of the cluster's CA certificate, which `clusterctl login` shows
+	Fingerprint   string                 `protobuf:"bytes,2,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"` // SHA-256 of the cluster's CA certificate, which `clusterctl login` shows; not for OpenID Connect
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -96,7 +96,10 @@ func recordDirectoryUser(ctx context.Context, m *member.Member, d *pb.UserDirect
 	if len(a.Name) > maxName || len(a.Subject) > 4*maxName || strings.HasSuffix(a.Name, `\`) || strings.ContainsFunc(a.Name, invisible) {
 		return res, fmt.Errorf("the name %.80q is empty, is too long or has invisible characters: change it in the directory", a.Name)
 	}
-	if a.Groups = cluster.MappedGroups(d, a.Groups); len(a.Groups) == 0 {
+	a.Groups = cluster.MappedGroups(d, a.Groups)
+	hadRole := false // the sign-in of such a user is recorded, so that the user's other sessions end
+	m.DB.View(func(s *pb.State) { hadRole = len(cluster.AccountNamed(s, a.Name).GetGroups()) > 0 })
+	if len(a.Groups) == 0 && !hadRole {
 		return res, ErrNoRole
 	}
 	if !current {

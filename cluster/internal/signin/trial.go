@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -181,7 +182,8 @@ func (t *trial) run(ctx context.Context) (Result, error) {
 		}
 		return t.finishLocal(ctx, current)
 	}
-	if t.Password == "" || t.login.user == "" {
+	// Samba ignores what follows a NUL in a filter, even if that is escaped.
+	if t.Password == "" || t.login.user == "" || strings.ContainsFunc(t.login.user+t.login.domain, unicode.IsControl) {
 		return Result{}, ErrWrong
 	}
 	// An unqualified name takes the same steps whether or not it is a local user's, so that neither the

@@ -146,7 +146,7 @@ func identityOf(s *pb.OidcSettings, subject string, claims map[string]any) (*Ide
 	}
 	groups := claimValues(claims, s.GroupsClaim)
 	if omitted, _ := claims["_claim_names"].(map[string]any); len(groups) == 0 && omitted[s.GroupsClaim] != nil {
-		// Entra ID omits the groups of a user who has more than 200 ("Configure group claims for applications").
+		// Entra ID replaces the groups of a user who has more than 200 by this reference to its Graph API.
 		return nil, errors.New("the user has too many groups for an ID token: have the provider send only the groups that are " +
 			"assigned to the application, or use its roles")
 	}

@@ -1,0 +1,17 @@
+package console
+
+import (
+	"testing"
+
+	"quorate/cluster/internal/signin"
+)
+
+func TestReasonsOfFailedSignInsAreTranslated(t *testing.T) {
+	for _, err := range []error{
+		signin.ErrWrong, signin.ErrUnreachable, signin.ErrWrongCode, signin.ErrTooMany, signin.ErrBusy, signin.ErrNoRole, signin.ErrNoQuorum,
+	} {
+		if plain("ru", translatable(err)) == err.Error() {
+			t.Errorf("%q is not among credentialFaults", err)
+		}
+	}
+}
