@@ -126,7 +126,7 @@ func (c webConsole) moveTenVMs() {
 
 // scheduleAndRestore restores a VM from the first restore point of a new schedule.
 func (c webConsole) scheduleAndRestore(name string) {
-	c.wizard("Backups", "Schedule backups", map[string]string{"Every": "1d", "Keep": "7d", "Window": "", name: "yes"}, "was saved")
+	c.vmForm("schedule", "Every=1d;Keep=7d;Window=;"+name+"=yes", "was saved")
 	c.openPath("/machine?name=" + name)
 	c.openTab("Backups")
 	c.b.Sees("not verified")
