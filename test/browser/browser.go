@@ -135,12 +135,13 @@ func (b *Browser) Sees(text string) {
 	b.Until("wait for "+text, "document.body?.innerText.replaceAll('\\u00a0', ' ').includes("+quoted(text)+")")
 }
 
-// Press clicks a button or link by the beginning of its text, and waits for the page to which that leads.
+// Press clicks the button or link with a text, or else the first whose text begins with it, and waits for the page to which that leads.
 func (b *Browser) Press(text string) {
 	b.t.Helper()
 	b.Until("press "+text, `document.readyState == "complete" && (() => {
-  const e = [...document.querySelectorAll("button, a, summary")].find(e => e.checkVisibility() && e.textContent.trim().startsWith(`+
-		quoted(text)+`))
+  const text = `+quoted(text)+`
+  const all = [...document.querySelectorAll("button, a, summary")].filter(e => e.checkVisibility() && e.textContent.trim().startsWith(text))
+  const e = all.find(e => e.textContent.trim() === text) ?? all[0]
   if (!e) return false
   window.left = !(e.href || e.form && e.type === "submit")
   e.click()

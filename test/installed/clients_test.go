@@ -1,6 +1,7 @@
 package installed
 
 import (
+	"archive/zip"
 	"debug/buildinfo"
 	"os"
 	"path/filepath"
@@ -16,7 +17,14 @@ const testedClients = "CLIENTS=windows/amd64 darwin/arm64"
 func checkClients(t *testing.T, dir string) {
 	t.Helper()
 	unpacked := t.TempDir()
-	output(t, "python3", "-m", "zipfile", "-e", onlyFile(t, dir, "clusterctl_*_windows_amd64.zip"), unpacked)
+	archive, err := zip.OpenReader(onlyFile(t, dir, "clusterctl_*_windows_amd64.zip"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	if err := os.CopyFS(unpacked, archive); err != nil {
+		t.Fatal(err)
+	}
 	output(t, "tar", "-C", unpacked, "-xf", onlyFile(t, dir, "clusterctl_*_macos_arm64.tar.gz"))
 	for system, pattern := range map[string]string{"windows": "*_windows_amd64/clusterctl.exe", "darwin": "*_macos_arm64/clusterctl"} {
 		program := onlyFile(t, unpacked, pattern)
