@@ -120,10 +120,12 @@ func (c webConsole) confirm(button, asks, ends string) {
 	c.b.Sees(asks)
 	shot := "wizard-" + c.b.Run(`document.querySelector("[name=do]").value`)
 	c.b.Shots(shot + "-2")
-	c.b.Press("Back")
-	c.b.Shots(shot + "-1")
-	c.b.Press("Next")
-	c.b.Sees(asks)
+	if c.b.Number(`document.querySelectorAll("button[value=change]").length`) > 0 { // some wizards have no questions
+		c.b.Press("Back")
+		c.b.Shots(shot + "-1")
+		c.b.Press("Next")
+		c.b.Sees(asks)
+	}
 	c.commandsWork(button)
 	c.b.Press("Do it")
 	c.b.Sees(ends)
