@@ -310,10 +310,12 @@ func readerFindsNothingToPress(t *testing.T, s *stage.Stage) {
 	}
 	b.Press("VMs")
 	b.Press("shop")
-	b.Sees("before the update")
-	b.Sees("verified:")
-	b.Shots("machine-reader")
-	b.Until("find nothing to press beside checkpoints and backups", `!document.querySelector("main button, main a.button")`)
+	for tab, text := range map[string]string{"Settings": "128 MiB", "Checkpoints": "before the update", "Backups": "verified:"} {
+		webConsole{s, b}.openTab(tab)
+		b.Sees(text)
+		b.Shots("machine-reader-" + strings.ToLower(tab))
+		b.Until("find nothing to press under "+tab, `!document.querySelector("main button, main a.button")`)
+	}
 	s.Tell("a reader finds nothing to press")
 }
 
