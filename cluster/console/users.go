@@ -45,7 +45,8 @@ func (p page) roleWord(role string) string {
 }
 
 func isLocalAdministrator(a *apipb.AccountInfo) bool {
-	return isLocal(a) && !a.Disabled && slices.ContainsFunc(a.Grants, func(g *apipb.GrantInfo) bool { return g.Tag == "" && g.Role == "admin" })
+	return isLocal(a) && !a.Disabled &&
+		slices.ContainsFunc(a.Grants, func(g *apipb.GrantInfo) bool { return g.Tag == "" && g.Role == "admin" })
 }
 
 func listAccounts(a viewRequest) ([]*apipb.AccountInfo, error) {

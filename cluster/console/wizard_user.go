@@ -235,7 +235,8 @@ var removeUser = wizard{
 		}
 		p := plan{
 			Title: a.T("Remove the user %s?", u.Name), Command: command("user remove", shell.Quote(u.Name)),
-			run: callingAccounts(a, accountService.AccountRemove, &apipb.AccountRemoveRequest{Name: u.Name}, say("The user %s was removed.", u.Name)),
+			run: callingAccounts(a, accountService.AccountRemove, &apipb.AccountRemoveRequest{Name: u.Name},
+				say("The user %s was removed.", u.Name)),
 		}
 		if !isLocal(u) {
 			p.Warning = a.T("The user can sign in again through the directory. To prevent that, disable the user instead.")

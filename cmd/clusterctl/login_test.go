@@ -104,7 +104,8 @@ func TestLogin(t *testing.T) {
 		t.Fatalf("%d passwords were sent without a confirmed fingerprint", n)
 	}
 	login(s, "yes\nanna\nwrong\n", client.ExitRefused, "the password is wrong")
-	login(s, "a secret\r\n", 0, `"user": "anna"`, "--user=anna", "--password-file=-", "-ojson", "--fingerprint=SHA256:"+strings.ToUpper(fingerprint))
+	login(s, "a secret\r\n", 0, `"user": "anna"`, "--user=anna", "--password-file=-", "-ojson",
+		"--fingerprint=SHA256:"+strings.ToUpper(fingerprint))
 	if file, err := client.FindConfig(dir, "cl01"); err != nil || file.Address != s.address {
 		t.Errorf("the access file has the address %q (error %v), want the one that worked, %s", file.Address, err, s.address)
 	}

@@ -36,7 +36,9 @@ func (fakeAccounts) AccountList(
 	}}), nil
 }
 
-func (fakeAccounts) AccountAdd(_ context.Context, r *connect.Request[apipb.AccountAddRequest]) (*connect.Response[apipb.AccountInfo], error) {
+func (fakeAccounts) AccountAdd(
+	_ context.Context, r *connect.Request[apipb.AccountAddRequest],
+) (*connect.Response[apipb.AccountInfo], error) {
 	return connect.NewResponse(&apipb.AccountInfo{Name: r.Msg.Name, Grants: r.Msg.Grants}), nil
 }
 

@@ -29,7 +29,7 @@ func (l *Lab) ForwardConsole(ctx context.Context, listener net.Listener) error {
 	}
 	go func() {
 		defer listener.Close()
-		defer unix.Close(workstation)
+		defer func() { _ = unix.Close(workstation) }()
 		for { // the descriptor becomes readable when the process ends (pidfd_open(2))
 			if _, err := unix.Poll([]unix.PollFd{{Fd: int32(workstation), Events: unix.POLLIN}}, -1); !errors.Is(err, unix.EINTR) {
 				return

@@ -2,6 +2,7 @@ package trio
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -62,7 +63,7 @@ func (v visitor) send(method, address string, values url.Values, header http.Hea
 		n, err = res.Body.Read(part)
 		content.Write(part[:n])
 	}
-	if err != nil && err != io.EOF {
+	if err != nil && !errors.Is(err, io.EOF) {
 		v.t.Fatal(err)
 	}
 	return res.StatusCode, content.String()

@@ -135,7 +135,8 @@ func (s *Service) FinishWithProvider(ctx context.Context, from Origin, flow oidc
 		return res, fmt.Errorf("%w: %w", ErrProvider, err)
 	}
 	t.found = AccountName(p.directory.Name, id.Name)
-	if res, err = recordDirectoryUser(ctx, m, p.directory, &pb.Account{Name: t.found, Subject: id.Subject, Groups: id.Groups}, current); err == nil {
+	found := &pb.Account{Name: t.found, Subject: id.Subject, Groups: id.Groups}
+	if res, err = recordDirectoryUser(ctx, m, p.directory, found, current); err == nil {
 		s.log.Info("a user signed in", zap.String("user", res.User), zap.String("from", from.Address))
 	}
 	return res, err

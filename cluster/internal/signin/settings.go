@@ -25,7 +25,8 @@ const (
 // ChangeSettings applies a request to a directory, which has only a name if it is new. It does not connect.
 func ChangeSettings(d *pb.UserDirectory, r *apipb.DirectorySetRequest) (err error) {
 	if size := proto.Size(r); size > maxSettings {
-		return fmt.Errorf("the settings have %d bytes, and at most %d are allowed: give only the directory's own CA certificate", size, maxSettings)
+		return fmt.Errorf("the settings have %d bytes, and at most %d are allowed: give only the directory's own CA certificate",
+			size, maxSettings)
 	}
 	if r.Ca != nil {
 		if d.Ca, err = onlyCertificates(*r.Ca); err != nil {

@@ -89,6 +89,7 @@ func (s *Service) recordFailures(m *member.Member) {
 }
 
 func warn(m *member.Member, kind, subject, text string) error {
-	_, err := m.Propose(m.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: &pb.Note{Level: cluster.Warning, Kind: kind, Subject: subject, Text: text}}})
+	note := &pb.Note{Level: cluster.Warning, Kind: kind, Subject: subject, Text: text}
+	_, err := m.Propose(m.Ctx, &pb.Command{Kind: &pb.Command_Note{Note: note}})
 	return err
 }

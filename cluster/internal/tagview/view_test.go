@@ -64,7 +64,8 @@ func TestStatusHasNothingOfOtherVMs(t *testing.T) {
 		Quorum: &apipb.QuorumInfo{State: "ok"},
 		Nodes:  []*apipb.NodeInfo{{Name: "s1", State: "up", Groups: []string{"pay", "web"}, Drain: &apipb.DrainInfo{Left: []string{"бух"}}}},
 		Groups: []*apipb.GroupInfo{
-			{Name: "pay", State: "failed"}, {Name: "files"},
+			{Name: "pay", State: "failed"},
+			{Name: "files"},
 			{Name: "web", Detail: "waits for бух", Policy: &apipb.PolicyInfo{After: []string{"бух"}}},
 		},
 		Rules:    []*apipb.RuleInfo{{Name: "apart", Groups: []string{"web", "pay"}}, {Name: "secret", Groups: []string{"pay", "бух"}}},

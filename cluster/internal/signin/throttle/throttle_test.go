@@ -30,7 +30,8 @@ func TestFailuresExpireAndSurviveAFloodOfNames(t *testing.T) {
 
 func TestSources(t *testing.T) {
 	for address, want := range map[string]string{
-		"192.0.2.1:1": "192.0.2.1", "[::ffff:192.0.2.1]:2": "192.0.2.1", "[2001:db8::1:2:3:4]:3": "2001:db8::/64", "[fe80::1%eth0]:4": "fe80::/64",
+		"192.0.2.1:1": "192.0.2.1", "[::ffff:192.0.2.1]:2": "192.0.2.1", "[2001:db8::1:2:3:4]:3": "2001:db8::/64",
+		"[fe80::1%eth0]:4": "fe80::/64",
 	} {
 		if got := SourceOf(address); got != want {
 			t.Errorf("SourceOf(%s) = %s, want %s", address, got, want)
