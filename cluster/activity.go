@@ -117,6 +117,9 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 	case r != nil:
 		add(activity{op: opCheckpoint, ref: r.Id, detail: "named " + r.Name, queued: cp.Work == 0})
 	}
+	if cp.Fill != nil {
+		add(activity{op: opFill, ref: cp.Fill.Id, detail: "from the restore point " + cp.Fill.Source.GetPoint()})
+	}
 	_, merges := NextMerge(cp)
 	if works := cp.Work != 0 && cp.Request == nil; works || merges {
 		add(activity{op: opMerge, idle: !works, silent: !merges})
@@ -312,7 +315,7 @@ func TaskPercent(t *pb.Task) int {
 // cancelCommand returns the command that cancels an activity, or an empty string if there is none.
 func (a activity) cancelCommand() string {
 	switch name := shell.Quote(a.machine); {
-	case a.op == opStorageCleanup, a.task.GetCommitted():
+	case a.op == opStorageCleanup, a.op == opFill, a.task.GetCommitted():
 		return ""
 	case a.task != nil:
 		return fmt.Sprintf("clusterctl task cancel %d", a.task.Id)

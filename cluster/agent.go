@@ -647,6 +647,8 @@ func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves
 		return append(report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "QEMU does not answer"), moves.watched(g, m)...)
 	case !m.Running && m.Paused == "io-error" && fullVolume(s, g) != "":
 		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fullVolume(s, g)+" is full") // the VM resumes when there is free space
+	case !m.Running && m.Paused == "io-error" && fillTrouble(g) != "":
+		return report(l, g, pb.GroupState_GROUP_STATE_PAUSED, fillTrouble(g)) // the VM resumes when the copy does
 	case !m.Running && m.Paused == "io-error":
 		out := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, "its disk failed")
 		if volumesUsable(l, g) {

@@ -79,6 +79,9 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 				name, k.Name, shell.Quote(name))
 		}
 	}
+	if err := CheckUnused(d.s, &pb.FillSource{Target: k.Name}); err != nil {
+		return refuse(pb.Code_CODE_REFUSED, "%s cannot be removed: %v", k.Name, err)
+	}
 	for _, g := range d.withBackups() {
 		d.cancelBackups(c, g, "its target was removed", func(j *pb.BackupJob) bool { return j.Target == k.Name })
 		delete(g.Backups.Latest, k.Name)

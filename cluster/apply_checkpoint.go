@@ -31,6 +31,8 @@ func (d *Database) applyCheckpoint(c *pb.Command) *pb.Result {
 		return d.checkpointsEnd(c, k.CheckpointsEnd)
 	case *pb.Command_CheckpointsAdopt:
 		return d.checkpointsAdopt(c, k.CheckpointsAdopt)
+	case *pb.Command_FillReport:
+		return d.fillReport(c, k.FillReport)
 	case *pb.Command_CheckpointsWarn:
 		return d.checkpointsWarn(c, k.CheckpointsWarn)
 	}

@@ -104,6 +104,8 @@ func (d *Database) checkpointsStep(c *pb.Command, k *pb.CheckpointsStep) *pb.Res
 		res = d.checkpointTaken(c, g, step.Taken)
 	case *pb.CheckpointsStep_Merged:
 		res = d.checkpointMerged(c, g, step.Merged)
+	case *pb.CheckpointsStep_Filled:
+		res = d.filled(c, g, step.Filled)
 	default:
 		res = refuse(pb.Code_CODE_INVALID, "the report on the checkpoints of %s is empty", g.Name)
 	}

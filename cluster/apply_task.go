@@ -109,6 +109,8 @@ func (d *Database) cancelOperation(c *pb.Command, g *pb.Group, t *pb.Task, why s
 		d.cancelBackups(c, g, why, func(j *pb.BackupJob) bool { return j.Id == t.Ref })
 	case opReplication:
 		d.cancelReplication(g, t.Ref, why)
+	case opFill:
+		return tooLate("the VM needs its disks. To give it up, stop it, and run `clusterctl vm delete " + shell.Quote(g.Name) + "`")
 	default:
 		return tooLate("it ends by itself within seconds")
 	}

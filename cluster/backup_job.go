@@ -58,6 +58,8 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 		return "it is " + controlState(g.Control)
 	case g.Saving != nil:
 		return "it is being saved"
+	case filling(g):
+		return "its disks are still being copied"
 	case activeStorageMove(g) != nil && !sharesDisks(g) && !yieldsInQueue(s, g.StorageMove.Begun):
 		return "it is being moved to another volume"
 	case checkpointsBusy(g), CheckpointsUnsettled(g) && !deletionWaitsForMove(g):

@@ -47,7 +47,9 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 	}
 	m, here := l.Machines[g.Name]
 	usable := l.Lease && volumesUsable(l, g)
-	if len(cp.List) > 0 && usable {
+	if usable && FillsOn(s, g, l.Node) {
+		others = append(others, FillDisks{Group: g.Name})
+	} else if len(cp.List) > 0 && usable {
 		others = append(others, WatchCheckpoints{Group: g.Name})
 	}
 	switch {
@@ -86,7 +88,7 @@ func checkpointsDue(s *pb.State, l Local, g *pb.Group) bool {
 		return false
 	}
 	_, merge := NextMerge(cp)
-	return CheckpointsUnsettled(g) || merge && !postponed(cp, l.WallMS) && !mergeHeldUp(s, g, isOnline(g))
+	return CheckpointsUnsettled(g) || cp.FillProgress.GetComplete() || merge && !postponed(cp, l.WallMS) && !mergeHeldUp(s, g, isOnline(g))
 }
 
 // postponed reports whether merges are still postponed after a cancellation. The two times come from

@@ -67,6 +67,9 @@ type Merge struct {
 // the oldest first, no data is copied twice. A deleted checkpoint with several children stays until
 // only one is left.
 func NextMerge(cp *pb.Checkpoints) (Merge, bool) {
+	if cp.GetFill() != nil { // the rest of the copy would overwrite what the merge has written
+		return Merge{}, false
+	}
 	for _, c := range cp.GetList() {
 		above := layersAbove(cp, c.Id)
 		if !c.Deleted || len(above) != 1 {
@@ -113,7 +116,7 @@ func prune(cp *pb.Checkpoints) {
 func StoredCheckpoints(cp *pb.Checkpoints) *pb.Checkpoints {
 	return &pb.Checkpoints{
 		List: cp.GetList(), Current: cp.GetCurrent(), Top: cp.GetTop(), Disks: cp.GetDisks(),
-		Next: cp.GetNext(), Revision: cp.GetRevision(), Reverted: cp.GetReverted(),
+		Next: cp.GetNext(), Revision: cp.GetRevision(), Reverted: cp.GetReverted(), Fill: cp.GetFill(),
 	}
 }
 

@@ -216,7 +216,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return []string{name}, false
 	}
 	switch k := c.Kind.(type) {
-	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn,
+	case *pb.Command_CheckpointsBegin, *pb.Command_CheckpointsEnd, *pb.Command_CheckpointsWarn, *pb.Command_FillReport,
 		*pb.Command_BackupBegin, *pb.Command_BackupEnd, *pb.Command_BackupRun, *pb.Command_BackupSlot:
 		return nil, false
 	case *pb.Command_TaskCommit, *pb.Command_TaskEnd, *pb.Command_TaskProgress, *pb.Command_ReplicaYield, *pb.Command_LeftoverRemoved:

@@ -33,6 +33,7 @@ const (
 	opReset           = pb.Operation_OPERATION_RESET
 	opPause           = pb.Operation_OPERATION_PAUSE
 	opResume          = pb.Operation_OPERATION_RESUME
+	opFill            = pb.Operation_OPERATION_DISK_COPY
 )
 
 // Overlap says how a new operation on a VM is handled while another operation is in progress.
@@ -77,35 +78,36 @@ const (
 //
 //	start stop save migration | storage-move cleanup | checkpoint revert merge | backup replication |
 //	restore clone checkpoint-clone | create import | rename template delete | settings disks |
-//	restart reset pause resume
+//	restart reset pause resume | disk-copy
 //
 // Apply reads it, so a cell between two operations of the kind byOwner that is or becomes Refused must depend on the format.
 var operations = map[pb.Operation]operation{
-	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
-	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
-	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR", byOwner},
-	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR", byOwner},
-	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR", byOwner},
-	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb", byOwner},
-	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR", byOwner},
-	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR", byOwner},
-	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii", byOwner},
-	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii", byOwner},
-	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii", byOwner},
-	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandlerWhileOff},
-	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR", byHandlerWhileOff},
-	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb", byHandler},
-	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandler},
-	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR", byHandler},
-	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
-	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
-	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR", byHandlerWhileOff},
-	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww", byHandler},
-	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww", byHandler},
-	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
-	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
-	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi", byOwner},
-	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR", byOwner},
+	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
+	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
+	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR R", byOwner},
+	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR R", byOwner},
+	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR R", byOwner},
+	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb R", byOwner},
+	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR R", byOwner},
+	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR R", byOwner},
+	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii R", byOwner},
+	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii R", byOwner},
+	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii R", byOwner},
+	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
+	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR R", byHandlerWhileOff},
+	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb R", byHandler},
+	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandler},
+	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandler},
+	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
+	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
+	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
+	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww R", byHandler},
+	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww R", byHandler},
+	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
+	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
+	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi R", byOwner},
+	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
+	opFill:            {"disk-copy", "copy of the disks", "copied", "bbRR Rb RRw ww RRR RR RRb bR bbbb R", byOwner},
 }
 
 // OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.

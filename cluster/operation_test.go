@@ -40,7 +40,7 @@ func TestManualHasTheTableOfOperations(t *testing.T) {
 	for _, running := range allOperations() {
 		by := map[Overlap][]string{}
 		for _, next := range allOperations() {
-			if next != opStorageCleanup { // the cleanup cannot be requested
+			if next != opStorageCleanup && next != opFill { // these cannot be requested
 				by[OverlapOf(running, next)] = append(by[OverlapOf(running, next)], OperationName(next))
 			}
 		}
@@ -142,6 +142,7 @@ var players = map[pb.Operation]player{
 	opReset:           {running: true, ask: asks(control(opReset)), begin: func(*db) {}, begins: is[ControlMachine]},
 	opPause:           {running: true, ask: asks(control(opPause)), begin: func(*db) {}, begins: is[ControlMachine]},
 	opResume:          {running: true, ask: asks(control(opResume)), begin: func(*db) {}, begins: is[ControlMachine]},
+	opFill:            {running: true, off: true, ask: adoptFill, begin: func(d *db) { d.must(beginWork()); d.endWork("") }},
 }
 
 // during returns a database in which an operation is in progress, and the operation's task.
@@ -194,7 +195,7 @@ func TestEveryPairOfOperationsGetsTheAnswerOfTheTable(t *testing.T) {
 		for _, second := range allOperations() {
 			for _, runs := range []bool{true, false} {
 				p := players[first]
-				if second == opStorageCleanup || runs && !p.running || !runs && !p.off && p.running {
+				if second == opStorageCleanup || second == opFill || runs && !p.running || !runs && !p.off && p.running {
 					continue
 				}
 				t.Run(fmt.Sprintf("%s/%s/running=%v", OperationName(first), OperationName(second), runs), func(t *testing.T) {
@@ -297,6 +298,9 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 			d, task := during(t, op, players[op].running)
 			if op == opStorageCleanup {
 				d.refused(cancelTask(task.Id, false), "ends by itself")
+				return
+			} else if op == opFill {
+				d.refused(cancelTask(task.Id, false), "clusterctl vm delete sql")
 				return
 			}
 			if task.By != "alice" {

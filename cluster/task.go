@@ -220,6 +220,9 @@ func TaskWaits(s *pb.State, t *pb.Task) string {
 	if claim, held := blockingClaim(s, t.Machine, t.Operation); held && waitsForClaims && !claim.queued {
 		return claim.describe()
 	}
+	if t.Operation == opFill {
+		return s.Groups[t.Machine].GetCheckpoints().GetFillProgress().GetFault()
+	}
 	all := activities(s, t.Machine)
 	i := slices.IndexFunc(all, func(a activity) bool { return a.task.GetId() == t.Id })
 	if i < 0 || !all[i].idle && !all[i].queued {

@@ -167,7 +167,8 @@ func TestNoClockInPurePackages(t *testing.T) {
 var layers = []string{
 	"cluster/replica", "cluster/options", "cluster/peer", "cluster/vacate", "cluster/reach", "cluster/survey", "cluster/sitelink",
 	"cluster/listen",
-	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/agent", "cluster/answer",
+	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/internal/fill",
+	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
 	"cluster/notifier", "cluster/member", "cluster/internal/signin",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",

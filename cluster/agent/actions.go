@@ -121,6 +121,8 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 		return a.Backups.Clean(ctx, act)
 	case cluster.TendCheckpoints:
 		return a.Checkpoints.Tend(ctx, act)
+	case cluster.FillDisks:
+		return a.filler().Run(ctx, act.Group)
 	case cluster.WatchCheckpoints:
 		return a.Checkpoints.Watch(ctx, act)
 	case cluster.AnswerWatch:

@@ -81,5 +81,6 @@ type API struct {
 func New(conf Config) *API {
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
 	h.Handlers, h.Sites = protect.New(h.member, h.VmAdd), site.New(h.member, h)
+	h.Starter = h
 	return h
 }

@@ -134,7 +134,13 @@ func (r *Runner) prune(ctx context.Context, job Job) {
 			}
 		})
 		aliases := append([]string{job.ClusterID}, job.Target.FormerClusters...)
-		err = r.Data.Remove(ctx, job.Target, job.directory(), expired(points, job.Cluster, keepers, aliases...))
+		ids := expired(points, job.Cluster, keepers, aliases...)
+		r.DB.View(func(s *pb.State) {
+			ids = slices.DeleteFunc(ids, func(id string) bool {
+				return cluster.FillingFrom(s, &pb.FillSource{Target: job.Target.Name, Directory: job.directory(), Point: id}) != ""
+			})
+		})
+		err = r.Data.Remove(ctx, job.Target, job.directory(), ids)
 	}
 	if err != nil && ctx.Err() == nil {
 		r.emitEvent(ctx, cluster.Warning, "backup-not-pruned", job.Machine, fmt.Sprintf("old restore points of %s were not removed from %s: %v",

@@ -35,6 +35,7 @@ type Server struct {
 // index is the file vm.CheckpointIndex.
 type index struct {
 	Overlays    map[string][]string `json:"overlays,omitempty"`
+	Incomplete  bool                `json:"incomplete,omitempty"` // see vm.CheckComplete
 	Checkpoints json.RawMessage     `json:"checkpoints"`
 }
 
@@ -72,7 +73,7 @@ func (s Server) WriteIndex(ctx context.Context, folder string, cp *pb.Checkpoint
 			return err
 		}
 	}
-	file := index{Overlays: DisksOf(folder, cp).Overlays(cluster.PresentLayers(cp))}
+	file := index{Overlays: DisksOf(folder, cp).Overlays(cluster.PresentLayers(cp)), Incomplete: cp.Fill != nil}
 	if file.Checkpoints, err = protojson.Marshal(cluster.StoredCheckpoints(cp)); err != nil {
 		return err
 	}
@@ -180,6 +181,9 @@ func (Server) Sweep(_ context.Context, g *pb.Group, folder string) error {
 		if layers = append(layers, c.Layer); c.Complete && !c.Deleted {
 			states = append(states, c.Id)
 		}
+	}
+	if cp.Fill == nil {
+		overlay.RemoveFillLock(folder)
 	}
 	return overlay.Sweep(folder, cp.Next, layers, states)
 }

@@ -217,10 +217,24 @@ func (k *work) runNext(ctx context.Context) error {
 	if r := k.g.Checkpoints.Request; r != nil {
 		return k.runRequest(ctx, r)
 	}
+	if k.g.Checkpoints.FillProgress.GetComplete() {
+		return k.endFill(ctx)
+	}
 	if m, is := cluster.NextMerge(k.g.Checkpoints); is {
 		return k.merge(ctx, m)
 	}
 	return nil
+}
+
+// endFill switches the process to the files of its disks before the commit, after which nothing serves them.
+func (k *work) endFill(ctx context.Context) error {
+	if p, is := k.process.(interface{ LeaveSource(context.Context) error }); is {
+		if err := p.LeaveSource(ctx); err != nil {
+			return err
+		}
+	}
+	hold.At(ctx, "disk-copy-end", k.g.Name)
+	return k.commit(ctx, &pb.CheckpointsStep{Step: &pb.CheckpointsStep_Filled{Filled: k.g.Checkpoints.Fill.Id}})
 }
 
 // commit proposes a step until its outcome is known. Otherwise a step with a lost response could be committed

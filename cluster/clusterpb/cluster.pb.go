@@ -57,6 +57,7 @@ const (
 	Operation_OPERATION_RESET            Operation = 23
 	Operation_OPERATION_PAUSE            Operation = 24
 	Operation_OPERATION_RESUME           Operation = 25
+	Operation_OPERATION_DISK_COPY        Operation = 26 // the copy of the disks of a VM that may already run
 )
 
 // Enum value maps for Operation.
@@ -88,6 +89,7 @@ var (
 		23: "OPERATION_RESET",
 		24: "OPERATION_PAUSE",
 		25: "OPERATION_RESUME",
+		26: "OPERATION_DISK_COPY",
 	}
 	Operation_value = map[string]int32{
 		"OPERATION_UNSPECIFIED":      0,
@@ -116,6 +118,7 @@ var (
 		"OPERATION_RESET":            23,
 		"OPERATION_PAUSE":            24,
 		"OPERATION_RESUME":           25,
+		"OPERATION_DISK_COPY":        26,
 	}
 )
 
@@ -11221,6 +11224,7 @@ type Checkpoints struct {
 	Next     uint64                 `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`         // the last ID given to a request or operation
 	Revision uint64                 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"` // raised with each change of the fields above, and of reverted
 	Reverted uint64                 `protobuf:"varint,7,opt,name=reverted,proto3" json:"reverted,omitempty"` // the latest revert
+	Fill     *Fill                  `protobuf:"bytes,1900,opt,name=fill,proto3" json:"fill,omitempty"`       // set while layer 0 is incomplete
 	// The rest is not stored in the VM's directory.
 	Settled       uint64             `protobuf:"varint,8,opt,name=settled,proto3" json:"settled,omitempty"` // the revision that the directory is known to have
 	Work          uint64             `protobuf:"varint,9,opt,name=work,proto3" json:"work,omitempty"`       // the ID of the owner's operation on the disks; 0: none
@@ -11229,8 +11233,9 @@ type Checkpoints struct {
 	FailedWhy     string             `protobuf:"bytes,12,opt,name=failed_why,json=failedWhy,proto3" json:"failed_why,omitempty"`
 	Fault         string             `protobuf:"bytes,13,opt,name=fault,proto3" json:"fault,omitempty"` // why the latest merge failed; empty if it did not fail
 	FaultMs       int64              `protobuf:"varint,14,opt,name=fault_ms,json=faultMs,proto3" json:"fault_ms,omitempty"`
-	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                        // bytes that the layers use, if a warning about their size was logged
-	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"`       // when a merge was cancelled; 0: merges are not postponed
+	Large         int64              `protobuf:"varint,15,opt,name=large,proto3" json:"large,omitempty"`                                  // bytes that the layers use, if a warning about their size was logged
+	PostponedMs   int64              `protobuf:"varint,1400,opt,name=postponed_ms,json=postponedMs,proto3" json:"postponed_ms,omitempty"` // when a merge was cancelled; 0: merges are not postponed
+	FillProgress  *FillProgress      `protobuf:"bytes,1901,opt,name=fill_progress,json=fillProgress,proto3" json:"fill_progress,omitempty"`
 	OnlyDeletions uint64             `protobuf:"varint,1500,opt,name=only_deletions,json=onlyDeletions,proto3" json:"only_deletions,omitempty"` // a revision that differs from the settled one only by deleted checkpoints
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -11315,6 +11320,13 @@ func (x *Checkpoints) GetReverted() uint64 {
 	return 0
 }
 
+func (x *Checkpoints) GetFill() *Fill {
+	if x != nil {
+		return x.Fill
+	}
+	return nil
+}
+
 func (x *Checkpoints) GetSettled() uint64 {
 	if x != nil {
 		return x.Settled
@@ -11376,6 +11388,13 @@ func (x *Checkpoints) GetPostponedMs() int64 {
 		return x.PostponedMs
 	}
 	return 0
+}
+
+func (x *Checkpoints) GetFillProgress() *FillProgress {
+	if x != nil {
+		return x.FillProgress
+	}
+	return nil
 }
 
 func (x *Checkpoints) GetOnlyDeletions() uint64 {
@@ -12626,6 +12645,7 @@ type Command struct {
 	//	*Command_CheckpointsEnd
 	//	*Command_CheckpointsAdopt
 	//	*Command_CheckpointsWarn
+	//	*Command_FillReport
 	//	*Command_VirtualNetworkSet
 	//	*Command_VirtualNetworkRemove
 	//	*Command_NodeDrain
@@ -13473,6 +13493,15 @@ func (x *Command) GetCheckpointsWarn() *CheckpointsWarn {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_CheckpointsWarn); ok {
 			return x.CheckpointsWarn
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetFillReport() *FillReport {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_FillReport); ok {
+			return x.FillReport
 		}
 	}
 	return nil
@@ -14542,6 +14571,10 @@ type Command_CheckpointsWarn struct {
 	CheckpointsWarn *CheckpointsWarn `protobuf:"bytes,1007,opt,name=checkpoints_warn,json=checkpointsWarn,proto3,oneof"`
 }
 
+type Command_FillReport struct {
+	FillReport *FillReport `protobuf:"bytes,1900,opt,name=fill_report,json=fillReport,proto3,oneof"`
+}
+
 type Command_VirtualNetworkSet struct {
 	VirtualNetworkSet *VirtualNetworkSet `protobuf:"bytes,170,opt,name=virtual_network_set,json=virtualNetworkSet,proto3,oneof"`
 }
@@ -15029,6 +15062,8 @@ func (*Command_CheckpointsEnd) isCommand_Kind() {}
 func (*Command_CheckpointsAdopt) isCommand_Kind() {}
 
 func (*Command_CheckpointsWarn) isCommand_Kind() {}
+
+func (*Command_FillReport) isCommand_Kind() {}
 
 func (*Command_VirtualNetworkSet) isCommand_Kind() {}
 
@@ -21400,6 +21435,7 @@ type CheckpointsStep struct {
 	//	*CheckpointsStep_LayerMade
 	//	*CheckpointsStep_Taken
 	//	*CheckpointsStep_Merged
+	//	*CheckpointsStep_Filled
 	Step          isCheckpointsStep_Step `protobuf_oneof:"step"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -21483,6 +21519,15 @@ func (x *CheckpointsStep) GetMerged() uint64 {
 	return 0
 }
 
+func (x *CheckpointsStep) GetFilled() uint64 {
+	if x != nil {
+		if x, ok := x.Step.(*CheckpointsStep_Filled); ok {
+			return x.Filled
+		}
+	}
+	return 0
+}
+
 type isCheckpointsStep_Step interface {
 	isCheckpointsStep_Step()
 }
@@ -21499,11 +21544,17 @@ type CheckpointsStep_Merged struct {
 	Merged uint64 `protobuf:"varint,5,opt,name=merged,proto3,oneof"` // the deleted checkpoint whose layer now contains that of its child
 }
 
+type CheckpointsStep_Filled struct {
+	Filled uint64 `protobuf:"varint,1900,opt,name=filled,proto3,oneof"` // the fill whose files the VM's process now reads
+}
+
 func (*CheckpointsStep_LayerMade) isCheckpointsStep_Step() {}
 
 func (*CheckpointsStep_Taken) isCheckpointsStep_Step() {}
 
 func (*CheckpointsStep_Merged) isCheckpointsStep_Step() {}
+
+func (*CheckpointsStep_Filled) isCheckpointsStep_Step() {}
 
 // LayerMade says that the empty layer of a request is durable. The VM may write there after the commit.
 type LayerMade struct {
@@ -21759,6 +21810,297 @@ func (x *CheckpointsAdopt) GetCheckpoints() *Checkpoints {
 	return nil
 }
 
+// Fill says from where the files of a VM's disks are copied while the VM may already run.
+type Fill struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
+	Source        *FillSource            `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
+	Names         map[string]string      `protobuf:"bytes,3,rep,name=names,proto3" json:"names,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // each disk's name in the restore point, by its path
+	Bandwidth     int64                  `protobuf:"varint,4,opt,name=bandwidth,proto3" json:"bandwidth,omitempty"`                                                                  // bytes per second; 0: no limit
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Fill) Reset() {
+	*x = Fill{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Fill) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Fill) ProtoMessage() {}
+
+func (x *Fill) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Fill.ProtoReflect.Descriptor instead.
+func (*Fill) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+}
+
+func (x *Fill) GetId() uint64 {
+	if x != nil {
+		return x.Id
+	}
+	return 0
+}
+
+func (x *Fill) GetSource() *FillSource {
+	if x != nil {
+		return x.Source
+	}
+	return nil
+}
+
+func (x *Fill) GetNames() map[string]string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
+func (x *Fill) GetBandwidth() int64 {
+	if x != nil {
+		return x.Bandwidth
+	}
+	return 0
+}
+
+// FillSource is a restore point in a backup target, or of a replica.
+type FillSource struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Target        string                 `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
+	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
+	Directory     string                 `protobuf:"bytes,3,opt,name=directory,proto3" json:"directory,omitempty"`
+	Point         string                 `protobuf:"bytes,4,opt,name=point,proto3" json:"point,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillSource) Reset() {
+	*x = FillSource{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillSource) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillSource) ProtoMessage() {}
+
+func (x *FillSource) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillSource.ProtoReflect.Descriptor instead.
+func (*FillSource) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+}
+
+func (x *FillSource) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *FillSource) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *FillSource) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *FillSource) GetPoint() string {
+	if x != nil {
+		return x.Point
+	}
+	return ""
+}
+
+type FillProgress struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Position      int64                  `protobuf:"varint,1,opt,name=position,proto3" json:"position,omitempty"` // the files are durable up to this byte, counted through all disks
+	Done          int64                  `protobuf:"varint,2,opt,name=done,proto3" json:"done,omitempty"`         // bytes of data
+	Total         int64                  `protobuf:"varint,3,opt,name=total,proto3" json:"total,omitempty"`
+	Complete      bool                   `protobuf:"varint,4,opt,name=complete,proto3" json:"complete,omitempty"`
+	Fault         string                 `protobuf:"bytes,5,opt,name=fault,proto3" json:"fault,omitempty"`      // why the copy cannot continue now
+	Damaged       bool                   `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"` // the fault is damage of the restore point
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillProgress) Reset() {
+	*x = FillProgress{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillProgress) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillProgress) ProtoMessage() {}
+
+func (x *FillProgress) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillProgress.ProtoReflect.Descriptor instead.
+func (*FillProgress) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+}
+
+func (x *FillProgress) GetPosition() int64 {
+	if x != nil {
+		return x.Position
+	}
+	return 0
+}
+
+func (x *FillProgress) GetDone() int64 {
+	if x != nil {
+		return x.Done
+	}
+	return 0
+}
+
+func (x *FillProgress) GetTotal() int64 {
+	if x != nil {
+		return x.Total
+	}
+	return 0
+}
+
+func (x *FillProgress) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *FillProgress) GetFault() string {
+	if x != nil {
+		return x.Fault
+	}
+	return ""
+}
+
+func (x *FillProgress) GetDamaged() bool {
+	if x != nil {
+		return x.Damaged
+	}
+	return false
+}
+
+// FillReport is the owner's report on the copy of a VM's disks.
+type FillReport struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Group         string                 `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Fill          uint64                 `protobuf:"varint,3,opt,name=fill,proto3" json:"fill,omitempty"`
+	Progress      *FillProgress          `protobuf:"bytes,4,opt,name=progress,proto3" json:"progress,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FillReport) Reset() {
+	*x = FillReport{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FillReport) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FillReport) ProtoMessage() {}
+
+func (x *FillReport) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FillReport.ProtoReflect.Descriptor instead.
+func (*FillReport) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+}
+
+func (x *FillReport) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *FillReport) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *FillReport) GetFill() uint64 {
+	if x != nil {
+		return x.Fill
+	}
+	return 0
+}
+
+func (x *FillReport) GetProgress() *FillProgress {
+	if x != nil {
+		return x.Progress
+	}
+	return nil
+}
+
 // CheckpointsWarn reports an old checkpoint, or the size of large layers.
 type CheckpointsWarn struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -21771,7 +22113,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21783,7 +22125,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21796,7 +22138,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -21831,7 +22173,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21843,7 +22185,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21856,7 +22198,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *GroupRename) GetName() string {
@@ -21884,7 +22226,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21896,7 +22238,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21909,7 +22251,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *GroupMove) GetName() string {
@@ -21942,7 +22284,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21954,7 +22296,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21967,7 +22309,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -22037,7 +22379,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22049,7 +22391,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22062,7 +22404,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -22088,7 +22430,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22100,7 +22442,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22113,7 +22455,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -22134,7 +22476,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22146,7 +22488,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22159,7 +22501,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -22195,7 +22537,7 @@ type StorageMoveBegin struct {
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22207,7 +22549,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22220,7 +22562,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -22262,7 +22604,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22274,7 +22616,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22287,7 +22629,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -22322,7 +22664,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22334,7 +22676,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22347,7 +22689,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -22382,7 +22724,7 @@ type StorageMoveEnd struct {
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22394,7 +22736,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22407,7 +22749,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -22442,7 +22784,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22454,7 +22796,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22467,7 +22809,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -22503,7 +22845,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22515,7 +22857,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22528,7 +22870,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -22569,7 +22911,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22581,7 +22923,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22594,7 +22936,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -22623,7 +22965,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22635,7 +22977,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22648,7 +22990,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *Note) GetLevel() string {
@@ -22692,7 +23034,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22704,7 +23046,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22717,7 +23059,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -22764,7 +23106,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22776,7 +23118,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22789,7 +23131,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -22810,7 +23152,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22822,7 +23164,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22835,7 +23177,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -22871,7 +23213,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22883,7 +23225,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22896,7 +23238,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -22937,7 +23279,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22949,7 +23291,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22962,7 +23304,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -22993,7 +23335,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23005,7 +23347,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23018,7 +23360,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -23072,7 +23414,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23084,7 +23426,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23097,7 +23439,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -23123,7 +23465,7 @@ type KnownDirectory struct {
 
 func (x *KnownDirectory) Reset() {
 	*x = KnownDirectory{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23135,7 +23477,7 @@ func (x *KnownDirectory) String() string {
 func (*KnownDirectory) ProtoMessage() {}
 
 func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23148,7 +23490,7 @@ func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
 func (*KnownDirectory) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *KnownDirectory) GetNode() string {
@@ -23204,7 +23546,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23216,7 +23558,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23229,7 +23571,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -23255,7 +23597,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23267,7 +23609,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23280,7 +23622,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -23303,7 +23645,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23315,7 +23657,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23328,7 +23670,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -23371,7 +23713,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23383,7 +23725,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23396,7 +23738,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -23424,7 +23766,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23436,7 +23778,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23449,7 +23791,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -23480,7 +23822,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23492,7 +23834,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23505,7 +23847,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -23547,7 +23889,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23559,7 +23901,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23572,7 +23914,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -23600,7 +23942,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23612,7 +23954,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23625,7 +23967,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -23653,7 +23995,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23665,7 +24007,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23678,7 +24020,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -23706,7 +24048,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23718,7 +24060,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23731,7 +24073,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -23758,7 +24100,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23770,7 +24112,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23783,7 +24125,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -23805,7 +24147,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23817,7 +24159,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23830,7 +24172,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -23864,7 +24206,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23876,7 +24218,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23889,7 +24231,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -23910,7 +24252,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23922,7 +24264,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23935,7 +24277,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -23965,7 +24307,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23977,7 +24319,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23990,7 +24332,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -24027,7 +24369,7 @@ type GroupVolumes struct {
 
 func (x *GroupVolumes) Reset() {
 	*x = GroupVolumes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24039,7 +24381,7 @@ func (x *GroupVolumes) String() string {
 func (*GroupVolumes) ProtoMessage() {}
 
 func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24052,7 +24394,7 @@ func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
 func (*GroupVolumes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *GroupVolumes) GetName() string {
@@ -24095,7 +24437,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24107,7 +24449,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24120,7 +24462,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -25249,7 +25591,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x02by\x18\t \x01(\v2\x1b.quorate.cluster.v1.SavedByR\x02by\x12\x12\n" +
 	"\x04move\x18\n" +
 	" \x01(\x04R\x04move\x12\x1d\n" +
-	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xb8\x04\n" +
+	"\x06revert\x18\xe8\a \x01(\x04B\x04\x88\xb5\x18\rR\x06revert\"\xbb\x05\n" +
 	"\vCheckpoints\x122\n" +
 	"\x04list\x18\x01 \x03(\v2\x1e.quorate.cluster.v1.CheckpointR\x04list\x12\x18\n" +
 	"\acurrent\x18\x02 \x01(\x04R\acurrent\x12\x10\n" +
@@ -25257,7 +25599,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05disks\x18\x04 \x03(\v2\".quorate.cluster.v1.CheckpointDiskR\x05disks\x12\x12\n" +
 	"\x04next\x18\x05 \x01(\x04R\x04next\x12\x1a\n" +
 	"\brevision\x18\x06 \x01(\x04R\brevision\x12\x1a\n" +
-	"\breverted\x18\a \x01(\x04R\breverted\x12\x18\n" +
+	"\breverted\x18\a \x01(\x04R\breverted\x123\n" +
+	"\x04fill\x18\xec\x0e \x01(\v2\x18.quorate.cluster.v1.FillB\x04\x88\xb5\x18\x10R\x04fill\x12\x18\n" +
 	"\asettled\x18\b \x01(\x04R\asettled\x12\x12\n" +
 	"\x04work\x18\t \x01(\x04R\x04work\x12?\n" +
 	"\arequest\x18\n" +
@@ -25269,7 +25612,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bfault_ms\x18\x0e \x01(\x03R\afaultMs\x12\x14\n" +
 	"\x05large\x18\x0f \x01(\x03R\x05large\x12(\n" +
 	"\fpostponed_ms\x18\xf8\n" +
-	" \x01(\x03B\x04\x88\xb5\x18\x10R\vpostponedMs\x12,\n" +
+	" \x01(\x03B\x04\x88\xb5\x18\x10R\vpostponedMs\x12L\n" +
+	"\rfill_progress\x18\xed\x0e \x01(\v2 .quorate.cluster.v1.FillProgressB\x04\x88\xb5\x18\x10R\ffillProgress\x12,\n" +
 	"\x0eonly_deletions\x18\xdc\v \x01(\x04B\x04\x88\xb5\x18\x10R\ronlyDeletions\"\xa8\x02\n" +
 	"\n" +
 	"Checkpoint\x12\x0e\n" +
@@ -25382,7 +25726,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\x8c`\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xd6`\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -25488,7 +25832,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x10checkpoints_step\x18\xec\a \x01(\v2#.quorate.cluster.v1.CheckpointsStepB\x04\x88\xb5\x18\rH\x00R\x0fcheckpointsStep\x12T\n" +
 	"\x0fcheckpoints_end\x18\xed\a \x01(\v2\".quorate.cluster.v1.CheckpointsEndB\x04\x88\xb5\x18\rH\x00R\x0echeckpointsEnd\x12Z\n" +
 	"\x11checkpoints_adopt\x18\xee\a \x01(\v2$.quorate.cluster.v1.CheckpointsAdoptB\x04\x88\xb5\x18\rH\x00R\x10checkpointsAdopt\x12W\n" +
-	"\x10checkpoints_warn\x18\xef\a \x01(\v2#.quorate.cluster.v1.CheckpointsWarnB\x04\x88\xb5\x18\rH\x00R\x0fcheckpointsWarn\x12X\n" +
+	"\x10checkpoints_warn\x18\xef\a \x01(\v2#.quorate.cluster.v1.CheckpointsWarnB\x04\x88\xb5\x18\rH\x00R\x0fcheckpointsWarn\x12H\n" +
+	"\vfill_report\x18\xec\x0e \x01(\v2\x1e.quorate.cluster.v1.FillReportB\x04\x88\xb5\x18\x10H\x00R\n" +
+	"fillReport\x12X\n" +
 	"\x13virtual_network_set\x18\xaa\x01 \x01(\v2%.quorate.cluster.v1.VirtualNetworkSetH\x00R\x11virtualNetworkSet\x12a\n" +
 	"\x16virtual_network_remove\x18\xab\x01 \x01(\v2(.quorate.cluster.v1.VirtualNetworkRemoveH\x00R\x14virtualNetworkRemove\x12?\n" +
 	"\n" +
@@ -26042,14 +26388,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x03ids\x18\x02 \x03(\x04R\x03ids\">\n" +
 	"\x10CheckpointsBegin\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xda\x01\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\"\xfb\x01\n" +
 	"\x0fCheckpointsStep\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x12\n" +
 	"\x04work\x18\x02 \x01(\x04R\x04work\x12>\n" +
 	"\n" +
 	"layer_made\x18\x03 \x01(\v2\x1d.quorate.cluster.v1.LayerMadeH\x00R\tlayerMade\x12;\n" +
 	"\x05taken\x18\x04 \x01(\v2#.quorate.cluster.v1.CheckpointTakenH\x00R\x05taken\x12\x18\n" +
-	"\x06merged\x18\x05 \x01(\x04H\x00R\x06mergedB\x06\n" +
+	"\x06merged\x18\x05 \x01(\x04H\x00R\x06merged\x12\x1f\n" +
+	"\x06filled\x18\xec\x0e \x01(\x04B\x04\x88\xb5\x18\x10H\x00R\x06filledB\x06\n" +
 	"\x04step\"_\n" +
 	"\tLayerMade\x12\x18\n" +
 	"\arequest\x18\x01 \x01(\x04R\arequest\x128\n" +
@@ -26067,7 +26414,35 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05fault\x18\x06 \x01(\tR\x05fault\"k\n" +
 	"\x10CheckpointsAdopt\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12A\n" +
-	"\vcheckpoints\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.CheckpointsR\vcheckpoints\"O\n" +
+	"\vcheckpoints\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.CheckpointsR\vcheckpoints\"\xe1\x01\n" +
+	"\x04Fill\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\x126\n" +
+	"\x06source\x18\x02 \x01(\v2\x1e.quorate.cluster.v1.FillSourceR\x06source\x129\n" +
+	"\x05names\x18\x03 \x03(\v2#.quorate.cluster.v1.Fill.NamesEntryR\x05names\x12\x1c\n" +
+	"\tbandwidth\x18\x04 \x01(\x03R\tbandwidth\x1a8\n" +
+	"\n" +
+	"NamesEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"l\n" +
+	"\n" +
+	"FillSource\x12\x16\n" +
+	"\x06target\x18\x01 \x01(\tR\x06target\x12\x12\n" +
+	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x1c\n" +
+	"\tdirectory\x18\x03 \x01(\tR\tdirectory\x12\x14\n" +
+	"\x05point\x18\x04 \x01(\tR\x05point\"\xa0\x01\n" +
+	"\fFillProgress\x12\x1a\n" +
+	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x12\n" +
+	"\x04done\x18\x02 \x01(\x03R\x04done\x12\x14\n" +
+	"\x05total\x18\x03 \x01(\x03R\x05total\x12\x1a\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\x12\x14\n" +
+	"\x05fault\x18\x05 \x01(\tR\x05fault\x12\x18\n" +
+	"\adamaged\x18\x06 \x01(\bR\adamaged\"\x8a\x01\n" +
+	"\n" +
+	"FillReport\x12\x14\n" +
+	"\x05group\x18\x01 \x01(\tR\x05group\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04fill\x18\x03 \x01(\x04R\x04fill\x12<\n" +
+	"\bprogress\x18\x04 \x01(\v2 .quorate.cluster.v1.FillProgressR\bprogress\"O\n" +
 	"\x0fCheckpointsWarn\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\x04R\x03old\x12\x14\n" +
@@ -26244,7 +26619,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"GroupFiles\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04lost\x18\x03 \x03(\tR\x04lost*\xfa\x04\n" +
+	"\x04lost\x18\x03 \x03(\tR\x04lost*\x93\x05\n" +
 	"\tOperation\x12\x19\n" +
 	"\x15OPERATION_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fOPERATION_START\x10\x01\x12\x12\n" +
@@ -26272,7 +26647,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x11OPERATION_RESTART\x10\x16\x12\x13\n" +
 	"\x0fOPERATION_RESET\x10\x17\x12\x13\n" +
 	"\x0fOPERATION_PAUSE\x10\x18\x12\x14\n" +
-	"\x10OPERATION_RESUME\x10\x19*p\n" +
+	"\x10OPERATION_RESUME\x10\x19\x12\x17\n" +
+	"\x13OPERATION_DISK_COPY\x10\x1a*p\n" +
 	"\vTaskOutcome\x12\x15\n" +
 	"\x11TASK_OUTCOME_NONE\x10\x00\x12\x15\n" +
 	"\x11TASK_OUTCOME_DONE\x10\x01\x12\x17\n" +
@@ -26434,7 +26810,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 299)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 304)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -26693,106 +27069,111 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*CheckpointTaken)(nil),               // 254: quorate.cluster.v1.CheckpointTaken
 	(*CheckpointsEnd)(nil),                // 255: quorate.cluster.v1.CheckpointsEnd
 	(*CheckpointsAdopt)(nil),              // 256: quorate.cluster.v1.CheckpointsAdopt
-	(*CheckpointsWarn)(nil),               // 257: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 258: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 259: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 260: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 261: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 262: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 263: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 264: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 265: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 266: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 267: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 268: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 269: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 270: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 271: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 272: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 273: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 274: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 275: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 276: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 277: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 278: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 279: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 280: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 281: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 282: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 283: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 284: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 285: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 286: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 287: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 288: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 289: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 290: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 291: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 292: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 293: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 294: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 295: quorate.cluster.v1.GroupVolumes
-	(*GroupFiles)(nil),                    // 296: quorate.cluster.v1.GroupFiles
-	nil,                                   // 297: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 298: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 299: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 300: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 301: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 302: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 303: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 304: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 305: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 306: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 307: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 308: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 309: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 310: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 311: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 312: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 313: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 314: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 315: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 316: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 317: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 318: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 319: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 320: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 321: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 322: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 323: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 324: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 325: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 326: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 327: google.protobuf.MessageOptions
+	(*Fill)(nil),                          // 257: quorate.cluster.v1.Fill
+	(*FillSource)(nil),                    // 258: quorate.cluster.v1.FillSource
+	(*FillProgress)(nil),                  // 259: quorate.cluster.v1.FillProgress
+	(*FillReport)(nil),                    // 260: quorate.cluster.v1.FillReport
+	(*CheckpointsWarn)(nil),               // 261: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 262: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 263: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 264: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 265: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 266: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 267: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 268: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 269: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 270: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 271: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 272: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 273: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 274: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 275: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 276: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 277: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 278: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 279: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 280: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 281: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 282: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 283: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 284: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 285: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 286: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 287: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 288: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 289: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 290: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 291: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 292: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 293: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 294: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 295: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 296: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 297: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 298: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 299: quorate.cluster.v1.GroupVolumes
+	(*GroupFiles)(nil),                    // 300: quorate.cluster.v1.GroupFiles
+	nil,                                   // 301: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 302: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 303: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 304: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 305: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 306: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 307: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 308: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 309: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 310: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 311: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 312: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 313: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 314: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 315: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 316: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 317: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 318: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 319: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 320: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 321: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 322: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 323: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 324: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 325: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 326: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 327: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 328: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 329: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 330: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 331: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 332: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	51,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	297, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	301, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
 	100, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	298, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	299, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	300, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	302, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	303, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	304, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
 	144, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
 	145, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	301, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	302, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	303, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	305, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	306, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	307, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	48,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	304, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	305, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	306, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	308, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	309, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	310, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	43,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	44,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	307, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	308, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	311, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	312, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	39,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
-	309, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	313, // 20: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	27,  // 21: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	27,  // 22: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	29,  // 23: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	279, // 24: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	310, // 25: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	311, // 26: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	283, // 24: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	314, // 25: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	315, // 26: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
 	0,   // 27: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
 	1,   // 28: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
 	27,  // 29: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
@@ -26802,11 +27183,11 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	144, // 33: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
 	35,  // 34: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
 	37,  // 35: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	312, // 36: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	316, // 36: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
 	39,  // 37: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
 	40,  // 38: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	313, // 39: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	314, // 40: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	317, // 39: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	318, // 40: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
 	2,   // 41: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
 	41,  // 42: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
 	42,  // 43: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
@@ -26857,7 +27238,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	8,   // 88: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
 	79,  // 89: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
 	9,   // 90: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	315, // 91: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	319, // 91: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
 	88,  // 92: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
 	10,  // 93: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
 	99,  // 94: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
@@ -26866,10 +27247,10 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	84,  // 97: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
 	86,  // 98: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
 	83,  // 99: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	316, // 100: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	320, // 100: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
 	11,  // 101: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	317, // 102: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	318, // 103: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	321, // 102: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	322, // 103: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
 	97,  // 104: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
 	95,  // 105: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
 	94,  // 106: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
@@ -26878,14 +27259,14 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	91,  // 109: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
 	90,  // 110: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
 	96,  // 111: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	319, // 112: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	323, // 112: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
 	12,  // 113: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
 	98,  // 114: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
 	13,  // 115: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
 	14,  // 116: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	320, // 117: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	324, // 117: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
 	102, // 118: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	321, // 119: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	325, // 119: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
 	105, // 120: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
 	104, // 121: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
 	108, // 122: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
@@ -26905,7 +27286,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	112, // 136: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
 	142, // 137: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
 	134, // 138: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	293, // 139: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	297, // 139: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
 	121, // 140: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
 	125, // 141: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
 	17,  // 142: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
@@ -26914,7 +27295,7 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	18,  // 145: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
 	18,  // 146: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
 	17,  // 147: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	322, // 148: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	326, // 148: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
 	114, // 149: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
 	115, // 150: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
 	19,  // 151: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
@@ -26926,269 +27307,275 @@ var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	0,   // 157: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
 	125, // 158: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
 	22,  // 159: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	323, // 160: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	327, // 160: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
 	22,  // 161: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
 	138, // 162: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
 	135, // 163: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
 	136, // 164: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	137, // 165: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	133, // 166: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 167: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 168: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	140, // 169: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	116, // 170: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	142, // 171: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	142, // 172: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 173: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	140, // 174: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	79,  // 175: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	146, // 176: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 177: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	190, // 178: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	194, // 179: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	195, // 180: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	200, // 181: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	201, // 182: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	191, // 183: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	202, // 184: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	205, // 185: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	206, // 186: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	204, // 187: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	208, // 188: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	209, // 189: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	210, // 190: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	211, // 191: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	193, // 192: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	220, // 193: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	239, // 194: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	240, // 195: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	241, // 196: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	242, // 197: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	260, // 198: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	268, // 199: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	269, // 200: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	270, // 201: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	271, // 202: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	207, // 203: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	192, // 204: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	272, // 205: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	274, // 206: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	275, // 207: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	276, // 208: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	189, // 209: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	203, // 210: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	212, // 211: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	213, // 212: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	219, // 213: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	214, // 214: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	215, // 215: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	216, // 216: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	261, // 217: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	262, // 218: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	263, // 219: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	264, // 220: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	265, // 221: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	266, // 222: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	267, // 223: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	217, // 224: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	243, // 225: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	244, // 226: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	245, // 227: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	246, // 228: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	247, // 229: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	259, // 230: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	258, // 231: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	170, // 232: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	171, // 233: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	172, // 234: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	173, // 235: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	174, // 236: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	175, // 237: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	176, // 238: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	177, // 239: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	178, // 240: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	179, // 241: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	180, // 242: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	181, // 243: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	182, // 244: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	183, // 245: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	248, // 246: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	249, // 247: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	250, // 248: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	251, // 249: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	252, // 250: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	255, // 251: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	256, // 252: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	257, // 253: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	277, // 254: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	281, // 255: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	282, // 256: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	283, // 257: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	284, // 258: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	285, // 259: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	286, // 260: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	287, // 261: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	288, // 262: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	289, // 263: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	290, // 264: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	291, // 265: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	221, // 266: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	226, // 267: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	227, // 268: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	228, // 269: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	238, // 270: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	229, // 271: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	230, // 272: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	231, // 273: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	232, // 274: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	233, // 275: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	234, // 276: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	235, // 277: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	236, // 278: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	237, // 279: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	196, // 280: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	197, // 281: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	199, // 282: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	198, // 283: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	222, // 284: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	223, // 285: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	224, // 286: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	225, // 287: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	184, // 288: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	185, // 289: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	186, // 290: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	187, // 291: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	188, // 292: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	156, // 293: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	157, // 294: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	158, // 295: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	159, // 296: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	160, // 297: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	161, // 298: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	162, // 299: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	163, // 300: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	164, // 301: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	165, // 302: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	166, // 303: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	167, // 304: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	169, // 305: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	168, // 306: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	280, // 307: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	292, // 308: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	61,  // 309: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	62,  // 310: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	63,  // 311: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	64,  // 312: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	65,  // 313: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	66,  // 314: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	67,  // 315: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	68,  // 316: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	122, // 317: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	123, // 318: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	124, // 319: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	126, // 320: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	128, // 321: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	129, // 322: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	130, // 323: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	131, // 324: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	132, // 325: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	294, // 326: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	296, // 327: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	295, // 328: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	148, // 329: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	149, // 330: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	150, // 331: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	151, // 332: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	152, // 333: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	154, // 334: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	155, // 335: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	279, // 336: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	218, // 337: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 338: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	153, // 339: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 340: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 341: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 342: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 343: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	41,  // 344: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	41,  // 345: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	43,  // 346: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	42,  // 347: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	46,  // 348: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	46,  // 349: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	41,  // 350: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	45,  // 351: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	69,  // 352: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	82,  // 353: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	98,  // 354: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	83,  // 355: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	89,  // 356: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	88,  // 357: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	101, // 358: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	102, // 359: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 360: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	106, // 361: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	104, // 362: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	109, // 363: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	118, // 364: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	113, // 365: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	111, // 366: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 367: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	119, // 368: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	75,  // 369: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	72,  // 370: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	70,  // 371: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 372: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 373: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	76,  // 374: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 375: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	142, // 376: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	141, // 377: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	138, // 378: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	253, // 379: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	254, // 380: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	136, // 381: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	133, // 382: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	134, // 383: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	79,  // 384: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	78,  // 385: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 386: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	273, // 387: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	87,  // 388: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	324, // 389: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	278, // 390: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 391: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	293, // 392: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	82,  // 393: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	101, // 394: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	103, // 395: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	109, // 396: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	80,  // 397: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	81,  // 398: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	119, // 399: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 400: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	42,  // 401: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	45,  // 402: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 403: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 404: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 405: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	55,  // 406: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	57,  // 407: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	41,  // 408: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	85,  // 409: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	85,  // 410: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	106, // 411: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	325, // 412: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	325, // 413: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	325, // 414: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	326, // 415: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	326, // 416: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	327, // 417: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	418, // [418:418] is the sub-list for method output_type
-	418, // [418:418] is the sub-list for method input_type
-	418, // [418:418] is the sub-list for extension type_name
-	412, // [412:418] is the sub-list for extension extendee
-	0,   // [0:412] is the sub-list for field type_name
+	257, // 165: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	137, // 166: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	259, // 167: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	133, // 168: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 169: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 170: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	140, // 171: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	116, // 172: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	142, // 173: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	142, // 174: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 175: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	140, // 176: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	79,  // 177: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	146, // 178: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 179: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	190, // 180: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	194, // 181: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	195, // 182: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	200, // 183: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	201, // 184: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	191, // 185: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	202, // 186: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	205, // 187: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	206, // 188: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	204, // 189: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	208, // 190: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	209, // 191: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	210, // 192: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	211, // 193: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	193, // 194: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	220, // 195: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	239, // 196: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	240, // 197: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	241, // 198: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	242, // 199: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	264, // 200: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	272, // 201: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	273, // 202: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	274, // 203: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	275, // 204: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	207, // 205: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	192, // 206: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	276, // 207: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	278, // 208: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	279, // 209: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	280, // 210: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	189, // 211: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	203, // 212: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	212, // 213: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	213, // 214: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	219, // 215: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	214, // 216: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	215, // 217: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	216, // 218: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	265, // 219: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	266, // 220: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	267, // 221: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	268, // 222: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	269, // 223: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	270, // 224: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	271, // 225: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	217, // 226: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	243, // 227: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	244, // 228: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	245, // 229: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	246, // 230: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	247, // 231: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	263, // 232: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	262, // 233: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	170, // 234: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	171, // 235: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	172, // 236: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	173, // 237: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	174, // 238: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	175, // 239: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	176, // 240: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	177, // 241: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	178, // 242: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	179, // 243: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	180, // 244: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	181, // 245: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	182, // 246: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	183, // 247: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	248, // 248: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	249, // 249: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	250, // 250: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	251, // 251: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	252, // 252: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	255, // 253: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	256, // 254: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	261, // 255: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	260, // 256: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	281, // 257: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	285, // 258: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	286, // 259: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	287, // 260: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	288, // 261: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	289, // 262: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	290, // 263: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	291, // 264: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	292, // 265: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	293, // 266: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	294, // 267: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	295, // 268: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	221, // 269: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	226, // 270: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	227, // 271: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	228, // 272: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	238, // 273: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	229, // 274: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	230, // 275: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	231, // 276: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	232, // 277: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	233, // 278: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	234, // 279: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	235, // 280: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	236, // 281: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	237, // 282: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	196, // 283: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	197, // 284: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	199, // 285: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	198, // 286: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	222, // 287: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	223, // 288: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	224, // 289: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	225, // 290: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	184, // 291: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	185, // 292: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	186, // 293: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	187, // 294: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	188, // 295: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	156, // 296: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	157, // 297: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	158, // 298: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	159, // 299: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	160, // 300: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	161, // 301: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	162, // 302: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	163, // 303: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	164, // 304: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	165, // 305: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	166, // 306: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	167, // 307: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	169, // 308: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	168, // 309: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	284, // 310: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	296, // 311: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	61,  // 312: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	62,  // 313: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	63,  // 314: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	64,  // 315: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	65,  // 316: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	66,  // 317: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	67,  // 318: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	68,  // 319: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	122, // 320: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	123, // 321: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	124, // 322: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	126, // 323: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	128, // 324: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	129, // 325: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	130, // 326: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	131, // 327: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	132, // 328: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	298, // 329: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	300, // 330: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	299, // 331: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	148, // 332: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	149, // 333: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	150, // 334: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	151, // 335: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	152, // 336: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	154, // 337: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	155, // 338: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	283, // 339: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	218, // 340: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 341: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	153, // 342: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 343: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 344: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 345: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 346: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	41,  // 347: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	41,  // 348: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	43,  // 349: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	42,  // 350: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	46,  // 351: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	46,  // 352: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	41,  // 353: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	45,  // 354: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	69,  // 355: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	82,  // 356: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	98,  // 357: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	83,  // 358: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	89,  // 359: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	88,  // 360: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	101, // 361: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	102, // 362: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 363: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	106, // 364: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	104, // 365: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	109, // 366: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	118, // 367: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	113, // 368: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	111, // 369: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 370: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	119, // 371: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	75,  // 372: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	72,  // 373: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	70,  // 374: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 375: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 376: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	76,  // 377: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 378: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	142, // 379: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	141, // 380: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	138, // 381: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	253, // 382: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	254, // 383: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	136, // 384: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	133, // 385: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	134, // 386: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	258, // 387: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	328, // 388: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	259, // 389: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	79,  // 390: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	78,  // 391: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 392: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	277, // 393: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	87,  // 394: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	329, // 395: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	282, // 396: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 397: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	297, // 398: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	82,  // 399: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	101, // 400: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	103, // 401: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	109, // 402: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	80,  // 403: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	81,  // 404: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	119, // 405: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 406: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	42,  // 407: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	45,  // 408: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 409: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 410: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 411: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	55,  // 412: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	57,  // 413: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	41,  // 414: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	85,  // 415: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	85,  // 416: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	106, // 417: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	330, // 418: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	330, // 419: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	330, // 420: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	331, // 421: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	331, // 422: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	332, // 423: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	424, // [424:424] is the sub-list for method output_type
+	424, // [424:424] is the sub-list for method input_type
+	424, // [424:424] is the sub-list for extension type_name
+	418, // [418:424] is the sub-list for extension extendee
+	0,   // [0:418] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -27276,6 +27663,7 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_CheckpointsEnd)(nil),
 		(*Command_CheckpointsAdopt)(nil),
 		(*Command_CheckpointsWarn)(nil),
+		(*Command_FillReport)(nil),
 		(*Command_VirtualNetworkSet)(nil),
 		(*Command_VirtualNetworkRemove)(nil),
 		(*Command_NodeDrain)(nil),
@@ -27367,16 +27755,17 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
+		(*CheckpointsStep_Filled)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[249].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[251].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[253].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[255].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   299,
+			NumMessages:   304,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

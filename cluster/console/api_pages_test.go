@@ -178,6 +178,7 @@ var callsWithoutPage = map[string]string{
 	"ReplicaList":  "/replicas shows the same replicas and peers from Status, which also responds without quorum",
 	"TaskShow":     "/tasks has the same details for every task, from TaskList",
 	"MediaAdd":     "it cannot resume, so /media uploads with UploadBegin, UploadWrite and UploadFinish",
+	"BackupUnlock": "it has no form yet; the status of the paused VM shows the command",
 	"BalanceTest":  "it replays a file that only clusterctl records; /placement shows both commands",
 	"UserRenew":    "it renews the certificate of an access file, whose private key only clusterctl has",
 	"ConsoleLogin": "it makes the code with which a user of clusterctl gets into the console",

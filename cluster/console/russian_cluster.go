@@ -83,6 +83,7 @@ var russianCluster = map[string]string{
 	"Cancel all backups":           "Отмена всех копирований",
 	"Cancel all backups?":          "Отменить все копирования?",
 	"Cancel all":                   "Отменить все",
+	"Copy of disks":                "Копирование дисков",
 	"Change of disks":              "Изменение дисков",
 	"Change of settings":           "Изменение настроек",
 	"Change the link to a cluster": "Изменение связи с кластером",

@@ -22,7 +22,8 @@ var operationTitles = map[string]phrase{
 	"checkpoint-clone": say("Cloning of a checkpoint"), "create": say("Creation"), "import": say("Import of a VM"),
 	"rename": say("Renaming"), "template": say("Conversion"), "delete": say("Deletion"),
 	"settings-change": say("Change of settings"), "disk-change": say("Change of disks"), "restart": say("Reboot"),
-	"reset": say("Hard reset"), "pause": say("Pausing"), "resume": say("Resumption"),
+	"disk-copy": say("Copy of disks"),
+	"reset":     say("Hard reset"), "pause": say("Pausing"), "resume": say("Resumption"),
 }
 
 // administratorsCancel are the operations that an operator may not begin, and so may not cancel.

@@ -234,6 +234,9 @@ func (m *Member) DeleteCheckpoints(ctx context.Context, r *apipb.CheckpointDelet
 // FlattenFor prepares the clone of a VM that may have checkpoints. The clone is made from the named
 // checkpoint, or from the current state if name is empty.
 func (m *Member) FlattenFor(ctx context.Context, c *vm.Clone, machine, name string) error {
+	if err := vm.CheckComplete(c.From); err != nil { // the database knows that only of a VM that is highly available
+		return rpcerr.Refusedf("%w", err)
+	}
 	if name == "" {
 		cp, err := m.Checkpoints.Folders.Index(ctx, c.From)
 		if g, _ := m.machineNamed(machine); g != nil && cluster.CheckpointsUnsettled(g) {

@@ -12,7 +12,7 @@ var Kinds = []string{
 	"checkpoint-reverted", "checkpoints-found", "checkpoints-large", "cluster-armed", "cluster-disarmed",
 	"cluster-renamed", "cluster-set", "cluster-shutdown",
 	"cluster-upgraded", "csv-enabled", "directory-added", "directory-removed", "directory-set", "directory-unreachable",
-	"disk-added", "disk-taken", "fence-agent",
+	"disk-added", "disk-copy-done", "disk-copy-failed", "disk-taken", "fence-agent",
 	"fence-agent-failed", "fence-moved", "group-added", "group-discarded", "group-moved", "group-not-moved",
 	"group-not-saved", "group-not-started", "group-policy", "group-removed", "group-renamed", "group-resumed",
 	"group-saved", "group-saving", "group-state", "group-state-lost", "group-state-refused", "group-wanted",

@@ -12,6 +12,7 @@ import (
 
 	"connectrpc.com/connect"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
 	pb "quorate/cluster/clusterpb"
@@ -277,6 +278,9 @@ func (h *Handlers) BackupRemove(
 	st, err := open(ctx, m, p.target)
 	if err != nil {
 		return nil, withRPCCode(err)
+	}
+	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, p.fillSource()) }); err != nil {
+		return nil, rpcerr.Refusedf("%s cannot be removed: %w", p.ID, err)
 	}
 	removal, err := st.RemovePoints(ctx, p.directory, p.ID)
 	if removal.Refused != nil {

@@ -37,6 +37,8 @@ type AddMachine func(context.Context, *connect.Request[apipb.VmAddRequest]) (*co
 type Handlers struct {
 	member     func() (*member.Member, error)
 	addMachine AddMachine
+	// Starter is needed for a restore that starts its VM.
+	Starter Starter
 }
 
 // New returns the handlers of a node. joined returns the node's membership, or an error if it has none.

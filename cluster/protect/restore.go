@@ -19,6 +19,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
+	"quorate/cluster/internal/fill"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/internal/rpcerr"
@@ -217,11 +218,23 @@ func (h *Handlers) BackupRestore(
 	if err != nil {
 		return err
 	}
-	if req.Msg.Check {
-		return h.restore(ctx, r, req, out)
+	if err := h.checkStart(r, req.Msg, to); err != nil {
+		return err
+	}
+	restore := func(ctx context.Context) (err error) {
+		to, err = h.restore(ctx, r, req)
+		return err
 	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: to.Name, Detail: "from the restore point " + r.ID}
-	return r.m.Claims.Run(ctx, task, func(ctx context.Context) error { return h.restore(ctx, r, req, out) })
+	if req.Msg.Check {
+		err = restore(ctx)
+	} else if err = r.m.Claims.Run(ctx, task, restore); err == nil && req.Msg.Start != nil {
+		err = h.startAndCopy(ctx, r, req.Msg.Start, to)
+	}
+	if err != nil {
+		return err
+	}
+	return out.Send(to)
 }
 
 // keepCurrentTags keeps a user with rights by tag from bringing back earlier tags, which would give the VM to other users.
@@ -245,48 +258,43 @@ func keepCurrentTags(ctx context.Context, r reading, p vm.FromPoint, to *apipb.B
 }
 
 // restore creates a VM from a restore point, or only checks that this is possible.
-func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest],
-	out *connect.ServerStream[apipb.BackupUpdate],
-) error {
+func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest]) (*apipb.BackupUpdate, error) {
 	to, err := planRestore(ctx, r, req.Msg)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	p, err := r.machine(ctx, r.m.Folder(to.Volume, to.Name))
 	if err != nil {
-		return withRPCCode(err)
+		return nil, withRPCCode(err)
 	}
 	if p, err = keepCurrentTags(ctx, r, p, to); err != nil {
-		return withRPCCode(err)
+		return nil, withRPCCode(err)
 	}
 	p.Replace, p.Keeps = to.Replaces, r.m.TakesDisks
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
-		return err
+		return nil, err
 	}
 	if err := r.checkRestore(ctx, p, to); err != nil {
-		return err
+		return nil, err
 	}
 	p.Discard = r.m.ReplaceVia(to.Volume, to.Name, &to.Trash)
 	if req.Msg.Check {
-		return out.Send(to)
+		return to, nil
 	}
-	write := p.Write
-	p.Write = func(paths map[string]string) error {
-		if err := cmp.Or(write(paths), r.m.Barrier(ctx)); err != nil {
-			return err
+	commit := func() error { return r.commitRestore(ctx, req.Msg, to) }
+	if write := p.Write; req.Msg.Start == nil {
+		p.Write = func(paths map[string]string) error {
+			if err := write(paths); err != nil {
+				return err
+			}
+			return commit()
 		}
-		// The copy is slow, and in a database without claims the VM may be saved or moved meanwhile.
-		if now, err := planRestore(ctx, r, req.Msg); err != nil {
-			return err
-		} else if now.Volume != to.Volume {
-			return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
-		}
-		_, err := r.m.Claims.Commit(ctx)
-		return err
+	} else if p, err = fill.Stage(ctx, r.m.DB, p, r.fillSource(), req.Msg.Start.Bandwidth, commit); err != nil {
+		return nil, withRPCCode(err)
 	}
 	old := member.PlaceOf(p.Folder)
 	if _, err := p.Make(); err != nil {
-		return withRPCCode(err)
+		return nil, withRPCCode(err)
 	}
 	if err := r.m.Replaced(ctx, old); err != nil {
 		to.Warning = fmt.Sprintf("the disks that the replaced VM had on other volumes are still there: %v", err)
@@ -303,5 +311,23 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 			to.Warning = fmt.Sprintf("it is not highly available yet, until `clusterctl vm add %s` succeeds: %v", shell.Quote(to.Name), err)
 		}
 	}
-	return out.Send(to)
+	if req.Msg.Start != nil && r.m.Known(to.Name) { // under the claim, so that no other operation takes the disks for complete
+		_, err = r.m.Checkpoints.Adopt(context.WithoutCancel(ctx), to.Name, p.Folder)
+	}
+	return to, err
+}
+
+// commitRestore begins the last step of a restore, which cannot be cancelled.
+func (r reading) commitRestore(ctx context.Context, req *apipb.BackupRestoreRequest, to *apipb.BackupUpdate) error {
+	if err := r.m.Barrier(ctx); err != nil {
+		return err
+	}
+	// The copy is slow, and in a database without claims the VM may be saved or moved meanwhile.
+	if now, err := planRestore(ctx, r, req); err != nil {
+		return err
+	} else if now.Volume != to.Volume {
+		return rpcerr.Refusedf("%s was moved to %s during the restore, and is unchanged: repeat the command", to.Name, now.Volume)
+	}
+	_, err := r.m.Claims.Commit(ctx)
+	return err
 }

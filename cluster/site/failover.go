@@ -76,6 +76,12 @@ func (h *Sites) ReplicaFailover(
 	if err := f.refusal(theirs, silent); err != nil {
 		return err
 	}
+	// Without the trash, the earlier copy would be deleted before the restore point is known to be intact.
+	if _, absent := os.Lstat(f.folder); r.Msg.Force && !r.Msg.StayOff && (absent != nil || k.m.TrashKeep() > 0) {
+		if err := k.startEarly(r.Msg.Start); err != nil {
+			return err
+		}
+	}
 	take := &pb.ReplicaTake{Machine: name, Forced: r.Msg.Force, From: "the disks that it had here"}
 	point, err := f.disks(ctx, theirs)
 	if err != nil {
@@ -85,7 +91,10 @@ func (h *Sites) ReplicaFailover(
 		done.Point, take.From = pointInfo(point), "the restore point of "+point.Time.UTC().Format("2006-01-02 15:04:05 MST")
 	}
 	// From here on, the failover completes even if the caller disconnects.
-	return f.takeOver(context.WithoutCancel(ctx), take, done)
+	if err := f.takeOver(context.WithoutCancel(ctx), take); err != nil {
+		return err
+	}
+	return f.run(ctx, done, f.volume, !f.req.StayOff)
 }
 
 // refusal returns the reason why the failover needs --force, or nil.
@@ -111,6 +120,7 @@ func (f *failover) refusal(theirs *pb.ReplicaStanding, silent error) error {
 func (f *failover) disks(ctx context.Context, theirs *pb.ReplicaStanding) (point protection.Point, err error) {
 	planned := !f.req.Force && theirs.Role != pb.ReplicaRole_REPLICA_ROLE_STANDBY
 	if !planned && f.req.Point == "" && (f.replica.LocalNewest || f.replica.Conflict) && f.m.Known(f.name) {
+		f.early = nil
 		return point, f.renewLocalCopy(ctx)
 	}
 	if err := f.replaceable(ctx); err != nil {
@@ -159,7 +169,7 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 	if err == nil && planned {
 		point, err = f.copyWithHandOver(ctx, p, point)
 	} else if err == nil {
-		err = f.makeMachine(ctx, p)
+		err = f.makeMachine(ctx, p, point)
 	}
 	if err == nil {
 		if err := f.m.Replaced(ctx, old); err != nil {
@@ -259,8 +269,8 @@ func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first p
 	return last, err
 }
 
-// takeOver makes this cluster the VM's primary, and starts the VM once the peer can no longer be running it.
-func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *apipb.ReplicaUpdate) error {
+// takeOver makes this cluster the VM's primary, and waits until the peer can no longer be running it.
+func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 	if _, err := os.Stat(f.folder); err != nil {
 		return err
 	}
@@ -293,5 +303,5 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake, done *api
 		case <-time.After(pollInterval / 6):
 		}
 	}
-	return f.run(ctx, done, f.volume, !f.req.StayOff)
+	return nil
 }

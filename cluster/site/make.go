@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -16,7 +17,9 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/claim"
+	"quorate/cluster/internal/fill"
 	"quorate/cluster/member"
+	"quorate/internal/quantity"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/protection"
@@ -31,6 +34,8 @@ type vmBuilder struct {
 	replica *pb.Replica
 	peer    *pb.Peer
 	store   *store.Store
+	// early is set if the VM runs before its disks are copied.
+	early *apipb.EarlyStart
 
 	mu   sync.Mutex
 	out  *connect.ServerStream[apipb.ReplicaUpdate]
@@ -104,18 +109,74 @@ func (k *vmBuilder) fromPoint(ctx context.Context, point protection.Point, folde
 	return p, err
 }
 
-// makeMachine creates a VM from a restore point. Its task can be cancelled until the disks are copied.
-func (k *vmBuilder) makeMachine(ctx context.Context, p vm.FromPoint) error {
+// startEarly has the VM run before its disks are copied, unless the database is too old for that, and how asks for nothing else.
+func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
+	if how == nil {
+		return nil
+	}
+	err := fill.Check(k.m.DB, how.Bandwidth)
+	if err == nil {
+		k.early = how
+	} else if how.Bandwidth == 0 && !how.NoWait {
+		return nil
+	}
+	return err
+}
+
+// makeMachine creates a VM from a restore point. Its task can be cancelled until the disks are copied or staged.
+func (k *vmBuilder) makeMachine(ctx context.Context, p vm.FromPoint, point protection.Point) error {
+	commit := func() error {
+		_, err := k.m.Claims.Commit(ctx)
+		return err
+	}
+	if k.early != nil {
+		return k.stageMachine(ctx, p, point, commit)
+	}
 	write := p.Write
 	p.Write = func(paths map[string]string) error {
 		if err := write(paths); err != nil {
 			return err
 		}
-		_, err := k.m.Claims.Commit(ctx)
-		return err
+		return commit()
 	}
 	_, err := p.Make()
 	return err
+}
+
+func (k *vmBuilder) stageMachine(ctx context.Context, p vm.FromPoint, point protection.Point, commit func() error) error {
+	name, volume := filepath.Base(p.Folder), filepath.Base(filepath.Dir(p.Folder))
+	need, err := k.store.DataSize(ctx, store.Reading{Machine: point.Machine, ID: point.ID})
+	if err != nil {
+		return err
+	}
+	if free, err := k.m.Bin(volume).AvailableFor(need); err != nil {
+		return err
+	} else if free < need {
+		return rpcerr.Refusedf("the restore point has %s of data, and %s has %s free, so nothing was changed: free some space",
+			quantity.Text(need), volume, quantity.Text(free))
+	}
+	source := &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
+	if p, err = fill.Stage(ctx, k.m.DB, p, source, k.early.Bandwidth, commit); err != nil {
+		return err
+	}
+	if _, err = p.Make(); err == nil && k.m.Known(name) { // under the claim, so that no other operation takes the disks for complete
+		_, err = k.m.Checkpoints.Adopt(context.WithoutCancel(ctx), name, p.Folder)
+	}
+	return err
+}
+
+// awaitCopy streams the progress of the copy of a running VM's disks.
+func (k *vmBuilder) awaitCopy(ctx context.Context, name string) error {
+	k.reportStep("%s runs. Its disks are being copied, which continues without this command", name)
+	if k.early.NoWait {
+		return nil
+	}
+	return fill.Await(ctx, k.m.DB, name, func(p *pb.FillProgress) {
+		if p.Fault != "" {
+			k.reportStep("The copy waits: %s", p.Fault)
+		}
+		k.progress(protection.Progress{Done: p.Done, Total: p.Total})
+	})
 }
 
 // patch updates raw files restored from one restore point to a later one with the same disks.
@@ -158,9 +219,10 @@ func withRPCCode(err error) error {
 	return err
 }
 
-// run makes a VM highly available if necessary, starts it if start is set, and sends the final update.
-func (k *vmBuilder) run(ctx context.Context, done *apipb.ReplicaUpdate, volume string, start bool) error {
-	name := done.Machine
+// run makes a VM highly available if necessary, starts it if start is set, and sends the final update. If the caller disconnects,
+// only the wait for the copy of the disks ends.
+func (k *vmBuilder) run(caller context.Context, done *apipb.ReplicaUpdate, volume string, start bool) error {
+	name, ctx := done.Machine, context.WithoutCancel(caller)
 	if !k.m.Known(name) {
 		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
 			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
@@ -171,6 +233,11 @@ func (k *vmBuilder) run(ctx context.Context, done *apipb.ReplicaUpdate, volume s
 		k.reportStep("Starting %s", name)
 		if _, err := k.machines.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true})); err != nil {
 			return rpcerr.Refusedf("%s is in this cluster now, but has not started: %s", name, errorMessage(err))
+		}
+	}
+	if start && k.early != nil {
+		if err := k.awaitCopy(caller, name); err != nil {
+			return err
 		}
 	}
 	var err error

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -79,7 +80,13 @@ func (h *Sites) receive(
 	point.Note = ""
 	return point, func() {
 		defer release()
-		m.ReportJob("removing old restore points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs))
+		needed := func(id string) (is bool) {
+			m.DB.View(func(s *pb.State) {
+				is = cluster.FillingFrom(s, &pb.FillSource{Peer: s.Replicas[theirs.Machine].GetPeer(), Directory: theirs.Machine, Point: id}) != ""
+			})
+			return is
+		}
+		m.ReportJob("removing old restore points of the replica of "+theirs.Machine, theirs.Machine, prune(ctx, st, theirs, needed))
 	}, report(&pb.ReplicaReceive{Point: point, Off: stored.Consistency == protection.Off})
 }
 
@@ -97,9 +104,9 @@ func storedUUID(ctx context.Context, st *store.Store, machine string) (uuid stri
 	return uuid
 }
 
-// prune removes a replica's expired restore points, unless they are being read. Damaged restore points expire
-// by age too.
-func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
+// prune removes a replica's expired restore points, unless they are being read or a VM needs them. Damaged restore
+// points expire by age too.
+func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding, needed func(id string) bool) error {
 	points, err := st.Inventory(ctx, of.Machine)
 	if err != nil {
 		return err
@@ -121,7 +128,7 @@ func prune(ctx context.Context, st *store.Store, of *pb.ReplicaStanding) error {
 	for _, i := range cluster.ExpiredPoints(times, time.Duration(of.KeepMs)*time.Millisecond) {
 		ids = append(ids, points[i].ID)
 	}
-	_, err = st.RemovePoints(ctx, of.Machine, ids...)
+	_, err = st.RemovePoints(ctx, of.Machine, slices.DeleteFunc(ids, needed)...)
 	return err
 }
 

@@ -34,7 +34,7 @@ func TestDamagedPointDoesNotDisplaceTheNewestOfAReplica(t *testing.T) {
 	must(st.Write(t.Context(), store.Request{Machine: "m", ID: "newest"}, func(context.Context, protection.Base) (protection.Snapshot, error) {
 		return disklessSnapshot(time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)), nil
 	}))
-	must(nil, prune(t.Context(), st, &pb.ReplicaStanding{Machine: "m", KeepMs: time.Hour.Milliseconds()}))
+	must(nil, prune(t.Context(), st, &pb.ReplicaStanding{Machine: "m", KeepMs: time.Hour.Milliseconds()}, noneNeeded))
 	if _, err := st.Point(t.Context(), "m", "newest"); err != nil {
 		t.Errorf("the only whole point has expired: %v", err)
 	}
@@ -51,8 +51,10 @@ func TestPointFromTheFutureDoesNotExpireTheOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	err := prune(t.Context(), st, &pb.ReplicaStanding{Machine: "m", KeepMs: 24 * time.Hour.Milliseconds()})
+	err := prune(t.Context(), st, &pb.ReplicaStanding{Machine: "m", KeepMs: 24 * time.Hour.Milliseconds()}, noneNeeded)
 	if left, _ := st.List(t.Context(), "m"); err != nil || len(left) != 2 || left[0].ID != "recent" {
 		t.Errorf("%d points are left (%v), want recent and future", len(left), err)
 	}
 }
+
+func noneNeeded(string) bool { return false }

@@ -109,6 +109,9 @@ func (h *Sites) ReplicaDisable(
 		return nil, rpcerr.Refusedf("%s is sent by the cluster %s: end the replication there first, or use --force if that cluster is gone",
 			name, p.Name)
 	}
+	if m.DB.View(func(s *pb.State) { err = cluster.CheckUnused(s, &pb.FillSource{Peer: p.Name, Directory: name}) }); err != nil {
+		return nil, rpcerr.Refusedf("the restore points of the replica of %s cannot be deleted: %w", name, err)
+	}
 	info := replicaInfo(m, name)
 	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_ReplicaDisable{ReplicaDisable: &pb.ReplicaDisable{Machine: name}}}); err != nil {
 		return nil, err

@@ -132,7 +132,7 @@ func replicaOf(m *member.Member, machine string) (r *pb.Replica, p *pb.Peer, err
 
 // replicasFolder is the directory on a volume that holds the restore points from peers. It is not a valid VM
 // name.
-const replicasFolder = ".replicas"
+const replicasFolder = agent.ReplicasFolder
 
 // storeOf returns the store with a peer's restore points, and creates it if necessary.
 func storeOf(ctx context.Context, m *member.Member, p *pb.Peer) (*store.Store, error) {

@@ -45,6 +45,9 @@ func (h *Sites) ReplicaTest(
 	if err != nil {
 		return err
 	}
+	if err := k.startEarly(r.Msg.Start); err != nil {
+		return err
+	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine}
 	err = k.m.Claims.Run(ctx, task, func(ctx context.Context) error {
 		p, err := k.fromPoint(ctx, point, k.m.Folder(k.peer.Volume, name))
@@ -57,7 +60,7 @@ func (h *Sites) ReplicaTest(
 		if p, err = isolated(p, network); err != nil {
 			return err
 		}
-		return k.makeMachine(ctx, p)
+		return k.makeMachine(ctx, p, point)
 	})
 	if err != nil {
 		return withRPCCode(err)

@@ -120,20 +120,42 @@ func (a *app) lastUpdate(stream *connect.ServerStreamForClient[apipb.BackupUpdat
 		return nil, err
 	}
 	defer func() { _ = stream.Close() }()
-	line := a.live(a.out)
+	line, left := a.live(a.out), copyForecast{}
 	defer line.clear()
 	for stream.Receive() {
 		switch u := stream.Msg(); {
 		case u.Done:
 			return u, nil
 		case a.asJSON():
+		case u.Started:
+			line.clear()
+			a.printf("%s runs. The copy of its disks continues if you interrupt this command.\n", clean(u.Name))
+		case u.Warning != "":
+			line.update("waiting", "waiting    "+clean(u.Warning))
 		case u.Total > 0:
-			line.update(u.Phase, fmt.Sprintf("%-9s  %s of %s", u.Phase, formatSize(u.Read), formatSize(u.Total)))
+			line.update(u.Phase, fmt.Sprintf("%-9s  %s of %s%s", u.Phase, formatSize(u.Read), formatSize(u.Total), left.after(a.now(), u)))
 		default:
 			line.update(u.Phase, u.Phase)
 		}
 	}
 	return nil, cmp.Or(stream.Err(), checkComplete(false))
+}
+
+// copyForecast estimates the rest of a copy from its speed since the first update.
+type copyForecast struct {
+	began time.Time
+	read  int64
+}
+
+func (f *copyForecast) after(now time.Time, u *apipb.BackupUpdate) string {
+	if f.began.IsZero() {
+		f.began, f.read = now, u.Read
+	}
+	if u.Read <= f.read || u.Read >= u.Total || !now.After(f.began) {
+		return ""
+	}
+	left := time.Duration(float64(now.Sub(f.began)) * float64(u.Total-u.Read) / float64(u.Read-f.read))
+	return fmt.Sprintf(", about %v left", left.Round(time.Second))
 }
 
 type cmdBackupVerify struct {
@@ -189,10 +211,11 @@ func (c *cmdBackupVerify) run(ctx context.Context, cl *client.Client, args []str
 }
 
 type cmdBackupRestore struct {
-	app        *app
-	point      pointChoice
-	req        apipb.BackupRestoreRequest
-	yes, files bool
+	app               *app
+	point             pointChoice
+	req               apipb.BackupRestoreRequest
+	early             apipb.EarlyStart
+	yes, files, start bool
 }
 
 func (c *cmdBackupRestore) command() *cobra.Command {
@@ -201,6 +224,9 @@ func (c *cmdBackupRestore) command() *cobra.Command {
 		Long: `Creates a highly available VM from a restore point, by default the latest. The VM is off
 afterwards. The cluster needs only the backup target for this. Interrupting the command leaves
 everything unchanged.
+
+With --start, the VM runs within seconds, and its disks are copied meanwhile. That copy continues
+if the command is interrupted.
 
 With --as, the VM gets a new UUID and new MAC addresses and can run alongside the original. With
 --replace, an existing VM that is off gets the disks and settings of the restore point; its
@@ -221,6 +247,8 @@ access the target's directory.`,
 	f.BoolVar(&c.req.KeepIdentity, "keep-identity", false, "with --as: keep the UUID and MAC addresses")
 	f.BoolVar(&c.req.Replace, "replace", false, "replace the existing VM with that name")
 	f.BoolVar(&c.yes, "yes", false, "do not ask before replacing a VM")
+	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
+	addEarlyStartFlags(cmd, &c.early)
 	f.BoolVar(&c.files, "files", false, "expose the restore point's disks in a directory instead")
 	complete(cmd, "as", cobra.NoFileCompletions)
 	complete(cmd, "to", c.app.names(volumeNames))
@@ -228,8 +256,13 @@ access the target's directory.`,
 }
 
 func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []string) (err error) {
-	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity) {
-		return usage("--files does not create a VM: leave out --as, --to, --replace and --keep-identity")
+	if c.start {
+		c.req.Start = &c.early
+	} else if c.early.NoWait || c.early.Bandwidth != 0 {
+		return usage("--no-wait and --bandwidth are for a VM that runs during its restore: add --start")
+	}
+	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start) {
+		return usage("--files does not create a VM: leave out --as, --to, --replace, --keep-identity and --start")
 	} else if c.files {
 		return c.app.showDisks(ctx, cl, &c.point, args[0])
 	}
@@ -255,9 +288,14 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if len(end.DroppedDisks) > 0 {
 		c.app.printf("The VM no longer has these disks: %s.\n", clean(list(end.DroppedDisks)))
 	}
-	if end.Warning != "" {
+	switch {
+	case end.Warning != "":
 		c.app.printf("Warning: %s\n", clean(end.Warning))
-	} else {
+	case end.Started && c.early.NoWait:
+		c.app.printf("It runs, and its disks are being copied: see `clusterctl task list`.\n")
+	case end.Started:
+		c.app.printf("It runs, and its disks are copied.\n")
+	default:
 		c.app.printf("Start it with: clusterctl vm start %s\n", clean(shell.Quote(end.Name)))
 	}
 	return nil

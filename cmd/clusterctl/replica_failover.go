@@ -41,11 +41,16 @@ The command asks you to type the VM's name.`,
 	f.StringVar(&c.req.Point, "point", "", "with --force: the restore `point` to start from (default: the newest)")
 	f.BoolVar(&c.req.StayOff, "stay-off", false, "do not start the VM")
 	f.BoolVar(&c.yes, "yes", false, "do not ask for confirmation")
+	c.req.Start = &apipb.EarlyStart{}
+	addEarlyStartFlags(cmd, c.req.Start)
 	complete(cmd, "point", cobra.NoFileCompletions)
 	return cmd
 }
 
 func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []string) error {
+	if (c.req.Start.NoWait || c.req.Start.Bandwidth != 0) && (!c.req.Force || c.req.StayOff) {
+		return usage("--no-wait and --bandwidth are for a VM that runs while its disks are copied: that needs --force, without --stay-off")
+	}
 	c.req.Machine = args[0]
 	warning := clean(args[0]) + " will be shut down in the other cluster, and started here.\n"
 	if c.req.Force {
@@ -117,6 +122,8 @@ Delete the VM when the test is over.`,
 	f.StringVar(&c.req.NewName, "as", "", "`name` of the new VM (default: the VM's name with -test)")
 	f.StringVar(&c.req.Point, "point", "", "the restore `point` to start from (default: the newest)")
 	f.StringVar(&c.req.Network, "network", "", "`network` for all NICs of the new VM (default: no NICs)")
+	c.req.Start = &apipb.EarlyStart{}
+	addEarlyStartFlags(cmd, c.req.Start)
 	for _, flag := range []string{"as", "point", "network"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
 	}

@@ -25,6 +25,7 @@ type invocation struct {
 	firmware firmware.Description // set for a VM with UEFI
 	tpm      *os.File             // the TPM's socket; nil without a TPM
 	incoming bool
+	source   string // the directory of the NBD server while the disks are incomplete
 	vhost    string // the kernel's vhost-net; empty: the usual device
 }
 
@@ -123,9 +124,13 @@ func (v invocation) diskArgs(files *passedFiles) []string {
 				base += ",read-only=on"
 			}
 			path, set := files.set(node, resolve(v.folder, l.path), diskFlags)
+			content := node + "-file"
+			if v.source != "" && l.path == d.Path {
+				a, content = append(a, v.sourceArgs(files, node, d)...), node+sourceSuffix
+			}
 			a = append(append(a, set...),
 				"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,aio=threads,locking=on,cache.direct=on,discard=unmap,filename=%s", node, path),
-				"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,file=%s-file,cache.direct=on,discard=unmap%s", l.format, node, node, base))
+				"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,file=%s,cache.direct=on,discard=unmap%s", l.format, node, content, base))
 			base = ",backing=" + node
 		}
 		a = append(a, v.settings.diskDevice(i)...)

@@ -2,6 +2,7 @@ package vm
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -103,7 +104,7 @@ func (h *Host) bootFile(folder, path string) (content []byte, named string) {
 // OpenLayers is OpenDisk with the overlays of the VM's checkpoints on top: the disk as a start would find it.
 func (h *Host) OpenLayers(folder string, d Disk) (files []*os.File, formats []string, err error) {
 	overlays, err := OverlaysIn(folder)
-	if err != nil {
+	if err = cmp.Or(err, CheckComplete(folder)); err != nil {
 		return nil, nil, err
 	}
 	allowed, err := h.checkAccess(folder, overlays[d.Path]...)
@@ -150,6 +151,8 @@ type FromPoint struct {
 	Sizes map[string]int64
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
 	Write func(paths map[string]string) error
+	// Finish, if not nil, is called with the new directory before that gets its name.
+	Finish func(folder string) error
 	// Keeps reports whether a disk that was on another volume than its VM can be restored to that volume. Otherwise, or if Keeps is nil,
 	// it is restored to Folder.
 	Keeps func(volume string) bool
@@ -329,6 +332,11 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 	}
 	if err := errors.Join(append(errs, os.Chmod(tmp, 0o750))...); err != nil {
 		return err
+	}
+	if p.Finish != nil {
+		if err := p.Finish(tmp); err != nil {
+			return err
+		}
 	}
 	return syncTree(tmp)
 }

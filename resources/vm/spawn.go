@@ -126,6 +126,12 @@ func (h *Host) prepare(ctx context.Context, v invocation, user uint32) (prepared
 			return p, err
 		}
 		defer v.files.close()
+		if err = CheckComplete(v.folder); errors.Is(err, ErrIncomplete) {
+			v.source, err = h.SourceDir(v.settings.Name)
+		}
+		if err != nil {
+			return p, err
+		}
 		for _, d := range v.settings.Disks {
 			below, err := layers(v.files, v.folder, d)
 			if err == nil && v.settings.top(d).format == "raw" && !v.incoming { // otherwise the VM's process on another node knows the size

@@ -26,8 +26,9 @@ const (
 )
 
 func allOperations(t *testing.T) []pb.Operation {
-	if len(operations) != len(pb.Operation_name)-1 {
-		t.Fatalf("the test knows %d operations, but there are %d", len(operations), len(pb.Operation_name)-1)
+	// No command requests a disk-copy by itself. Its row is tested in package cluster, and by the scenario restore-started.
+	if want := len(pb.Operation_name) - 2; len(operations) != want {
+		t.Fatalf("the test knows %d operations, want %d", len(operations), want)
 	}
 	return slices.Sorted(maps.Keys(operations))
 }

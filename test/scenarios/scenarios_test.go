@@ -54,7 +54,7 @@ func scenarios() []scenario {
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
 		sizingScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
-		recoveryScenarios(), windowsScenarios())
+		recoveryScenarios(), windowsScenarios(), earlyStartScenarios())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.

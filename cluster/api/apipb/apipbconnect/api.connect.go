@@ -155,6 +155,9 @@ const (
 	NodeServiceCertifyProcedure = "/quorate.api.v1.NodeService/Certify"
 	// NodeServiceSecretProcedure is the fully-qualified name of the NodeService's Secret RPC.
 	NodeServiceSecretProcedure = "/quorate.api.v1.NodeService/Secret"
+	// NodeServiceBackupUnlockProcedure is the fully-qualified name of the NodeService's BackupUnlock
+	// RPC.
+	NodeServiceBackupUnlockProcedure = "/quorate.api.v1.NodeService/BackupUnlock"
 	// ClusterServiceVersionProcedure is the fully-qualified name of the ClusterService's Version RPC.
 	ClusterServiceVersionProcedure = "/quorate.api.v1.ClusterService/Version"
 	// ClusterServiceValidateProcedure is the fully-qualified name of the ClusterService's Validate RPC.
@@ -1232,6 +1235,8 @@ type NodeServiceClient interface {
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
 	// Secret returns the CA key or the gossip key to a member that is entitled to it.
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
+	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
+	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 }
 
 // NewNodeServiceClient constructs a client for the quorate.api.v1.NodeService service. By default,
@@ -1413,6 +1418,12 @@ func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(nodeServiceMethods.ByName("Secret")),
 			connect.WithClientOptions(opts...),
 		),
+		backupUnlock: connect.NewClient[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse](
+			httpClient,
+			baseURL+NodeServiceBackupUnlockProcedure,
+			connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -1446,6 +1457,7 @@ type nodeServiceClient struct {
 	backupReach     *connect.Client[apipb.BackupReachRequest, apipb.BackupReachResponse]
 	certify         *connect.Client[apipb.CertifyRequest, apipb.CertifyResponse]
 	secret          *connect.Client[apipb.SecretRequest, apipb.SecretResponse]
+	backupUnlock    *connect.Client[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse]
 }
 
 // Describe calls quorate.api.v1.NodeService.Describe.
@@ -1588,6 +1600,11 @@ func (c *nodeServiceClient) Secret(ctx context.Context, req *connect.Request[api
 	return c.secret.CallUnary(ctx, req)
 }
 
+// BackupUnlock calls quorate.api.v1.NodeService.BackupUnlock.
+func (c *nodeServiceClient) BackupUnlock(ctx context.Context, req *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
+	return c.backupUnlock.CallUnary(ctx, req)
+}
+
 // NodeServiceHandler is an implementation of the quorate.api.v1.NodeService service.
 type NodeServiceHandler interface {
 	// Describe returns this node's identity, addresses, hardware and software versions.
@@ -1649,6 +1666,8 @@ type NodeServiceHandler interface {
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
 	// Secret returns the CA key or the gossip key to a member that is entitled to it.
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
+	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
+	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 }
 
 // NewNodeServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -1826,6 +1845,12 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(nodeServiceMethods.ByName("Secret")),
 		connect.WithHandlerOptions(opts...),
 	)
+	nodeServiceBackupUnlockHandler := connect.NewUnaryHandler(
+		NodeServiceBackupUnlockProcedure,
+		svc.BackupUnlock,
+		connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/quorate.api.v1.NodeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case NodeServiceDescribeProcedure:
@@ -1884,6 +1909,8 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 			nodeServiceCertifyHandler.ServeHTTP(w, r)
 		case NodeServiceSecretProcedure:
 			nodeServiceSecretHandler.ServeHTTP(w, r)
+		case NodeServiceBackupUnlockProcedure:
+			nodeServiceBackupUnlockHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -2003,6 +2030,10 @@ func (UnimplementedNodeServiceHandler) Certify(context.Context, *connect.Request
 
 func (UnimplementedNodeServiceHandler) Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.Secret is not implemented"))
+}
+
+func (UnimplementedNodeServiceHandler) BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.BackupUnlock is not implemented"))
 }
 
 // ClusterServiceClient is a client for the quorate.api.v1.ClusterService service.

@@ -1,0 +1,39 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster/backupjob"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/fill"
+	"quorate/protection/store"
+)
+
+// ReplicasFolder is the directory on a volume that has a store of restore points for each peer.
+const ReplicasFolder = ".replicas"
+
+func (a *Agent) filler() fill.Worker {
+	return fill.Worker{Node: a.ID.NodeID, DB: a.DB, Host: a.Host, Propose: a.Propose, HomeOf: a.HomeOf, Store: a.storeWith}
+}
+
+// SetFillKey gives this node the key of the restore point from which a VM's disks are copied.
+func (a *Agent) SetFillKey(name, key string) error { return a.filler().SetKey(name, key) }
+
+func (a *Agent) storeWith(ctx context.Context, from *pb.FillSource) (*store.Store, error) {
+	var target *pb.BackupTarget
+	var volume string
+	a.DB.View(func(s *pb.State) {
+		target, volume = proto.CloneOf(s.BackupTargets[from.Target]), s.Peers[from.Peer].GetVolume()
+	})
+	switch {
+	case target != nil:
+		return backupjob.Targets{RunDir: a.Server.Opt.RunDir}.Open(ctx, target, fill.Stall)
+	case volume != "":
+		return store.New(store.Options{Dir: filepath.Join(a.Server.Opt.StorageDir, volume, ReplicasFolder, from.Peer), Stall: fill.Stall}), nil
+	}
+	return nil, fmt.Errorf("the cluster no longer has the backup target or peer %s: add it again", from.Target+from.Peer)
+}

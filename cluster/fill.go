@@ -1,0 +1,99 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+)
+
+// A VM can run before its disks are copied from a restore point. It writes to the layer above a deleted checkpoint, whose own layer
+// its owner fills meanwhile. The fill is stored with the checkpoints, so the VM's directory always says that its disks are incomplete.
+// When all is copied, a step of the checkpoint work ends the fill, and the usual merge leaves plain disks.
+
+// FillFormat is the format from which a VM can run before its disks are copied.
+const FillFormat = 16
+
+// FillDisks serves the incomplete disks of a VM to its process, and copies them. It lasts as long as FillsOn.
+type FillDisks struct{ Group string }
+
+// Lane implements Action.
+func (a FillDisks) Lane() string { return "fill/" + a.Group }
+
+func filling(g *pb.Group) bool { return g.GetCheckpoints().GetFill() != nil }
+
+// FillsOn reports whether a node is to fill the disks of a VM.
+func FillsOn(s *pb.State, g *pb.Group, node uint64) bool {
+	return filling(g) && g.Owner == node && s.Nodes[node].GetState() == pb.NodeState_NODE_STATE_UP && ClosedVolume(s, g) == ""
+}
+
+// FillingFrom returns a VM that still needs a restore point, or an empty string. Empty fields of source match any.
+func FillingFrom(s *pb.State, source *pb.FillSource) string {
+	var needing []string
+	for name, g := range s.Groups {
+		from := g.GetCheckpoints().GetFill().GetSource()
+		if from != nil && from.Target == source.Target && from.Peer == source.Peer &&
+			(source.Directory == "" || from.Directory == source.Directory) && (source.Point == "" || from.Point == source.Point) {
+			needing = append(needing, name)
+		}
+	}
+	if len(needing) == 0 {
+		return ""
+	}
+	return slices.Min(needing)
+}
+
+// CheckUnused returns an error if a VM still needs a restore point.
+func CheckUnused(s *pb.State, source *pb.FillSource) error {
+	if name := FillingFrom(s, source); name != "" {
+		return fmt.Errorf("the disks of %s are still being copied from there: wait for that (`clusterctl task list %s`), or delete the VM",
+			name, shell.Quote(name))
+	}
+	return nil
+}
+
+// fillTrouble returns why the disks of a VM cannot be read completely now, or an empty string.
+func fillTrouble(g *pb.Group) string {
+	if fault := g.GetCheckpoints().GetFillProgress().GetFault(); fault != "" {
+		return "its disks are not copied yet: " + fault
+	}
+	return ""
+}
+
+func (d *Database) fillReport(c *pb.Command, k *pb.FillReport) *pb.Result {
+	g, res := d.machineFor(k.Group)
+	switch {
+	case res != nil:
+		return res
+	case g.Epoch != k.Epoch:
+		return stale("group "+g.Name, g.Epoch, k.Epoch)
+	case !filling(g) || g.Checkpoints.Fill.Id != k.Fill || k.Progress == nil:
+		return refuse(pb.Code_CODE_STALE, "the disks of %s are no longer being copied", g.Name)
+	}
+	before := g.Checkpoints.FillProgress
+	if before.GetComplete() || k.Progress.Position < before.GetPosition() { // a late report
+		return ok()
+	}
+	if k.Progress.Fault != "" && before.GetFault() == "" {
+		d.event(c, Warning, "disk-copy-failed", g.Name, "the copy of the disks of %s waits: %s", g.Name, k.Progress.Fault)
+	}
+	g.Checkpoints.FillProgress = k.Progress
+	for _, t := range d.s.Tasks[g.Name].GetList() {
+		if t.Operation == opFill {
+			t.Done, t.Total = k.Progress.Done, k.Progress.Total
+		}
+	}
+	return ok()
+}
+
+// filled ends a fill. The VM's process, if it has one, already reads the files of its disks.
+func (d *Database) filled(c *pb.Command, g *pb.Group, id uint64) *pb.Result {
+	cp := g.Checkpoints
+	if !filling(g) || cp.Fill.Id != id || !cp.FillProgress.GetComplete() {
+		return refuse(pb.Code_CODE_STALE, "the disks of %s are not copied", g.Name)
+	}
+	cp.Fill, cp.FillProgress = nil, nil
+	d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs its restore point", g.Name)
+	return ok()
+}

@@ -1,0 +1,189 @@
+package fill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync/atomic"
+	"time"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/protection"
+)
+
+const (
+	// chunkSize is how many bytes are copied at once, and so the most that a read of the guest waits for.
+	chunkSize = 1 << 20
+	// commitInterval is how often the copy is made durable and its position is committed. A crash repeats that much of it.
+	commitInterval = 2 * time.Second
+	// maxYield is how long the guest's reads may delay each chunk, so that a busy guest cannot prevent the copy.
+	maxYield = 50 * time.Millisecond
+)
+
+// errVolume marks an error of the VM's own files.
+var errVolume = errors.New("cannot write to the volume")
+
+// disk is the incomplete file of a disk.
+type disk struct {
+	path, name string // in the VM's settings, and in the restore point
+	size       int64
+	// start is the position of its first byte. Positions count through all disks of the VM.
+	start int64
+	file  *os.File
+}
+
+// failedRead is a read of the guest that the restore point could not serve.
+type failedRead struct {
+	disk           disk
+	offset, length int64
+}
+
+// copier copies the disks in ascending order, and serves the guest's reads meanwhile.
+type copier struct {
+	disks     []disk
+	source    *source
+	bandwidth int64 // bytes per second; 0: no limit
+	// commit records progress that is durable.
+	commit func(*pb.FillProgress) error
+
+	// position is where the files end to be complete.
+	position   atomic.Int64
+	guestReads atomic.Int32
+	failed     atomic.Pointer[failedRead]
+
+	// The copy's goroutine owns these.
+	progress  *pb.FillProgress // as last committed
+	committed time.Time
+	due       time.Time // when the bandwidth allows the next chunk
+}
+
+// images returns the disks as the guest must see them.
+func (c *copier) images(ctx context.Context) (all []protection.Image) {
+	for _, d := range c.disks {
+		all = append(all, protection.Image{
+			Name: d.path, Size: d.size, Data: []protection.Extent{{Length: d.size}},
+			Content: readerFunc(func(b []byte, offset int64) (int, error) { return c.readForGuest(ctx, d, b, offset) }),
+		})
+	}
+	return all
+}
+
+type readerFunc func(b []byte, offset int64) (int, error)
+
+// ReadAt implements io.ReaderAt.
+func (f readerFunc) ReadAt(b []byte, offset int64) (int, error) { return f(b, offset) }
+
+func (c *copier) readForGuest(ctx context.Context, d disk, b []byte, offset int64) (int, error) {
+	length := int64(len(b))
+	if d.start+offset+length <= c.position.Load() {
+		return d.file.ReadAt(b, offset)
+	}
+	c.guestReads.Add(1)
+	defer c.guestReads.Add(-1)
+	data, err := c.source.read(ctx, d.name, offset, length)
+	if err != nil {
+		c.failed.Store(&failedRead{d, offset, length})
+	}
+	return copy(b, data), err
+}
+
+// run copies the rest of the disks, and commits that they are complete.
+func (c *copier) run(ctx context.Context) error {
+	extents, total := make([][]protection.Extent, len(c.disks)), int64(0)
+	for i, d := range c.disks {
+		image, _, err := c.source.image(d.name)
+		if err != nil {
+			return err
+		}
+		extents[i] = image.Data
+		for _, e := range image.Data {
+			total += min(e.End(), d.size) - e.Offset
+		}
+	}
+	done, end := int64(0), int64(0)
+	for i, d := range c.disks {
+		for _, e := range extents[i] {
+			for offset := e.Offset; offset < min(e.End(), d.size); offset += chunkSize {
+				length := min(chunkSize, e.End()-offset, d.size-offset)
+				if done += length; d.start+offset+length <= c.position.Load() {
+					continue
+				}
+				if err := c.copyChunk(ctx, d, offset, length); err != nil {
+					return err
+				}
+				if c.progress.GetFault() == "" && time.Since(c.committed) < commitInterval {
+					continue
+				}
+				// Without quorum the copy continues, and a later commit includes this one.
+				if err := c.syncAndCommit(&pb.FillProgress{Done: done, Total: total}); errors.Is(err, errVolume) {
+					return err
+				}
+			}
+		}
+		end = d.start + d.size
+	}
+	c.position.Store(end)
+	return c.syncAndCommit(&pb.FillProgress{Done: total, Total: total, Complete: true})
+}
+
+func (c *copier) copyChunk(ctx context.Context, d disk, offset, length int64) error {
+	if err := c.awaitTurn(ctx, length); err != nil {
+		return err
+	}
+	// The copy shares the guest's fault until that read works, so that the VM's status has the reason.
+	if failed := c.failed.Load(); failed != nil {
+		if _, err := c.source.read(ctx, failed.disk.name, failed.offset, failed.length); err != nil {
+			return err
+		}
+		c.failed.CompareAndSwap(failed, nil)
+	}
+	data, err := c.source.read(ctx, d.name, offset, length)
+	if err != nil {
+		return err
+	}
+	if _, err := d.file.WriteAt(data, offset); err != nil {
+		return fmt.Errorf("%w: %w", errVolume, err)
+	}
+	c.position.Store(d.start + offset + length)
+	return nil
+}
+
+// awaitTurn waits for the bandwidth limit, and then for the guest's reads.
+func (c *copier) awaitTurn(ctx context.Context, length int64) error {
+	if c.bandwidth > 0 {
+		if err := sleep(ctx, time.Until(c.due)); err != nil {
+			return err
+		}
+		c.due = time.Now().Add(time.Duration(float64(length) / float64(c.bandwidth) * float64(time.Second)))
+	}
+	for until := time.Now().Add(maxYield); c.guestReads.Load() > 0 && time.Now().Before(until); {
+		if err := sleep(ctx, time.Millisecond); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+func (c *copier) syncAndCommit(p *pb.FillProgress) error {
+	p.Position = c.position.Load()
+	for _, d := range c.disks {
+		if err := d.file.Sync(); err != nil {
+			return fmt.Errorf("%w: %w", errVolume, err)
+		}
+	}
+	err := c.commit(p)
+	if c.committed = time.Now(); err == nil {
+		c.progress = p
+	}
+	return err
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

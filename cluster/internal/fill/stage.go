@@ -1,0 +1,121 @@
+// Package fill lets a VM run before its disks are copied from a restore point. cluster/fill.go has the rules.
+//
+// A request handler creates the VM's directory with Stage. The agent of the VM's owner then runs a Worker, which serves the disks
+// to QEMU and copies them.
+//
+// Caveats: the key of an encrypted restore point is only in the run directory of the nodes that were given it.
+package fill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/checkpoint"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/replica"
+	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
+)
+
+// Check returns an error if the cluster cannot run a VM before its disks are copied.
+func Check(db *replica.Database, bandwidth int64) (err error) {
+	if bandwidth < 0 {
+		return rpcerr.Invalidf("the bandwidth %d is negative: give bytes per second, or 0 for no limit", bandwidth)
+	}
+	db.View(func(s *pb.State) { err = cluster.Has(s, cluster.FillFormat) })
+	if err != nil {
+		return rpcerr.Refusedf("a VM cannot start before its disks are copied: %w", err)
+	}
+	return nil
+}
+
+// Stage changes p so that it creates empty disks with an overlay on each. commit is called before the VM appears.
+func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb.FillSource, bandwidth int64, commit func() error) (
+	vm.FromPoint, error,
+) {
+	settings, _, files, err := p.Settings()
+	if err != nil {
+		return p, err
+	}
+	// The database adopts an index only if that is newer than what it has of a VM that is replaced.
+	var id, revision uint64
+	db.View(func(s *pb.State) {
+		old := s.Groups[settings.Name].GetCheckpoints()
+		id, revision = old.GetNext()+1, old.GetRevision()+1
+	})
+	cp := &pb.Checkpoints{
+		List:    []*pb.Checkpoint{{Id: id, Name: "restore point " + source.Point, AtMs: time.Now().UnixMilli(), Complete: true, Deleted: true}},
+		Current: id, Top: id, Next: id, Revision: revision,
+		Fill: &pb.Fill{Id: id, Source: source, Bandwidth: bandwidth, Names: map[string]string{}},
+	}
+	for name, file := range files {
+		cp.Fill.Names[file] = name
+	}
+	for _, d := range settings.Disks {
+		cp.Disks = append(cp.Disks, &pb.CheckpointDisk{Path: d.Path, Format: d.Format, Size: d.Size})
+	}
+	p.Write = func(paths map[string]string) error {
+		for name, path := range paths {
+			if err := createSparse(path, p.Sizes[name]); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	p.Finish = func(folder string) error {
+		if err := checkpoint.DisksOf(folder, cp).NewLayer(ctx, id, 0); err != nil {
+			return err
+		}
+		if err := (checkpoint.Server{}).WriteIndex(ctx, folder, cp, false); err != nil {
+			return err
+		}
+		return commit()
+	}
+	return p, nil
+}
+
+func createSparse(path string, size int64) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(size), f.Sync(), f.Close())
+}
+
+// pollInterval is how often Await reads the local replica.
+const pollInterval = 100 * time.Millisecond
+
+// Await returns when the disks of a VM are copied and merged, or the merge has failed or was cancelled. It reports each change of
+// the progress.
+func Await(ctx context.Context, db *replica.Database, name string, report func(*pb.FillProgress)) error {
+	var reported *pb.FillProgress
+	for {
+		var cp *pb.Checkpoints
+		exists := false
+		db.View(func(s *pb.State) { cp, exists = proto.CloneOf(s.Groups[name].GetCheckpoints()), s.Groups[name] != nil })
+		_, merges := cluster.NextMerge(cp)
+		switch now := cp.GetFillProgress(); {
+		case !exists:
+			return fmt.Errorf("%s was deleted or renamed meanwhile", name)
+		case now.GetDamaged():
+			return fmt.Errorf("%s runs, but %s. It pauses when it reads that block: copy its new data out, "+
+				"delete it, and use another restore point", name, now.Fault)
+		case cp.GetFill() == nil && (!merges && cp.GetWork() == 0 || cp.Fault != "" || cp.PostponedMs != 0):
+			return nil
+		case now != nil && !proto.Equal(now, reported):
+			reported = now
+			report(now)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(pollInterval):
+		}
+	}
+}

@@ -1,0 +1,65 @@
+package protect
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/fill"
+	"quorate/internal/rpcerr"
+)
+
+// Starter has the calls that start a restored VM.
+type Starter interface {
+	VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error)
+	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
+}
+
+func (p stored) fillSource() *pb.FillSource {
+	return &pb.FillSource{Target: p.target.Name, Directory: p.directory, Point: p.ID}
+}
+
+// checkStart returns an error if a VM cannot run before its disks are restored.
+func (h *Handlers) checkStart(r reading, req *apipb.BackupRestoreRequest, to *apipb.BackupUpdate) error {
+	switch {
+	case req.Start == nil:
+		return nil
+	case h.Starter == nil:
+		return rpcerr.Refusedf("this node cannot start a VM during its restore")
+	case to.Replaces && r.m.TrashKeep() == 0:
+		return rpcerr.Refusedf("the trash is off, so the disks of %s would be deleted before the restore point is known to be intact: "+
+			"leave --start out, or restore under another name with --as", to.Name)
+	}
+	return fill.Check(r.m.DB, req.Start.Bandwidth)
+}
+
+// startAndCopy starts a VM whose disks are staged, and streams the progress of their copy.
+func (h *Handlers) startAndCopy(ctx context.Context, r reading, how *apipb.EarlyStart, to *apipb.BackupUpdate) error {
+	if !r.m.Known(to.Name) {
+		return fmt.Errorf("%s was not started, and its disks are not copied: %s", to.Name, to.Warning)
+	}
+	giveKey := func() error {
+		if r.Key == "" {
+			return nil
+		}
+		_, err := h.Starter.BackupUnlock(ctx, connect.NewRequest(&apipb.BackupUnlockRequest{Machine: to.Name, Key: r.key}))
+		return err
+	}
+	if err := giveKey(); err != nil {
+		return err
+	}
+	if _, err := h.Starter.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: to.Name, Wait: true})); err != nil {
+		return fmt.Errorf("%s was restored, and its disks are being copied, but it has not started: %w", to.Name, err)
+	}
+	_ = giveKey() // it may have started on another node; its status names the remedy if this fails
+	if to.Started = true; how.NoWait {
+		return nil
+	}
+	_ = r.out.Send(&apipb.BackupUpdate{Phase: "running", Point: r.info(), Name: to.Name, Started: true}) // ctx ends if the caller has left
+	return fill.Await(ctx, r.m.DB, to.Name, func(p *pb.FillProgress) {
+		_ = r.out.Send(&apipb.BackupUpdate{Phase: "restoring", Point: r.info(), Read: p.Done, Total: p.Total, Warning: p.Fault})
+	})
+}

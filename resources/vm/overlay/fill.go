@@ -1,0 +1,40 @@
+package overlay
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"quorate/resources/vm"
+	"quorate/resources/vm/hostfile"
+)
+
+// fillLock is locked while the files of the disks are filled. A node that hangs in a write holds it, so no other node can complete
+// the copy and merge the guest's data, which that write would then overwrite. The disks have QEMU's locks.
+const fillLock = vm.CheckpointFolder + "/fill.lock"
+
+// OpenToFill opens layer 0 of each disk for writing, to the exclusion of other nodes.
+func (d Disks) OpenToFill() (files []*os.File, release func(), err error) {
+	lock, err := d.open(fillLock, os.O_CREATE|os.O_RDWR)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		_ = lock.Close() // nothing was written
+		return nil, nil, fmt.Errorf("another node still writes to the disks: %w", err)
+	}
+	for _, disk := range d.All {
+		f, err := d.open(disk.Path, os.O_RDWR)
+		if err != nil {
+			hostfile.CloseAll(append(files, lock))
+			return nil, nil, err
+		}
+		files = append(files, f)
+	}
+	return files, func() { hostfile.CloseAll(append(files, lock)) }, nil
+}
+
+// RemoveFillLock removes what OpenToFill has left in the directory of a VM whose disks are complete.
+func RemoveFillLock(folder string) { _ = os.Remove(filepath.Join(folder, fillLock)) } // usually there is none
