@@ -388,6 +388,7 @@ func act(s *pb.State, h *Holdings, l Local) []Action {
 	groups := slices.SortedFunc(slices.Values(localGroups(s, h, l)), comparePriority)
 	for _, g := range groups {
 		out = append(out, line.admit(l, g, groupActions(s, l, g, &moves))...)
+		out = append(out, fillActions(s, l, g)...)
 	}
 	return slices.Concat(out, backupActions(s, l, groups), replicaYields(s, l, groups))
 }

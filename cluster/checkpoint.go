@@ -47,9 +47,7 @@ func withCheckpoints(s *pb.State, l Local, g *pb.Group, others []Action) []Actio
 	}
 	m, here := l.Machines[g.Name]
 	usable := l.Lease && volumesUsable(l, g)
-	if usable && FillsOn(s, g, l.Node) {
-		others = append(others, FillDisks{Group: g.Name})
-	} else if len(cp.List) > 0 && usable {
+	if len(cp.List) > 0 && usable && cp.Fill == nil {
 		others = append(others, WatchCheckpoints{Group: g.Name})
 	}
 	switch {

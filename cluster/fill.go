@@ -28,6 +28,14 @@ func FillsOn(s *pb.State, g *pb.Group, node uint64) bool {
 	return filling(g) && g.Owner == node && s.Nodes[node].GetState() == pb.NodeState_NODE_STATE_UP && ClosedVolume(s, g) == ""
 }
 
+// fillActions does not depend on what else happens to the VM: a start or a stop needs the disks too.
+func fillActions(s *pb.State, l Local, g *pb.Group) []Action {
+	if FillsOn(s, g, l.Node) && l.Lease && volumesUsable(l, g) {
+		return []Action{FillDisks{Group: g.Name}}
+	}
+	return nil
+}
+
 // FillingFrom returns a VM that still needs a restore point, or an empty string. Empty fields of source match any.
 func FillingFrom(s *pb.State, source *pb.FillSource) string {
 	var needing []string

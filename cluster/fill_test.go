@@ -43,6 +43,13 @@ func TestMergeWaitsForTheCopyOfTheDisks(t *testing.T) {
 	if acts := d.ownerActs(true); !slices.ContainsFunc(acts, is[FillDisks]) || slices.ContainsFunc(acts, is[TendCheckpoints]) {
 		t.Fatalf("the owner's actions = %v, want the copy and no merge", acts)
 	}
+	starting := Local{
+		Node: 2, Keeper: true, KeeperEpoch: 1, Lease: true, Moving: map[string]bool{"sql": true},
+		Volumes: map[string]LocalVolume{"Volume1": {State: "direct"}},
+	}
+	if acts := Act(d.s, starting); !slices.ContainsFunc(acts, is[FillDisks]) {
+		t.Fatalf("the actions during a start = %v, want the disks served", acts)
+	}
 	d.must(reportFill(1, &pb.FillProgress{Position: 50, Done: 5, Total: 10}))
 	d.must(reportFill(1, &pb.FillProgress{Position: 20, Done: 2, Total: 10}))
 	if percent := TaskPercent(d.taskOf(opFill)); percent != 50 {

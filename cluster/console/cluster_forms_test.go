@@ -50,6 +50,10 @@ var protectionForms = []formCase{
 		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1"`,
 	},
 	{
+		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1&start=yes", "backup restore gone@p1 --target nas --to Volume1",
+		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" start {no_wait: true}`,
+	},
+	{
 		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "", "backup restore vWS08-DC01@p3 --target nas --as vWS08-DC01-restored",
 		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01-restored"`,
 	},
@@ -64,14 +68,14 @@ var protectionForms = []formCase{
 	},
 	{"replica-sync&name=vWS08-SQL01", "", "replica sync vWS08-SQL01", `ReplicaSync machine: "vWS08-SQL01"`},
 	{"replica-disable&name=crm", "force=yes", "replica disable crm --force", `ReplicaDisable machine: "crm" force: true`},
-	{"replica-failover&name=crm", "confirm=CRM", "replica failover crm", `ReplicaFailover machine: "crm"`},
+	{"replica-failover&name=crm", "confirm=CRM", "replica failover crm", `ReplicaFailover machine: "crm" start: {}`},
 	{
 		"replica-failover&name=crm", "confirm=crm&kind=forced&point=r1&off=yes", "replica failover crm --force --point r1 --stay-off",
-		`ReplicaFailover machine: "crm" force: true point: "r1" stay_off: true`,
+		`ReplicaFailover machine: "crm" force: true point: "r1" stay_off: true start: {}`,
 	},
 	{
 		"replica-test&name=crm&point=r1", "network=Clients", "replica test crm --as crm-test --point r1 --network Clients",
-		`ReplicaTest machine: "crm" new_name: "crm-test" point: "r1" network: "Clients"`,
+		`ReplicaTest machine: "crm" new_name: "crm-test" point: "r1" network: "Clients" start: {}`,
 	},
 	{
 		"peer&peer=site-b", "", "replica peer set site-b --address 10.2.0.1,10.2.0.2 --bandwidth 6250kB/s",

@@ -206,9 +206,13 @@ var russianCluster = map[string]string{
 	"Test a replica":                    "Проверка реплики",
 	"Test":                              "Проверить",
 	"Text that shows a successful boot": "Текст, означающий успешную загрузку",
-	"The VM comes back with its name, UUID and MAC addresses. It is highly available, and off.": "" +
-		"Машина вернётся с прежними именем, UUID и MAC-адресами. Она будет высокодоступной и выключенной.",
-	"The VMs no longer wait for %s.": "Машины больше не ждут %s.",
+	"The VM comes back with its name, UUID and MAC addresses. It is highly available.": "" +
+		"Машина вернётся с прежними именем, UUID и MAC-адресами. Она будет высокодоступной.",
+	"Start it at once": "Сразу запустить её",
+	"Its disks are copied while it runs. Until then it cannot be migrated or backed up.": "" +
+		"Её диски копируются во время работы. До конца копирования перенос и резервное копирование невозможны.",
+	"%s runs, and its disks are being copied.": "%s работает, её диски копируются.",
+	"The VMs no longer wait for %s.":           "Машины больше не ждут %s.",
 	"The cluster backs up the VMs regularly, and deletes the restore points that are no longer kept.": "" +
 		"Кластер регулярно создаёт резервные копии машин и удаляет точки, срок хранения которых истёк.",
 	"The cluster has no VM with this name.":                  "В кластере нет машины с таким именем.",

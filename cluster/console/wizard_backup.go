@@ -89,20 +89,25 @@ func copyName(s *apipb.StatusResponse, machine string) string {
 func (p page) CopyName(machine string) string { return copyName(p.Status, machine) }
 
 var restoreCopy = wizard{
-	title: "Restore as a new VM", intro: "The new VM gets its own UUID and MAC addresses, and is off.",
+	title: "Restore as a new VM", intro: "The new VM gets its own UUID and MAC addresses.",
 	byTag: true, back: backToNamed("/points"), prepare: prepareRestore,
 	fields: func(a viewRequest, in input) ([]field, error) {
 		return append(pointFields(a, in),
 			field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
-			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...)), nil
+			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...), startAtOnce), nil
 	},
 }
 
+var startAtOnce = field{
+	Name: "start", Label: "Start it at once", Kind: "tick",
+	Hint: "Its disks are copied while it runs. Until then it cannot be migrated or backed up.",
+}
+
 var restoreDeleted = wizard{
-	title: "Restore a deleted VM", intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available, and off.",
+	title: "Restore a deleted VM", intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available.",
 	back: backToNamed("/points"), prepare: prepareRestore,
 	fields: func(a viewRequest, in input) ([]field, error) {
-		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...)), nil
+		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), startAtOnce), nil
 	},
 }
 
@@ -113,7 +118,11 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 		return p, err
 	}
 	request := func() *apipb.BackupRestoreRequest {
-		return &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume")}
+		r := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume")}
+		if in.ticked("start") {
+			r.Start = &apipb.EarlyStart{NoWait: true} // the task bar shows the copy
+		}
+		return r
 	}
 	to, err := checkRestore(a, point, request())
 	if err != nil {
@@ -125,6 +134,9 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
 	}
 	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...)
+	if in.ticked("start") {
+		p.Command += " --start --no-wait"
+	}
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		to, err := restore(ctx, api, request(), tell)
 		return restored(to), err
@@ -135,6 +147,9 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 func restored(to *apipb.BackupUpdate) outcome {
 	if to.GetWarning() != "" {
 		return outcome{Text: say("%s was restored, but: %s", to.Name, reported(to.Warning)), Made: to.Name, ShowsPage: true}
+	}
+	if to.GetStarted() {
+		return outcome{Text: say("%s runs, and its disks are being copied.", to.Name), Made: to.Name, ShowsPage: true}
 	}
 	return outcome{Text: say("%s was restored, and is off.", to.GetName()), Made: to.GetName(), ShowsPage: true}
 }

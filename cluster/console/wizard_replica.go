@@ -136,6 +136,7 @@ var failOverReplica = wizard{
 		}
 		name := replica.Machine
 		r := &apipb.ReplicaFailoverRequest{Machine: name, Force: in.get("kind") == "forced", Point: in.get("point"), StayOff: in.ticked("off")}
+		r.Start = &apipb.EarlyStart{}
 		if r.Point != "" && !r.Force {
 			return plan{}, fault("a planned failover loses nothing: choose the newest restore point, or a forced failover")
 		}
@@ -177,6 +178,7 @@ var testReplica = wizard{
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		r := &apipb.ReplicaTestRequest{Machine: in.get("name"), NewName: in.get("as"), Point: in.get("point"), Network: in.get("network")}
+		r.Start = &apipb.EarlyStart{}
 		if groupNamed(a.Status, r.NewName) != nil {
 			return plan{}, fault("the name %q is taken: choose another one", r.NewName)
 		}

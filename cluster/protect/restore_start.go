@@ -2,6 +2,7 @@ package protect
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"connectrpc.com/connect"
@@ -48,10 +49,14 @@ func (h *Handlers) startAndCopy(ctx context.Context, r reading, how *apipb.Early
 		_, err := h.Starter.BackupUnlock(ctx, connect.NewRequest(&apipb.BackupUnlockRequest{Machine: to.Name, Key: r.key}))
 		return err
 	}
-	if err := giveKey(); err != nil {
-		return err
+	err := giveKey()
+	if err == nil {
+		_, err = h.Starter.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: to.Name, Wait: true}))
 	}
-	if _, err := h.Starter.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: to.Name, Wait: true})); err != nil {
+	if refusal, is := errors.AsType[*connect.Error](err); is { // its code would say that nothing has changed
+		err = errors.New(refusal.Message())
+	}
+	if err != nil {
 		return fmt.Errorf("%s was restored, and its disks are being copied, but it has not started: %w", to.Name, err)
 	}
 	_ = giveKey() // it may have started on another node; its status names the remedy if this fails

@@ -109,7 +109,7 @@ func (k *vmBuilder) fromPoint(ctx context.Context, point protection.Point, folde
 	return p, err
 }
 
-// startEarly has the VM run before its disks are copied, unless the database is too old for that, and how asks for nothing else.
+// startEarly has the VM run before its disks are copied. With an older database they are copied first, which has no bandwidth limit.
 func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
 	if how == nil {
 		return nil
@@ -117,7 +117,7 @@ func (k *vmBuilder) startEarly(how *apipb.EarlyStart) error {
 	err := fill.Check(k.m.DB, how.Bandwidth)
 	if err == nil {
 		k.early = how
-	} else if how.Bandwidth == 0 && !how.NoWait {
+	} else if how.Bandwidth == 0 {
 		return nil
 	}
 	return err
@@ -227,6 +227,11 @@ func (k *vmBuilder) run(caller context.Context, done *apipb.ReplicaUpdate, volum
 		if _, err := k.machines.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: volume})); err != nil {
 			return rpcerr.Refusedf("%s is on %s, but is not highly available: %s. Solve that, and run `clusterctl vm add %s`",
 				name, volume, errorMessage(err), shell.Quote(name))
+		}
+	}
+	if k.early != nil { // otherwise the start would find out, and wait for the disks to be served
+		if _, err := k.m.Checkpoints.Adopt(ctx, name, k.m.HomeOf(name)); err != nil {
+			return err
 		}
 	}
 	if start {

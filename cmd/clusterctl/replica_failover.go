@@ -21,7 +21,7 @@ type cmdReplicaFailover struct {
 
 func (c *cmdReplicaFailover) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "failover MACHINE", Short: "Fail a replicated VM over to this cluster", Args: cobra.ExactArgs(1),
+		Use: "failover MACHINE...", Short: "Fail replicated VMs over to this cluster", Args: cobra.MinimumNArgs(1),
 		Long: `Makes this cluster the one that runs a replicated VM. The VM is copied here, shut down in the
 other cluster, and started here without data loss. From then on it is replicated in the other
 direction, and the same command in the other cluster fails it back.
@@ -30,10 +30,12 @@ If the other site is lost, --force starts the VM from its newest restore point, 
 that --point names. Data written after that point is lost. Make sure that the VM is not running at
 the other site: a cluster that is merely disconnected stops the VM only when the link is back.
 
-The command asks you to type the VM's name.`,
+Several VMs start in the order in which you name them. The command asks you to type the name of
+the first one.`,
 		Example: `  clusterctl replica failover vWS08-SQL01
+  clusterctl replica failover vWS08-DC01 vWS08-SQL01 vWS08-WEB01 --force
   clusterctl replica failover vWS08-SQL01 --force --point 20261225-183000-17`,
-		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
+		ValidArgsFunction: c.app.replicaNames(false),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
@@ -47,29 +49,45 @@ The command asks you to type the VM's name.`,
 	return cmd
 }
 
-func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []string) error {
+func (c *cmdReplicaFailover) run(ctx context.Context, cl *client.Client, args []string) (err error) {
 	if (c.req.Start.NoWait || c.req.Start.Bandwidth != 0) && (!c.req.Force || c.req.StayOff) {
 		return usage("--no-wait and --bandwidth are for a VM that runs while its disks are copied: that needs --force, without --stay-off")
 	}
-	c.req.Machine = args[0]
-	warning := clean(args[0]) + " will be shut down in the other cluster, and started here.\n"
+	if len(args) > 1 {
+		if c.req.Point != "" {
+			return usage("--point names a restore point of one VM: leave it out, or fail that VM over by itself")
+		}
+		if args, err = replicasNamed(ctx, cl, args); err != nil {
+			return err
+		}
+	}
+	names := clean(list(args))
+	warning := names + " will be shut down in the other cluster, and started here.\n"
 	if c.req.Force {
-		warning = "Data that " + clean(args[0]) + " wrote after the restore point will be lost. " +
-			"Make sure that it does not run in the other cluster.\n"
+		warning = "Data that " + names + " wrote after the restore point will be lost. Make sure that it does not run in the other cluster.\n"
+	}
+	if len(args) > 1 {
+		warning += "Confirm this for all of them with the name of the first. "
 	}
 	if !c.yes {
 		if err := c.app.confirmMachine(args[0], warning); err != nil {
 			return err
 		}
 	}
-	stream, err := cl.Cluster.ReplicaFailover(ctx, connect.NewRequest(&c.req))
-	done, err := c.app.followReplica(stream, err)
-	if err != nil || c.app.asJSON() {
-		return err
+	failOver := func(a *app, name string) (string, error) {
+		c.req.Machine = name
+		done, err := a.followReplica(cl.Cluster.ReplicaFailover(ctx, connect.NewRequest(&c.req)))
+		if err == nil && !a.asJSON() {
+			a.printf("%s belongs to this cluster now, and is %s on %s.\n",
+				clean(done.Machine), clean(done.Group.GetState()), clean(done.Group.GetOwner()))
+		}
+		return done.GetMachine(), err
 	}
-	c.app.printf("%s belongs to this cluster now, and is %s on %s.\n",
-		clean(done.Machine), clean(done.Group.GetState()), clean(done.Group.GetOwner()))
-	return nil
+	if len(args) > 1 {
+		return c.app.inOrder(ctx, cl, args, c.req.Start, failOver)
+	}
+	_, err = failOver(c.app, args[0])
+	return err
 }
 
 // followReplica shows the steps of a failover and returns the final update, which it also prints if the
@@ -108,14 +126,14 @@ type cmdReplicaTest struct {
 
 func (c *cmdReplicaTest) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "test MACHINE", Short: "Start an isolated copy of a replica", Args: cobra.ExactArgs(1),
+		Use: "test MACHINE...", Short: "Start isolated copies of replicas", Args: cobra.MinimumNArgs(1),
 		Long: `Creates a new VM from a restore point of a replica and starts it, while replication continues. The
 new VM has its own UUID and MAC addresses, and no NICs unless you name a network for them. Choose
 an isolated network: the guest has the same IP addresses as the original.
 
-Delete the VM when the test is over.`,
+Several copies start in the order in which you name them. Delete them when the test is over.`,
 		Example:           "  clusterctl replica test vWS08-SQL01\n  clusterctl replica test vWS08-SQL01 --as SQL01-drill --network isolated",
-		ValidArgsFunction: firstArgOnly(c.app.replicaNames(false)),
+		ValidArgsFunction: c.app.replicaNames(false),
 		RunE:              c.app.long(c.run),
 	}
 	f := cmd.Flags()
@@ -131,14 +149,25 @@ Delete the VM when the test is over.`,
 }
 
 func (c *cmdReplicaTest) run(ctx context.Context, cl *client.Client, args []string) error {
-	c.req.Machine = args[0]
-	stream, err := cl.Cluster.ReplicaTest(ctx, connect.NewRequest(&c.req))
-	done, err := c.app.followReplica(stream, err)
-	if err != nil || c.app.asJSON() {
+	test := func(a *app, name string) (string, error) {
+		c.req.Machine = name
+		done, err := a.followReplica(cl.Cluster.ReplicaTest(ctx, connect.NewRequest(&c.req)))
+		if name = clean(done.GetMachine()); err == nil && !a.asJSON() {
+			a.printf("%s is %s on %s. When the test is over, run `clusterctl vm stop %s` and `clusterctl vm delete %s`.\n",
+				name, clean(done.Group.GetState()), clean(done.Group.GetOwner()), shell.Quote(name), shell.Quote(name))
+		}
+		return done.GetMachine(), err
+	}
+	if len(args) == 1 {
+		_, err := test(c.app, args[0])
 		return err
 	}
-	name := clean(done.Machine)
-	c.app.printf("%s is %s on %s. When the test is over, run `clusterctl vm stop %s` and `clusterctl vm delete %s`.\n",
-		name, clean(done.Group.GetState()), clean(done.Group.GetOwner()), shell.Quote(name), shell.Quote(name))
-	return nil
+	if c.req.Point != "" || c.req.NewName != "" {
+		return usage("--point and --as are for one VM: leave them out, or test that VM by itself")
+	}
+	names, err := replicasNamed(ctx, cl, args)
+	if err != nil {
+		return err
+	}
+	return c.app.inOrder(ctx, cl, names, c.req.Start, test)
 }

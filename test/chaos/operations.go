@@ -44,6 +44,7 @@ var operations = []*operation{
 	{name: "remove-point", weight: 1, do: (*admin).removePoint},
 	{name: "restore", weight: 9, states: "offline", slow: true, prepare: (*admin).prepareRestore, do: (*admin).restore},
 	{name: "restore-as", weight: 1, slow: true, prepare: (*admin).ensurePoint, do: (*admin).restoreAs},
+	{name: "restore-started", weight: 3, needs: "backup unlock", prepare: (*admin).ensurePoint, do: (*admin).restoreStarted},
 	{name: "clone", weight: 2, slow: true, do: (*admin).clone},
 	{name: "import", weight: 1, do: (*admin).importVM},
 	{name: "rename", weight: 3, states: "offline", do: (*admin).rename},
@@ -236,6 +237,14 @@ func (a *admin) restoreAs() {
 	if c, volume := a.newVM(m); c != nil {
 		a.stallPoint(id)
 		a.issue(c, "backup", "restore", a.vm.Name+"@"+id, "--as", c.vm, "--to", volume)
+	}
+}
+
+// restoreStarted leaves a VM whose disks are copied for some seconds, during which other operations and faults meet it.
+func (a *admin) restoreStarted() {
+	id, m := a.pickPoint()
+	if c, volume := a.newVM(m); c != nil {
+		a.issue(c, "backup", "restore", a.vm.Name+"@"+id, "--as", c.vm, "--to", volume, "--start", "--no-wait", "--bandwidth", "1MiB")
 	}
 }
 

@@ -85,6 +85,8 @@ func restoreStarted(s *stage.Stage) {
 	refusedWith(s, "the copy of the disks", "live-migrate", stage.Machine)
 	refusedWith(s, "the copy of the disks", "checkpoint", "create", stage.Machine)
 
+	abandonCopy(s, point, key)
+
 	owner, _, _ := s.MustStatus("s1").Owner()
 	other := s.Other(owner)
 	s.Signal(owner, "clusterd", syscall.SIGKILL)
@@ -116,6 +118,22 @@ func restoreStarted(s *stage.Stage) {
 		s.Fatalf("the restored system has the checksum %s, want %s", now, system)
 	}
 	s.Must("s1", "backup", "remove", point)
+}
+
+// abandonCopy deletes a second VM whose disks are not copied yet.
+func abandonCopy(s *stage.Stage, point, key string) {
+	s.Must("s1", append([]string{"backup", "restore", point, "--as", "other", "--start", "--key-file", key}, slowCopy...)...)
+	s.Must("s1", "vm", "stop", "other", "--hard")
+	refusedWith(s, "the copy of the disks", "vm", "clone", "other", "third")
+	s.Must("s1", "vm", "delete", "other", "--yes")
+	s.Eventually("no node keeps its key", func() error {
+		for _, node := range s.Lab.Nodes() {
+			if _, code := s.Sh(node, "test -e /run/quorate/machines-sources/other"); code == 0 {
+				return errors.New(node + " does")
+			}
+		}
+		return nil
+	})
 }
 
 func siteFailoverStarted(a *stage.Stage) {
