@@ -242,7 +242,8 @@ func (r *run) deleteVMs(ctx context.Context, ids map[string]bool) error {
 	files, err := r.listFiles(ctx)
 	errs := []error{err}
 	for _, file := range files {
-		if volume, name, _ := strings.Cut(file, "/"); ids[vmID(name)] && !strings.Contains(name, "/") {
+		// A name with @ is that of an annex, which is deleted with its VM.
+		if volume, name, _ := strings.Cut(file, "/"); ids[vmID(name)] && !strings.ContainsAny(name, "/@") {
 			_ = r.tell(ctx, "vm", "stop", name, "--hard") // the VM may already be off
 			errs = append(errs, r.tell(ctx, "vm", "delete", name, "--volume", volume, "--yes"))
 		}
