@@ -233,8 +233,8 @@ func (r *run) checkFiles(ctx context.Context) error {
 				required = append(required, dir+"/"+d.Disk)
 			}
 		}
-		// The mark of the last storage move stays, and so does the index after the last checkpoint.
-		allowed = append(allowed, dir+"/.storage-move", dir+"/checkpoints/index.json")
+		// The mark of the last storage move stays, and so do the index after the last checkpoint and the state of a TPM.
+		allowed = append(allowed, dir+"/.storage-move", dir+"/checkpoints/index.json", dir+"/tpm")
 		if len(list.Checkpoints) > 0 {
 			allowed = append(allowed, dir+"/checkpoints/")
 		}
