@@ -4,11 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"quorate/resources/vm"
-	"quorate/resources/vm/hostfile"
 )
 
 // fillLock is locked while the files of the disks are filled. A node that hangs in a write holds it, so no other node can complete
@@ -25,15 +25,21 @@ func (d Disks) OpenToFill() (files []*os.File, release func(), err error) {
 		_ = lock.Close() // nothing was written
 		return nil, nil, fmt.Errorf("another node still writes to the disks: %w", err)
 	}
+	opened := []*os.File{lock}
+	release = func() {
+		for _, f := range slices.Backward(opened) { // the lock last
+			_ = f.Close() // the caller has synced what it counts on
+		}
+	}
 	for _, disk := range d.All {
 		f, err := d.open(disk.Path, os.O_RDWR)
 		if err != nil {
-			hostfile.CloseAll(append(files, lock))
+			release()
 			return nil, nil, err
 		}
-		files = append(files, f)
+		opened = append(opened, f)
 	}
-	return files, func() { hostfile.CloseAll(append(files, lock)) }, nil
+	return opened[1:], release, nil
 }
 
 // RemoveFillLock removes what OpenToFill has left in the directory of a VM whose disks are complete.
