@@ -296,11 +296,8 @@ func TestEveryOperationCanBeCancelled(t *testing.T) {
 	for _, op := range slices.Sorted(maps.Keys(players)) {
 		t.Run(OperationName(op), func(t *testing.T) {
 			d, task := during(t, op, players[op].running)
-			if op == opStorageCleanup {
-				d.refused(cancelTask(task.Id, false), "ends by itself")
-				return
-			} else if op == opFill {
-				d.refused(cancelTask(task.Id, false), "clusterctl vm delete sql")
+			if refusal := map[pb.Operation]string{opStorageCleanup: "ends by itself", opFill: "clusterctl vm delete sql"}[op]; refusal != "" {
+				d.refused(cancelTask(task.Id, false), refusal)
 				return
 			}
 			if task.By != "alice" {

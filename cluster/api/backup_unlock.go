@@ -12,7 +12,9 @@ import (
 )
 
 // BackupUnlock implements the service.
-func (h *API) BackupUnlock(ctx context.Context, r *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
+func (h *API) BackupUnlock(
+	ctx context.Context, r *connect.Request[apipb.BackupUnlockRequest],
+) (*connect.Response[apipb.BackupUnlockResponse], error) {
 	m, err := h.member()
 	if err == nil {
 		err = m.Barrier(ctx)

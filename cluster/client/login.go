@@ -61,7 +61,9 @@ func FindLoginServer(ctx context.Context, address string) (*LoginServer, error) 
 
 func (s *LoginServer) dial(ctx context.Context, verify func(tls.ConnectionState) error) (net.Conn, error) {
 	// As in Remote, nodes are verified against the CA and not by a host name.
-	config := &tls.Config{MinVersion: tls.VersionTLS13, NextProtos: []string{loginProtocol}, InsecureSkipVerify: true, VerifyConnection: verify}
+	config := &tls.Config{
+		MinVersion: tls.VersionTLS13, NextProtos: []string{loginProtocol}, InsecureSkipVerify: true, VerifyConnection: verify,
+	}
 	return (&tls.Dialer{NetDialer: &net.Dialer{Timeout: dialTimeout}, Config: config}).DialContext(ctx, "tcp", s.address)
 }
 

@@ -143,7 +143,8 @@ func TestActiveDirectory(t *testing.T) {
 	})
 	wantRevoked(t, file)
 	a.wantRefusal(signin.ErrWrong, directoryPassword, "dora", "emil")
-	found, err := a.root.Accounts.DirectoryLookup(t.Context(), connect.NewRequest(&apipb.DirectoryLookupRequest{Directory: "hq", User: "dora"}))
+	found, err := a.root.Accounts.DirectoryLookup(t.Context(),
+		connect.NewRequest(&apipb.DirectoryLookupRequest{Directory: "hq", User: "dora"}))
 	if err != nil || !found.Msg.Disabled || len(found.Msg.Grants) != 1 {
 		t.Errorf("lookup of dora = %v, %v, want a disabled operator", found, err)
 	}
@@ -183,7 +184,8 @@ func (a *accountNode) addExampleDirectory(s *directoryServer, url string) {
 func TestOpenLDAP(t *testing.T) {
 	s, startTLS := startOpenLDAP(t)
 	a := quickRechecks(t, time.Second)
-	_, err := a.addDirectory(&apipb.DirectoryInfo{Name: "unix", Servers: []string{startTLS}, BindUser: inExample("cn=admin")}, bindPassword, "")
+	_, err := a.addDirectory(&apipb.DirectoryInfo{Name: "unix", Servers: []string{startTLS}, BindUser: inExample("cn=admin")},
+		bindPassword, "")
 	wantError(t, "StartTLS with an unknown CA", err, "--ca-file")
 	a.addExampleDirectory(s, startTLS)
 	a.wantRights(`operator unix\anna`, directoryPassword, "anna", "Anna@example.test")

@@ -103,7 +103,8 @@ func TestUsersAndDirectoriesAreRestored(t *testing.T) {
 		must(t, stream.Err())
 		return texts
 	}
-	if texts := restore(""); !strings.Contains(texts, "no password for anna") || !strings.Contains(texts, "no secret for the directory entra") {
+	if texts := restore(""); !strings.Contains(texts, "no password for anna") ||
+		!strings.Contains(texts, "no secret for the directory entra") {
 		t.Errorf("a restore without secrets says %s, want it to name the missing ones", texts)
 	}
 	restore("a passphrase")

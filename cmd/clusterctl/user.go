@@ -157,7 +157,8 @@ func (c *cmdUserList) run(ctx context.Context, cl *client.Client, _ []string) er
 			revoked = c.app.moment(u.RevokedMs)
 		}
 		g.rows = append(g.rows, table.Row{
-			clean(u.User), certificateRole(u), c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked, u.Certificate[:min(16, len(u.Certificate))],
+			clean(u.User), certificateRole(u), c.app.moment(u.SinceMs), c.app.moment(u.UntilMs), revoked,
+			u.Certificate[:min(16, len(u.Certificate))],
 		})
 	}
 	c.app.grid(g)

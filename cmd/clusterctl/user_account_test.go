@@ -42,7 +42,9 @@ func (fakeAccounts) AccountAdd(
 	return connect.NewResponse(&apipb.AccountInfo{Name: r.Msg.Name, Grants: r.Msg.Grants}), nil
 }
 
-func (fakeAccounts) AccountSet(_ context.Context, r *connect.Request[apipb.AccountSetRequest]) (*connect.Response[apipb.AccountInfo], error) {
+func (fakeAccounts) AccountSet(
+	_ context.Context, r *connect.Request[apipb.AccountSetRequest],
+) (*connect.Response[apipb.AccountInfo], error) {
 	return connect.NewResponse(&apipb.AccountInfo{Name: r.Msg.Name, Grants: r.Msg.Grants, Disabled: r.Msg.GetDisabled()}), nil
 }
 

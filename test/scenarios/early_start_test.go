@@ -79,7 +79,8 @@ func restoreStarted(s *stage.Stage) {
 	point := regexp.MustCompile(stage.Machine + `@[\d-]+`).FindString(s.Must("s1", "backup", "run", stage.Machine))
 	system := systemSum(s)
 
-	s.Tell("%s", s.Must("s2", append([]string{"backup", "restore", point, "--replace", "--yes", "--start", "--key-file", key}, slowCopy...)...))
+	restore := []string{"backup", "restore", point, "--replace", "--yes", "--start", "--key-file", key}
+	s.Tell("%s", s.Must("s2", append(restore, slowCopy...)...))
 	s.Counts()
 	refusedWith(s, "still being copied", "backup", "remove", point)
 	refusedWith(s, "the copy of the disks", "live-migrate", stage.Machine)

@@ -139,7 +139,8 @@ const markup = `x"' data-marquee="</textarea></title><marquee onstart=alert(1)>`
 
 func (c tenants) storeMarkup() {
 	set := &apipb.VmSet{Description: new(markup), Tags: &apipb.VmTags{All: []string{ownTag, "<marquee>"}}}
-	c.must(c.api.VmChange(c.t.Context(), connect.NewRequest(&apipb.VmChangeRequest{Name: ownVM, Change: &apipb.VmChangeRequest_Set{Set: set}})))
+	change := &apipb.VmChangeRequest{Name: ownVM, Change: &apipb.VmChangeRequest_Set{Set: set}}
+	c.must(c.api.VmChange(c.t.Context(), connect.NewRequest(change)))
 	c.must(c.api.EventAdd(c.t.Context(), connect.NewRequest(&apipb.EventAddRequest{Text: markup})))
 }
 

@@ -71,7 +71,7 @@ func (s *source) drop(opened *store.Opened) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.opened != nil && (opened == nil || opened == s.opened) {
-		go s.opened.Close() // closing a file of a share that hangs may hang too
+		go func(o *store.Opened) { _ = o.Close() }(s.opened) // closing a file of a share that hangs may hang too
 		s.opened = nil
 	}
 }
