@@ -59,7 +59,7 @@ func BackupWaits(s *pb.State, g *pb.Group) string {
 	case g.Saving != nil:
 		return "it is being saved"
 	case filling(g):
-		return "its disks are still being copied"
+		return stillCopied
 	case activeStorageMove(g) != nil && !sharesDisks(g) && !yieldsInQueue(s, g.StorageMove.Begun):
 		return "it is being moved to another volume"
 	case checkpointsBusy(g), CheckpointsUnsettled(g) && !deletionWaitsForMove(g):

@@ -169,6 +169,8 @@ func (p *planner) leave(g *pb.Group) Leave {
 		l.How, l.Why = LeaveWaits, "it is continuing from its saved state"
 	case current && (state == pb.GroupState_GROUP_STATE_OFFLINE || state == pb.GroupState_GROUP_STATE_FAILED):
 		l.How, l.To, l.Why = p.place(g, LeaveStart)
+	case current && state == pb.GroupState_GROUP_STATE_ONLINE && filling(g):
+		l.How, l.Why = LeaveWaits, stillCopied
 	case current && state == pb.GroupState_GROUP_STATE_ONLINE:
 		l.How, l.To, l.Why = p.place(g, LeaveLive)
 		if first := p.with.waitsForMove(g, l.To); l.How == LeaveLive && first != "" {

@@ -119,7 +119,7 @@ func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 // runsIdle reports whether a VM runs and no operation on it is in progress.
 func runsIdle(s *pb.State, g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
-		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil &&
+		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil && !filling(g) &&
 		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 

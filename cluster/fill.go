@@ -15,6 +15,9 @@ import (
 // FillFormat is the format from which a VM can run before its disks are copied.
 const FillFormat = 16
 
+// stillCopied is the reason why something waits for a fill.
+const stillCopied = "its disks are still being copied"
+
 // FillDisks serves the incomplete disks of a VM to its process, and copies them. It lasts as long as FillsOn.
 type FillDisks struct{ Group string }
 

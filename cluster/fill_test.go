@@ -99,6 +99,17 @@ func TestVMStaysPausedWhileItsRestorePointIsAway(t *testing.T) {
 	}
 }
 
+func TestDrainAndBalancingWaitForTheCopyOfTheDisks(t *testing.T) {
+	d := withFill(t)
+	g := d.s.Groups["sql"]
+	if plan := drainPlan(d.s, HoldingsOf(d.s), 2, []*pb.Group{g}, 0); plan[0].How != LeaveWaits || plan[0].Why != stillCopied {
+		t.Errorf("the plan of a drain = %+v, want it to wait for the copy", plan[0])
+	}
+	if runsIdle(d.s, g) {
+		t.Error("the VM counts as idle, so the leader would propose migrations that are refused")
+	}
+}
+
 func TestTargetStaysWhileAVMNeedsIt(t *testing.T) {
 	d := withFill(t)
 	d.refused(&pb.Command{Kind: &pb.Command_BackupTargetRemove{BackupTargetRemove: &pb.BackupTargetRemove{Name: "nas"}}}, "disks of sql")
