@@ -49,7 +49,7 @@ func newRig(t *testing.T) *rig {
 
 // copier returns what a node has after it has taken the VM over.
 func (r *rig) copier() *copier {
-	opened := &store.Opened{}
+	var images []protection.Image
 	for i, d := range r.disks {
 		read := func(b []byte, offset int64) (int, error) {
 			if err := r.fails(i, offset); err != nil {
@@ -57,10 +57,11 @@ func (r *rig) copier() *copier {
 			}
 			return bytes.NewReader(r.content[i]).ReadAt(b, offset)
 		}
-		opened.Images = append(opened.Images, protection.Image{Disk: d.name, Size: d.size, Data: dataExtents, Content: readerFunc(read)})
+		images = append(images, protection.Image{Disk: d.name, Size: d.size, Data: dataExtents, Content: readerFunc(read)})
 	}
+	open := func() (*store.Opened, error) { return &store.Opened{Images: images}, nil }
 	c := &copier{
-		disks: r.disks, progress: r.progress, source: &source{stall: time.Minute, open: func() (*store.Opened, error) { return opened, nil }},
+		disks: r.disks, progress: r.progress, source: &source{stall: time.Minute, open: open},
 		commit: func(p *pb.FillProgress) error { r.progress = p; return nil },
 	}
 	c.position.Store(r.progress.GetPosition())
