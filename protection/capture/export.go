@@ -53,6 +53,8 @@ type disk struct {
 	// verifyJobs is set if a backup job preserves the disk; node is then the scratch node. It returns an error
 	// if the data that was read so far may be wrong.
 	verifyJobs func(context.Context) error
+	// yielder is nil if the VM is off.
+	yielder *yielder
 
 	conn, scratchConn, topConn net.Conn
 	// preserved reads the export of the scratch file, and live reads the export of the top node.
@@ -276,6 +278,9 @@ func (d *disk) nextData(at int64) int64 {
 
 // Read implements protection.Disk.
 func (d *disk) Read(ctx context.Context, b []byte, offset int64) error {
+	if d.yielder != nil {
+		d.yielder.yield(ctx)
+	}
 	err := d.client.Read(ctx, b, offset, protection.BlockSize)
 	if err == nil && offset+int64(len(b)) >= d.last {
 		if err = d.release(ctx, d.size); err == nil && d.verifyJobs != nil {

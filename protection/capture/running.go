@@ -146,6 +146,7 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 		return err
 	}
 	var record []qmp.Action
+	shared := &yielder{machine: s.machine}
 	for i, of := range s.o.Disks {
 		at := slices.IndexFunc(nodes, func(n qmp.TrackedNode) bool {
 			name := diskNode.FindStringSubmatch(n.Name)
@@ -158,7 +159,7 @@ func (s *running) prepare(ctx context.Context, q *qmp.Monitor, base protection.B
 		d := &disk{
 			name: of.Name, size: top.Image.VirtualSize, node: fmt.Sprint(snapshotPrefix, i), scratch: fmt.Sprint(scratchPrefix, i), check: s.explain,
 		}
-		d.top = top.Name
+		d.top, d.yielder = top.Name, shared
 		if base.Sizes[d.name] == d.size && slices.ContainsFunc(top.Bitmaps, func(b qmp.Bitmap) bool { return b.Name == since && b.Sound() }) {
 			d.changesOn = top.Name
 		}

@@ -64,6 +64,8 @@ type machine struct {
 	disks  []*memoryDisk
 	mark   string
 	marks  int
+	// compressible makes a random part of each new block zero.
+	compressible bool
 	// points holds the disk contents, by restore point ID.
 	points map[string][]*memoryDisk
 	closed []bool
@@ -88,7 +90,9 @@ func (m *machine) write(disk int, blocks ...int64) {
 	d := m.disks[disk]
 	for _, n := range blocks {
 		d.blocks[n], d.changed[n] = make([]byte, min(block, d.size-n*block)), true
-		m.random.Read(d.blocks[n])
+		if m.random.Read(d.blocks[n]); m.compressible {
+			clear(d.blocks[n][1+m.random.Uint64()%uint64(len(d.blocks[n])):])
+		}
 	}
 }
 
@@ -148,6 +152,7 @@ type target struct {
 	dir        string
 	recipients []string
 	identities string
+	compress   bool
 }
 
 func newTarget(t *testing.T) *target {
@@ -211,7 +216,7 @@ func (g *target) crashesOf(job func()) (crashes []*target) {
 }
 
 func (g *target) request(id string) store.Request {
-	return store.Request{Machine: name, ID: id, Recipients: g.recipients}
+	return store.Request{Machine: name, ID: id, Recipients: g.recipients, Compress: g.compress}
 }
 
 func (g *target) reading(id string) store.Reading {

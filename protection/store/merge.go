@@ -64,7 +64,7 @@ func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
 	switch {
 	case top.Backing != backingName(lower.point.ID, lower.disk.File): // done before a crash
 	case last && lower.disk.Size == upper.disk.Size:
-		err = images.commitImage(top, lower.name(imageSuffix))
+		err = images.consumeImage(top, upper, lower)
 	default:
 		err = images.rewriteImage(top, lower)
 	}
@@ -82,6 +82,43 @@ func (d dir) mergeDisk(j *job, upper, lower link, last bool) (int64, error) {
 		return 0, err
 	}
 	return info.Size(), nil
+}
+
+// An image is written again when its file is larger than maxOverhead times its data plus minWaste bytes. The gaps between
+// compressed blocks cannot be filled, because they are of any size.
+const (
+	maxOverhead = 1.5
+	minWaste    = 4 << 20
+)
+
+// consumeImage merges an image with its backing image, which nothing else needs.
+func (c *chains) consumeImage(top layer, upper, lower link) error {
+	wasteful, err := c.hasTooManyGaps(lower)
+	if err != nil {
+		return err
+	}
+	if wasteful {
+		if err := c.rewriteImage(top, lower); !IsFull(err) {
+			return err
+		}
+		if top, err = c.image(upper.point.ID, upper.disk.File); err != nil { // the attempt may have closed it
+			return err
+		}
+	}
+	return c.commitImage(top, lower.name(imageSuffix))
+}
+
+func (c *chains) hasTooManyGaps(l link) (bool, error) {
+	own := chains{job: c.job, dir: c.dir}
+	defer own.Close()
+	image, err := own.image(l.point.ID, l.disk.File)
+	if err != nil || !image.Compressed {
+		return false, err
+	}
+	var data int64
+	err = c.job.allow(extentsTime, func() (err error) { data, err = image.DataSize(); return err })
+	tables := min(data, image.Tables()*qcow2.Cluster)
+	return float64(l.disk.Stored) > maxOverhead*float64(data)+float64(tables+minWaste), image.explain(err)
 }
 
 // commitImage merges an image into its backing image, which then replaces it. The time is proportional to the
@@ -145,7 +182,7 @@ func (c *chains) rewriteImage(top layer, lower link) error {
 	}
 	return c.dir.replace(c.job, top.name, func(out *output) error {
 		defer c.Close()
-		h := qcow2.Header{Size: top.Size, Backing: base.Backing, BackingFormat: "qcow2"}
+		h := qcow2.Header{Size: top.Size, Backing: base.Backing, BackingFormat: "qcow2", Compressed: top.Compressed || base.Compressed}
 		_, err := writeImage(out, h, func(w *qcow2.Writer) error { return qcow2.Union(w, top.Image, base.Image, c.job.step) })
 		return layer{name: base.name + " or " + top.name}.explain(err)
 	})

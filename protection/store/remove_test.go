@@ -17,6 +17,7 @@ import (
 // chain writes four restore points; the disk grows before the last one.
 func (g *target) chain() {
 	g.backUp("a")
+	g.compress, g.compressible = true, true
 	g.write(0, 1, 500, 30000)
 	g.trim(0, 2, 8192)
 	g.backUp("b")
@@ -60,9 +61,10 @@ func TestRemoveIsSafeAtAnyCrash(t *testing.T) {
 }
 
 func TestRandomHistoriesRestore(t *testing.T) {
-	for seed := range uint64(2) {
+	for seed := range uint64(3) {
 		g, r := newTarget(t), rand.New(rand.NewPCG(seed, 0))
 		for i := range 25 {
+			g.compressible, g.compress = seed > 0, seed > 0 && r.IntN(4) > 0
 			for range r.IntN(12) {
 				n := r.Int64N(4)*8190 + r.Int64N(8)
 				if r.IntN(3) == 0 {
@@ -101,6 +103,30 @@ func TestOldestPointDoesNotGrow(t *testing.T) {
 	if p, err := g.Point(t.Context(), name, "p10"); err != nil || p.Incremental() || p.Disks[0].Stored > first+block {
 		t.Errorf("the first restore point had %d bytes, and after the merges Point = %+v, %v; want a full one at most one block larger",
 			first, p.Disks, err)
+	}
+	g.allRestore()
+}
+
+func TestCompressedPointStaysSmallThroughMerges(t *testing.T) {
+	const blocks = 400
+	g, r := newTarget(t), rand.New(rand.NewPCG(1, 0))
+	g.compress, g.compressible = true, true
+	for n := range int64(blocks) {
+		g.write(0, n)
+	}
+	first := g.backUp("p0").Disks[0].Stored
+	if first > blocks*block*6/10 {
+		t.Errorf("%d blocks that are half zeros take %d bytes", blocks, first)
+	}
+	for i := range 16 {
+		for range blocks / 4 {
+			g.write(0, r.Int64N(blocks))
+		}
+		id := g.backUp(fmt.Sprint("p", i+1)).ID
+		must(t, g.Remove(t.Context(), name, fmt.Sprint("p", i)))
+		if p, err := g.Point(t.Context(), name, id); err != nil || p.Disks[0].Stored > first*21/10 {
+			t.Errorf("the first restore point had %d bytes, and after %d merges Point = %+v, %v", first, i+1, p.Disks, err)
+		}
 	}
 	g.allRestore()
 }

@@ -33,6 +33,8 @@ type Request struct {
 	// FullAfter stores a disk in full again after so many increments; 0: no limit. A target with an
 	// Archive needs it, because chains are never merged there.
 	FullAfter int
+	// Compress stores the blocks compressed with zstd. A chain may have restore points of both kinds.
+	Compress bool
 	// Labels and HoldUntil are as in protection.Point.
 	Labels    map[string]string
 	HoldUntil time.Time
@@ -99,10 +101,11 @@ func (s *Store) existing(ctx context.Context, r Request, err error) (p protectio
 // draft is an unfinished restore point in its own directory.
 type draft struct {
 	chains
-	folder  string
-	encrypt encryption
-	point   protection.Point
-	parent  protection.Point
+	folder   string
+	encrypt  encryption
+	compress bool
+	point    protection.Point
+	parent   protection.Point
 	// known has the checksums of the parent's disks that are usable, by name.
 	known map[string]sums
 }
@@ -115,7 +118,7 @@ func (s *Store) begin(j *job, r Request, encrypt encryption) (*draft, error) {
 		return nil, err
 	}
 	d := &draft{chains: chains{job: j, dir: machine}, folder: unfinishedPrefix + rand.Text(), encrypt: encrypt, known: map[string]sums{}}
-	d.point = protection.Point{
+	d.compress, d.point = r.Compress, protection.Point{
 		Format: format, Machine: r.Machine, ID: r.ID, UUID: r.UUID, Name: r.Name, Sequence: 1, Key: encrypt.id(),
 		HoldUntil: r.HoldUntil.UTC(), Labels: maps.Clone(r.Labels), Checksums: map[string]string{},
 	}

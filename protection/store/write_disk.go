@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -17,15 +16,8 @@ import (
 	"filippo.io/age"
 )
 
-// Limits of reading a snapshot.
-const (
-	// readSize is how much is read at once, in bytes. A guest's write to that part waits meanwhile.
-	readSize = 1 << 20
-	// readAhead is how many reads may wait for the target.
-	readAhead = 4
-	// extentsTime is how long it may take to find the data of a disk with millions of holes.
-	extentsTime = 30 * time.Minute
-)
+// extentsTime is how long it may take to find the data of a disk with millions of holes.
+const extentsTime = 30 * time.Minute
 
 // diskPlan is how a disk will be stored.
 type diskPlan struct {
@@ -157,7 +149,8 @@ func writeBody(to io.Writer, h qcow2.Header, fill func(*qcow2.Writer) error) (he
 
 // storeImage writes the image of a disk, and returns its size.
 func (d *draft) storeImage(p diskPlan, fill func(*qcow2.Writer) error) (int64, error) {
-	name, h := p.File+imageSuffix, qcow2.Header{Size: p.Size, Backing: backingName(p.Parent, p.File), BackingFormat: "qcow2"}
+	name := p.File + imageSuffix
+	h := qcow2.Header{Size: p.Size, Backing: backingName(p.Parent, p.File), BackingFormat: "qcow2", Compressed: d.compress}
 	if d.point.Key == "" {
 		out, err := d.dir.create(d.job, path.Join(d.folder, name))
 		if err != nil {
@@ -183,7 +176,7 @@ func (d *draft) writeDisk(p diskPlan) error {
 	if err != nil {
 		return err
 	}
-	c := &copier{job: d.job, plan: p, key: d.encrypt.sumsKey, sums: newSumsWriter(out), loaded: -1}
+	c := &copier{job: d.job, plan: p, key: d.encrypt.sumsKey, compress: d.compress, sums: newSumsWriter(out), loaded: -1}
 	if p.Stored, err = d.storeImage(p, c.run); err == nil {
 		err = c.sums.finish()
 	}
@@ -192,124 +185,4 @@ func (d *draft) writeDisk(p diskPlan) error {
 	}
 	d.point.Disks = append(d.point.Disks, p.PointDisk)
 	return nil
-}
-
-// copier stores the blocks of a disk that differ from the parent's.
-type copier struct {
-	job    *job
-	plan   diskPlan
-	key    []byte
-	image  *qcow2.Writer
-	sums   *sumsWriter
-	loaded int64 // the index of the current window
-	window *window
-	next   int64 // the first block that was not looked at
-}
-
-// chunk is the data of one read, padded with zeros to whole blocks.
-type chunk struct {
-	protection.Extent
-	data []byte
-	err  error
-}
-
-func (c *copier) run(image *qcow2.Writer) error {
-	c.image = image
-	ctx, cancel := context.WithCancel(c.job.ctx)
-	defer cancel()
-	chunks, free := make(chan chunk, readAhead), make(chan []byte, readAhead)
-	for range readAhead {
-		free <- make([]byte, readSize)
-	}
-	go c.read(ctx, free, chunks)
-	for {
-		c.job.atSource.Store(true)
-		next, more := <-chunks
-		c.job.atSource.Store(false)
-		if err := errors.Join(next.err, c.job.step()); err != nil {
-			return err
-		}
-		if !more {
-			return c.skipTo(blocksIn(c.plan.Size))
-		}
-		if err := c.store(next); err != nil {
-			return err
-		}
-		free <- next.data[:readSize]
-	}
-}
-
-// read needs a free buffer for each chunk, so sending a chunk never blocks.
-func (c *copier) read(ctx context.Context, free <-chan []byte, chunks chan<- chunk) {
-	defer close(chunks)
-	for _, e := range c.plan.extents {
-		for at := e.Offset; at < e.End(); at += readSize {
-			next := chunk{Extent: protection.Extent{Offset: at, Length: min(readSize, e.End()-at)}}
-			select {
-			case <-ctx.Done():
-				return
-			case next.data = <-free:
-			}
-			next.data = next.data[:blocksIn(next.Length)*blockSize]
-			clear(next.data[next.Length:])
-			if next.err = c.job.throttle(next.Length); next.err == nil {
-				next.err = c.plan.from.Read(ctx, next.data[:next.Length], at)
-			}
-			if chunks <- next; next.err != nil {
-				return
-			}
-		}
-	}
-}
-
-func (c *copier) store(next chunk) error {
-	if err := c.skipTo(next.Offset / blockSize); err != nil {
-		return err
-	}
-	for data := range slices.Chunk(next.data, blockSize) {
-		if err := c.put(sumOf(c.key, data), data); err != nil {
-			return err
-		}
-	}
-	c.job.count(protection.Progress{Done: next.Length})
-	return nil
-}
-
-// skipTo passes the blocks that are not read: they are unchanged with a bitmap, and otherwise zero.
-func (c *copier) skipTo(block int64) error {
-	for c.plan.Method == protection.Compare && c.next < block {
-		if err := c.put(zeroSum, nil); err != nil {
-			return err
-		}
-		if c.window == nil {
-			c.next = (c.loaded + 1) * windowBlocks
-		}
-	}
-	c.next = block
-	return nil
-}
-
-// put stores the next block if it has changed.
-func (c *copier) put(s sum, data []byte) (err error) {
-	block := c.next
-	c.next++
-	if n := block / windowBlocks; n != c.loaded {
-		c.loaded = n
-		if c.window, err = c.plan.known.window(n); err != nil {
-			return err
-		}
-		c.job.activeNow()
-	}
-	if s == c.window.of(block) {
-		return nil
-	}
-	if s == zeroSum {
-		data = nil
-	} else {
-		c.job.count(protection.Progress{Written: blockSize})
-	}
-	if err := c.image.Put(block, data); err != nil {
-		return err
-	}
-	return c.sums.put(block, s)
 }

@@ -1,6 +1,7 @@
 package qcow2
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -12,7 +13,7 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	Sync() error
-	// Discard frees the space of a cluster, if the file system supports that.
+	// Discard frees the space of a range, if the file system supports that.
 	Discard(offset, length int64)
 }
 
@@ -32,6 +33,11 @@ func Commit(file File, top *Image, step func() error) error {
 	}
 	if c.base.Size != top.Size {
 		return fmt.Errorf("qcow2: a disk of %d bytes cannot be committed to one of %d", top.Size, c.base.Size)
+	}
+	if top.Compressed && !c.base.Compressed {
+		if err := c.allowCompression(); err != nil {
+			return err
+		}
 	}
 	for n := range top.Tables() {
 		upper, err := top.Table(n)
@@ -61,7 +67,8 @@ type commit struct {
 	file       File
 	base       *Image
 	countTable []Entry
-	used       []uint64       // one bit for each cluster of the file
+	usage      usage
+	tail       int64          // where the last compressed block of this commit ends
 	firstFree  int64          // no cluster before this one is free
 	recount    map[int64]bool // the refcount blocks that must be written
 	tables     map[int64][]Entry
@@ -88,7 +95,7 @@ func beginCommit(file File) (*commit, error) {
 	for i := range ceil(base.Tables(), TableBlocks) {
 		fixed = append(fixed, Entry(base.l1At+i*Cluster))
 	}
-	c.mark(0, true)
+	c.usage.add(0, false)
 	err = c.claim(fixed)
 	for n := int64(0); err == nil && n < base.Tables(); n++ {
 		var table []Entry
@@ -99,51 +106,82 @@ func beginCommit(file File) (*commit, error) {
 	return c, err
 }
 
+// allowCompression changes only the first sector, which a crash cannot tear.
+func (c *commit) allowCompression() error {
+	c.base.Compressed = true
+	if _, err := c.file.WriteAt(c.base.encode(c.base.l1At, c.base.countTableAt)[:sector], 0); err != nil {
+		return err
+	}
+	return c.file.Sync()
+}
+
 // claim refuses a cluster that is used twice, because a write to it would spread the damage.
 func (c *commit) claim(entries []Entry) error {
 	for _, e := range entries {
 		if !e.HasData() {
 			continue
 		}
-		cluster := int64(e) / Cluster
-		if c.inUse(cluster) || cluster/counted >= int64(len(c.countTable)) {
-			return fmt.Errorf("%w: the cluster at byte %d is used twice, or is beyond the end", ErrFormat, e)
+		first, last := e.clusters()
+		others := max(c.usage.of(first), c.usage.of(last))
+		if others >= Cluster/sector || others > 0 && !e.compressed() || last/counted >= int64(len(c.countTable)) {
+			return fmt.Errorf("%w: the cluster at byte %d is used twice, or is beyond the end", ErrFormat, e.offset())
 		}
-		c.mark(cluster, true)
+		c.retain(e)
 	}
 	return nil
 }
 
-func (c *commit) inUse(cluster int64) bool {
-	return cluster/64 < int64(len(c.used)) && c.used[cluster/64]&(1<<(cluster%64)) != 0
-}
+func (c *commit) inUse(cluster int64) bool { return c.usage.of(cluster) != 0 }
 
-func (c *commit) mark(cluster int64, used bool) {
-	for cluster/64 >= int64(len(c.used)) {
-		c.used = append(c.used, 0)
-	}
-	c.recount[cluster/counted] = true
-	if used {
-		c.used[cluster/64] |= 1 << (cluster % 64)
-	} else {
-		c.used[cluster/64] &^= 1 << (cluster % 64)
-		c.firstFree = min(c.firstFree, cluster)
+func (c *commit) retain(e Entry) {
+	for cluster, last := e.clusters(); cluster <= last; cluster++ {
+		c.usage.add(cluster, e.compressed())
+		c.recount[cluster/counted] = true
 	}
 }
 
-// allocate returns a free cluster, for which there is a refcount block.
-func (c *commit) allocate() Entry {
+func (c *commit) release(e Entry) {
+	for cluster, last := e.clusters(); cluster <= last; cluster++ {
+		c.usage.remove(cluster)
+		c.recount[cluster/counted], c.firstFree = true, min(c.firstFree, cluster)
+	}
+}
+
+// freeCluster returns the offset of the first free cluster, for which there is a refcount block.
+func (c *commit) freeCluster() (int64, error) {
 	for {
 		for c.inUse(c.firstFree) {
 			c.firstFree++
 		}
-		c.mark(c.firstFree, true)
-		at := Entry(c.firstFree * Cluster)
-		if c.countTable[c.firstFree/counted] != Absent {
-			return at
+		at, n := c.firstFree*Cluster, c.firstFree/counted
+		switch {
+		case n >= int64(len(c.countTable)):
+			return 0, errors.New("qcow2: the image has reached the largest size that its refcount table allows")
+		case c.countTable[n] != Absent:
+			return at, nil
 		}
-		c.countTable[c.firstFree/counted] = at
+		c.countTable[n] = Entry(at)
+		c.retain(c.countTable[n])
 	}
+}
+
+// allocate returns a place for a cluster, or for a compressed block of fewer bytes. Compressed blocks follow each other
+// where the clusters are adjacent.
+func (c *commit) allocate(length int64) (e Entry, err error) {
+	at, room := c.tail, -c.tail&(Cluster-1)
+	if length > room {
+		if at, err = c.freeCluster(); err != nil {
+			return 0, err
+		}
+	}
+	if e = Entry(at); length < Cluster {
+		if at == c.tail+room {
+			at = c.tail
+		}
+		e, c.tail = compressedAt(at, length), at+length
+	}
+	c.retain(e)
+	return e, nil
 }
 
 // put copies block i of table n.
@@ -165,15 +203,25 @@ func (c *commit) put(n int64, i int, top *Image, e Entry) (err error) {
 		table[i] = Zero
 		return nil
 	}
-	if err := top.Read(c.buffer, e); err != nil {
+	stored, err := top.readStored(c.buffer, e)
+	if err != nil {
 		return err
 	}
-	if !table[i].HasData() {
-		table[i] = c.allocate()
+	if old := table[i]; !overwrites(e, old) {
+		if old.HasData() {
+			c.freed = append(c.freed, old)
+		}
+		if table[i], err = c.allocate(e.length()); err != nil {
+			return err
+		}
 	}
 	c.written++
-	_, err = c.file.WriteAt(c.buffer, int64(table[i]))
-	return err
+	return writeAt(c.file, stored, table[i])
+}
+
+// overwrites reports whether a block takes the place of the one that it replaces.
+func overwrites(block, replaced Entry) bool {
+	return block.length() == Cluster && replaced.length() == Cluster
 }
 
 // flush makes a batch durable. No table points to a cluster until its content and its refcount are durable.
@@ -195,7 +243,9 @@ func (c *commit) flush() error {
 			old = append(old, n)
 			continue
 		}
-		c.base.l1[n] = c.allocate()
+		if err == nil {
+			c.base.l1[n], err = c.allocate(Cluster)
+		}
 		write(encodeTable(c.tables[n], copied), int64(c.base.l1[n]))
 	}
 	c.writeCounts(write)
@@ -209,10 +259,12 @@ func (c *commit) flush() error {
 	if sync(); err != nil {
 		return err
 	}
+	unused := discarder{file: c.file}
 	for _, e := range c.freed {
-		c.mark(int64(e)/Cluster, false)
-		c.file.Discard(int64(e), Cluster)
+		c.release(e)
+		unused.add(e)
 	}
+	unused.flush()
 	c.writeCounts(write)
 	sync()
 	clear(c.tables)
@@ -222,16 +274,9 @@ func (c *commit) flush() error {
 
 func (c *commit) writeCounts(write func([]byte, int64)) {
 	for _, n := range slices.Sorted(maps.Keys(c.recount)) {
-		if c.countTable[n] == Absent { // only in a damaged image; reading needs no refcounts
-			continue
+		if c.countTable[n] != Absent { // it is absent only in a damaged image; reading needs no refcounts
+			write(c.usage.refcountBlock(n*counted), int64(c.countTable[n]))
 		}
-		b := make([]byte, Cluster)
-		for i := range int64(counted) {
-			if c.inUse(n*counted + i) {
-				be.PutUint16(b[2*i:], 1)
-			}
-		}
-		write(b, int64(c.countTable[n]))
 	}
 	clear(c.recount)
 }

@@ -1,5 +1,5 @@
 // Package qcow2 writes and reads the images of a backup store: qcow2 of version 3 with clusters of
-// 64 KiB, without compression, snapshots or other features (docs/interop/qcow2.txt of QEMU).
+// 64 KiB, which may be compressed with zstd, without snapshots or other features (docs/interop/qcow2.txt of QEMU).
 //
 // protection/store calls it, and protection/capture for empty images. It exists because qemu-img
 // cannot write an image as a stream, which encryption needs, and because no library for Go writes the
@@ -37,7 +37,13 @@ const (
 	refcountOrder = 4
 	backingFormat = qcow2header.BackingFormatExtension
 	copied        = 1 << 63 // the cluster's refcount is 1
-	offsetBits    = 0x00ff_ffff_ffff_fe00
+	// An image that may have blocks compressed with zstd has this incompatible feature, and a longer header with this
+	// compression_type ("Additional fields").
+	compressionFeature     = 1 << 3
+	compressionZstd        = 1
+	compressedHeaderLength = headerLength + 8
+	// nameAt is where the name of the backing file is: after the extension and the zeros that end the extensions.
+	nameAt = 256
 )
 
 // ErrFormat means that an image is damaged, or was not written by this package.
@@ -45,7 +51,7 @@ var ErrFormat = errors.New("not a valid image of a backup")
 
 var be = binary.BigEndian
 
-// Entry is the location of a block: Absent, Zero, or the offset of its cluster in the file.
+// Entry is the location of a block: Absent, Zero, the offset of its cluster in the file, or the descriptor of its compressed data.
 type Entry int64
 
 // Entries without a cluster.
@@ -55,7 +61,7 @@ const (
 	Zero   Entry = 1
 )
 
-// HasData reports whether the entry is an offset.
+// HasData reports whether the block is stored in the file.
 func (e Entry) HasData() bool { return e > Zero }
 
 // Header describes an image.
@@ -64,6 +70,8 @@ type Header struct {
 	Size int64
 	// Backing is the name of the backing file, and BackingFormat its format. Empty: there is none.
 	Backing, BackingFormat string
+	// Compressed allows compressed blocks.
+	Compressed bool
 }
 
 func ceil(n, unit int64) int64 { return (n + unit - 1) / unit }
@@ -88,12 +96,16 @@ func (h Header) encode(l1At, countTableAt int64) []byte {
 	be.PutUint64(b[48:], uint64(countTableAt))
 	be.PutUint32(b[56:], uint32(h.countTableClusters()))
 	be.PutUint32(b[96:], refcountOrder)
-	be.PutUint32(b[100:], headerLength)
+	length := uint32(headerLength)
+	if h.Compressed {
+		be.PutUint64(b[72:], compressionFeature)
+		b[headerLength], length = compressionZstd, compressedHeaderLength
+	}
+	be.PutUint32(b[100:], length)
 	if h.Backing != "" {
-		const nameAt = 256 // after the extension and the zeros that end the extensions
-		be.PutUint32(b[headerLength:], backingFormat)
-		be.PutUint32(b[headerLength+4:], uint32(len(h.BackingFormat)))
-		copy(b[headerLength+8:], h.BackingFormat)
+		be.PutUint32(b[length:], backingFormat)
+		be.PutUint32(b[length+4:], uint32(len(h.BackingFormat)))
+		copy(b[length+8:], h.BackingFormat)
 		be.PutUint64(b[8:], nameAt)
 		be.PutUint32(b[16:], uint32(len(h.Backing)))
 		copy(b[nameAt:], h.Backing)
@@ -103,7 +115,6 @@ func (h Header) encode(l1At, countTableAt int64) []byte {
 
 // Image is an open image. Several goroutines may read it at once.
 type Image struct {
-	// Header has no BackingFormat.
 	Header
 	file               io.ReaderAt
 	l1At, countTableAt int64
@@ -121,13 +132,13 @@ func Open(file io.ReaderAt) (*Image, error) {
 	m := &Image{
 		file: file, l1At: int64(h.L1Offset), countTableAt: int64(h.RefcountTableOffset), countTableLength: int64(h.RefcountTableClusters),
 	}
-	m.Size = int64(h.Size)
+	m.Size, m.Compressed = int64(h.Size), h.IncompatibleFeatures == compressionFeature && b[headerLength] == compressionZstd
 	var backingErr error
-	m.Backing, _, backingErr = h.Backing()
+	m.Backing, m.BackingFormat, backingErr = h.Backing()
 	switch {
 	case err != nil || h.Version != 3 || h.ClusterBits != clusterBits || h.RefcountOrder != refcountOrder:
 		return nil, fmt.Errorf("%w: its header is not that of qcow2 version 3 with clusters of 64 KiB", ErrFormat)
-	case h.Encryption != 0 || h.Snapshots != 0 || h.IncompatibleFeatures != 0:
+	case h.Encryption != 0 || h.Snapshots != 0 || h.IncompatibleFeatures != 0 && !m.Compressed:
 		return nil, fmt.Errorf("%w: another program has added features or snapshots", ErrFormat)
 	case m.Size <= 0 || m.Size > MaxSize || int64(h.L1Entries) != m.Tables() || m.countTableLength != m.countTableClusters(),
 		!isCluster(m.l1At) || !isCluster(m.countTableAt) || h.BackingLength > maxBacking || backingErr != nil:
@@ -139,6 +150,15 @@ func Open(file io.ReaderAt) (*Image, error) {
 
 // isCluster reports whether a cluster other than the header can be at this offset.
 func isCluster(at int64) bool { return at > 0 && at%Cluster == 0 && at <= 2*MaxSize }
+
+// valid reports whether this package can have written an entry with data. It does not depend on the header, which Commit may
+// change while the image is open.
+func (e Entry) valid() bool {
+	if e.compressed() {
+		return e.offset()%sector == 0 && e.length() < Cluster && isCluster(e.offset()/Cluster*Cluster)
+	}
+	return isCluster(int64(e))
+}
 
 // readAt fills b. A file that is too short is damaged.
 func readAt(file io.ReaderAt, b []byte, at int64) error {
@@ -161,7 +181,7 @@ func (m *Image) entries(at, n int64) ([]Entry, error) {
 	out := make([]Entry, n)
 	for i := range out {
 		out[i] = Entry(be.Uint64(b[8*i:]) &^ copied)
-		if e := out[i]; e.HasData() && (e&^offsetBits != 0 || !isCluster(int64(e))) {
+		if e := out[i]; e.HasData() && !e.valid() {
 			return nil, fmt.Errorf("%w: the table at byte %d has the entry %#x", ErrFormat, at, int64(e))
 		}
 	}
@@ -172,7 +192,7 @@ func (m *Image) entries(at, n int64) ([]Entry, error) {
 func (m *Image) offsets(at, n int64) ([]Entry, error) {
 	out, err := m.entries(at, n)
 	for _, e := range out {
-		if e == Zero {
+		if e == Zero || e.compressed() {
 			return nil, fmt.Errorf("%w: the table at byte %d has a reserved bit set", ErrFormat, at)
 		}
 	}
@@ -188,14 +208,38 @@ func (m *Image) Table(n int64) ([]Entry, error) {
 }
 
 // Read reads the block of an entry with data into b, which has Cluster bytes.
-func (m *Image) Read(b []byte, e Entry) error { return readAt(m.file, b, int64(e)) }
+func (m *Image) Read(b []byte, e Entry) error {
+	if e.compressed() {
+		return m.readCompressed(b, e)
+	}
+	return readAt(m.file, b, int64(e))
+}
 
-// encodeTable fills whole clusters. flags are set in the entries that are offsets.
+// readStored returns the block of an entry with data as it is in the file, in a part of buffer.
+func (m *Image) readStored(buffer []byte, e Entry) ([]byte, error) {
+	return buffer[:e.length()], readAt(m.file, buffer[:e.length()], e.offset())
+}
+
+// DataSize returns how many bytes of the file are blocks.
+func (m *Image) DataSize() (bytes int64, err error) {
+	for n := range m.Tables() {
+		table, err := m.Table(n)
+		if err != nil {
+			return 0, err
+		}
+		for _, e := range table {
+			bytes += e.length()
+		}
+	}
+	return bytes, nil
+}
+
+// encodeTable fills whole clusters. flags are set in the entries that are offsets of clusters.
 func encodeTable(entries []Entry, flags uint64) []byte {
 	b := make([]byte, ceil(int64(len(entries)), TableBlocks)*Cluster)
 	for i, e := range entries {
 		v := uint64(e)
-		if e.HasData() {
+		if e.HasData() && !e.compressed() {
 			v |= flags
 		}
 		be.PutUint64(b[8*i:], v)

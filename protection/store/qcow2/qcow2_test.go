@@ -3,6 +3,7 @@ package qcow2_test
 import (
 	"bytes"
 	"errors"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -30,13 +31,22 @@ func randomContent(r *rand.Rand, tables int64) content {
 	return c
 }
 
-func (c content) image(t testing.TB) []byte {
+// blockOf returns the data of a block. Depending on its first byte, it compresses to a sector, or to a part, or not at all.
+func blockOf(first byte) []byte {
+	b := bytes.Repeat([]byte{first}, cluster)
+	_, _ = rand.NewChaCha8([32]byte{first}).Read(b[1 : 1+min(cluster-1, int(first)%7*12000)])
+	return b
+}
+
+func (c content) image(t testing.TB, compressed bool) []byte {
 	var body bytes.Buffer
-	w, err := qcow2.NewWriter(&body, qcow2.Header{Size: size})
+	w, err := qcow2.NewWriter(&body, qcow2.Header{Size: size, Compressed: compressed})
 	for _, block := range slices.Sorted(maps.Keys(c)) {
 		var data []byte
 		if c[block] != 0 {
-			data = bytes.Repeat([]byte{c[block]}, cluster)
+			if data = blockOf(c[block]); compressed {
+				data = qcow2.Compress(nil, data)
+			}
 		}
 		err = errors.Join(err, w.Put(block, data))
 	}
@@ -47,7 +57,7 @@ func (c content) image(t testing.TB) []byte {
 	return append(head, body.Bytes()...)
 }
 
-// contentOf omits zero blocks, and returns 255 for a block whose bytes are not all equal.
+// contentOf omits zero blocks, and returns 255 for a block that cannot be read, or that blockOf does not give.
 func contentOf(image []byte) (content, error) {
 	m, err := qcow2.Open(bytes.NewReader(image))
 	if err != nil {
@@ -58,7 +68,7 @@ func contentOf(image []byte) (content, error) {
 		table, err := m.Table(n)
 		for i, e := range table {
 			if block := n*qcow2.TableBlocks + int64(i); e.HasData() && err == nil {
-				if err, c[block] = m.Read(b, e), 255; bytes.Count(b, b[:1]) == cluster {
+				if c[block] = 255; m.Read(b, e) == nil && bytes.Equal(b, blockOf(b[0])) {
 					c[block] = b[0]
 				}
 			}
@@ -79,7 +89,7 @@ type crashing struct {
 func (f *crashing) ReadAt(b []byte, at int64) (int, error) {
 	return bytes.NewReader(f.now).ReadAt(b, at)
 }
-func (f *crashing) Discard(at, length int64) { clear(f.now[at : at+length]) }
+func (f *crashing) Discard(at, length int64) { clear(f.now[at:min(int(at+length), len(f.now))]) }
 
 func (f *crashing) WriteAt(b []byte, at int64) (int, error) {
 	f.now = append(f.now, make([]byte, max(0, int(at)+len(b)-len(f.now)))...)
@@ -121,7 +131,7 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 	for seed := range uint64(12) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		lower, upper := randomContent(r, 2), randomContent(r, 3)
-		top, _ := qcow2.Open(bytes.NewReader(upper.image(t)))
+		top, _ := qcow2.Open(bytes.NewReader(upper.image(t, seed&1 != 0)))
 		want := maps.Clone(lower)
 		maps.Copy(want, upper)
 		maps.DeleteFunc(want, func(_ int64, b byte) bool { return b == 0 })
@@ -134,7 +144,7 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 				t.Fatalf("seed %d: the image has %v, want %v: %v; qemu-img check exited with %d", seed, got, want, err, check(t, f.durable))
 			}
 		}
-		f := &crashing{now: lower.image(t), durable: lower.image(t)}
+		f := &crashing{now: lower.image(t, seed&2 != 0), durable: lower.image(t, seed&2 != 0)}
 		f.beforeSync = func() { cuts = append(cuts, f.cut(r)) }
 		commit(f)
 		for i, left := range cuts {
@@ -152,9 +162,91 @@ func TestCommitSurvivesPowerCuts(t *testing.T) {
 	}
 }
 
+func TestQEMUReadsCompressedBlocks(t *testing.T) {
+	c := content{}
+	for block := range int64(200) {
+		c[block] = byte(block)
+	}
+	image, dir := c.image(t, true), t.TempDir()
+	if status := check(t, image); status != 0 || len(image) > 130*cluster {
+		t.Errorf("qemu-img check exited with %d, and the image has %d clusters; want 0, and at most 130", status, len(image)/cluster)
+	}
+	os.WriteFile(filepath.Join(dir, "image"), image, 0o600)
+	dd := exec.Command("qemu-img", "dd", "-f", "qcow2", "bs=64k", "count=200", "if="+dir+"/image", "of="+dir+"/raw")
+	if out, err := dd.CombinedOutput(); err != nil {
+		t.Fatalf("qemu-img dd: %v: %s", err, out)
+	}
+	raw, _ := os.ReadFile(filepath.Join(dir, "raw"))
+	for block := 1; block < len(c); block++ {
+		if !bytes.Equal(raw[block*cluster:][:cluster], blockOf(byte(block))) {
+			t.Errorf("qemu-img reads other data from block %d", block)
+		}
+	}
+}
+
+// sparseWriter leaves holes for zeros, so that an image with several refcount blocks takes little space.
+type sparseWriter struct{ *os.File }
+
+func (w sparseWriter) Write(b []byte) (int, error) {
+	if bytes.Count(b, []byte{0}) < len(b) {
+		return w.File.Write(b)
+	}
+	_, err := w.Seek(int64(len(b)), io.SeekCurrent)
+	return len(b), err
+}
+
+func TestLargeImageHasRightRefcounts(t *testing.T) {
+	check(t, nil) // skips without qemu-img
+	f, _ := os.Create(filepath.Join(t.TempDir(), "image"))
+	defer f.Close()
+	f.Seek(cluster, io.SeekStart)
+	w, err := qcow2.NewWriter(sparseWriter{f}, qcow2.Header{Size: 8 << 30, Compressed: true})
+	plain, compressed := make([]byte, cluster), qcow2.Compress(nil, blockOf(7))
+	for block := range int64(75000) {
+		err = errors.Join(err, w.Put(block, map[bool][]byte{false: plain, true: compressed}[block%100 == 0]))
+	}
+	head, endErr := w.Finish()
+	f.WriteAt(head, 0)
+	if out, checkErr := exec.Command("qemu-img", "check", f.Name()).CombinedOutput(); errors.Join(err, endErr, checkErr) != nil {
+		t.Errorf("writing and checking the image: %v: %.500s", errors.Join(err, endErr, checkErr), out)
+	}
+}
+
+func TestShrinkingKeepsTheBlocksThatAreNotCovered(t *testing.T) {
+	for seed := range uint64(8) {
+		r := rand.New(rand.NewPCG(seed, 1))
+		all, want, covered := content{}, content{}, make([]bool, qcow2.TableBlocks)
+		for block := range int64(80) {
+			if all[block], covered[block] = byte(1+r.IntN(200)), block < 40 != (r.IntN(12) == 0); !covered[block] {
+				want[block] = all[block]
+			}
+		}
+		cover := func(int64) ([]bool, error) { return covered, nil }
+		verify := func(what string, image []byte) {
+			got, err := contentOf(image)
+			if maps.DeleteFunc(got, func(block int64, _ byte) bool { return covered[block] }); err != nil || !maps.Equal(got, want) {
+				t.Fatalf("seed %d: %s the image has %v, want %v: %v", seed, what, got, want, err)
+			}
+		}
+		image := all.image(t, seed > 1)
+		punched := &crashing{now: slices.Clone(image)}
+		if err := qcow2.Punch(punched, int64(len(image)), cover); err != nil {
+			t.Fatal(err)
+		}
+		verify("after Punch", punched.now)
+		f := &crashing{now: slices.Clone(image), durable: image}
+		f.beforeSync = func() { verify("after a power cut", f.cut(r)) }
+		end, err := qcow2.Compact(f, cover, func() error { return nil })
+		if status := check(t, f.durable[:end]); err != nil || status != 0 || end > int64(len(image))*4/5 {
+			t.Fatalf("seed %d: Compact = %d of %d bytes, %v, and qemu-img check exited with %d", seed, end, len(image), err, status)
+		}
+		verify("after Compact", f.durable[:end])
+	}
+}
+
 func FuzzImage(f *testing.F) {
-	valid := content{0: 1, 9000: 2, 9001: 0}.image(f)
-	for _, at := range []uint32{8, 16, 24, 36, 40, 48, 56, 2 * cluster, uint32(len(valid) - cluster)} {
+	valid := content{0: 1, 1: 7, 9000: 6, 9001: 0}.image(f, true)
+	for _, at := range []uint32{8, 16, 24, 36, 40, 48, 56, 72, 104, cluster, cluster + 6, 2 * cluster, uint32(len(valid) - cluster)} {
 		f.Add(at, []byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0, 0})
 	}
 	f.Fuzz(func(t *testing.T, at uint32, patch []byte) {

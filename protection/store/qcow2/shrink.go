@@ -1,9 +1,9 @@
 package qcow2
 
 import (
+	"bytes"
 	"errors"
 	"io"
-	"slices"
 )
 
 // Cover reports for each block of a table whether the images above hide it, so that it is never read.
@@ -25,18 +25,18 @@ func Overlap(top, base *Image) (added, replaced int64, err error) {
 			added += Cluster
 		}
 		for i, e := range upper {
-			if e.HasData() && lower != nil && lower[i].HasData() {
+			if lower != nil && overwrites(e, lower[i]) {
 				replaced += Cluster
-			} else if e.HasData() {
-				added += Cluster
+			} else {
+				added += e.length()
 			}
 		}
 	}
 	return added, replaced, nil
 }
 
-// dropCovered marks the clusters of the covered blocks as free, and passes each table without them to changed.
-func (c *commit) dropCovered(cover Cover, changed func(n int64, table []Entry) error) error {
+// dropCovered releases the covered blocks. It passes each table without them to changed, with their entries.
+func (c *commit) dropCovered(cover Cover, changed func(n int64, table, dropped []Entry) error) error {
 	for n := range c.base.Tables() {
 		table, err := c.base.Table(n)
 		if err != nil {
@@ -48,15 +48,15 @@ func (c *commit) dropCovered(cover Cover, changed func(n int64, table []Entry) e
 		if err != nil {
 			return err
 		}
-		before := slices.Clone(table)
+		var dropped []Entry
 		for i, e := range table {
 			if e.HasData() && covered[i] {
-				c.mark(int64(e)/Cluster, false)
-				table[i] = Absent
+				c.release(e)
+				table[i], dropped = Absent, append(dropped, e)
 			}
 		}
-		if !slices.Equal(before, table) {
-			if err := changed(n, table); err != nil {
+		if len(dropped) > 0 {
+			if err := changed(n, table, dropped); err != nil {
 				return err
 			}
 		}
@@ -68,10 +68,19 @@ func (c *commit) dropCovered(cover Cover, changed func(n int64, table []Entry) e
 // left. It writes nothing, so it works on a full file system and beside readers of the images above.
 func Punch(file File, size int64, cover Cover) error {
 	c, err := beginCommit(file)
-	if err == nil {
-		err = c.dropCovered(cover, func(int64, []Entry) error { return nil })
-	}
 	if err != nil {
+		return err
+	}
+	unused := discarder{file: file}
+	err = c.dropCovered(cover, func(_ int64, _, dropped []Entry) error {
+		for _, e := range dropped {
+			if e.compressed() { // its clusters may stay in use
+				unused.add(e)
+			}
+		}
+		return nil
+	})
+	if unused.flush(); err != nil {
 		return err
 	}
 	for from, end := int64(0), ceil(size, Cluster); from < end; from++ {
@@ -96,36 +105,36 @@ func Compact(file File, cover Cover, step func() error) (size int64, err error) 
 	if err != nil {
 		return 0, err
 	}
-	err = c.dropCovered(cover, func(n int64, table []Entry) error { return writeAt(file, encodeTable(table, copied), c.base.l1[n]) })
+	err = c.dropCovered(cover, func(n int64, table, _ []Entry) error { return writeAt(file, encodeTable(table, copied), c.base.l1[n]) })
 	if err = errors.Join(err, file.Sync()); err != nil {
 		return 0, err
 	}
-	m := compaction{commit: c, step: step}
-	for cluster := range int64(len(c.used)) * 64 {
-		if c.inUse(cluster) {
-			m.end++
+	// A pass must reserve more for compressed blocks than they usually take, which leaves free clusters for the next pass.
+	for {
+		if c, err = beginCommit(file); err != nil {
+			return 0, err
 		}
-	}
-	// Tables of several clusters, which disks of more than 4 TiB have, stay where they are.
-	for at, clusters := range map[int64]int64{c.base.l1At: ceil(c.base.Tables(), TableBlocks), c.base.countTableAt: c.base.countTableLength} {
-		if clusters > 1 {
-			m.end = max(m.end, at/Cluster+clusters)
+		m := compaction{commit: c, step: step}
+		if m.end = m.reachableEnd(); m.end == int64(len(c.usage)) {
+			return m.end * Cluster, m.syncCounts()
 		}
-	}
-	for n := range c.base.Tables() {
-		if err := m.moveBlocks(n); err != nil {
+		for n := range c.base.Tables() {
+			if err := m.moveBlocks(n); err != nil {
+				return 0, err
+			}
+		}
+		if err := m.moveTopTables(); err != nil {
 			return 0, err
 		}
 	}
-	return m.end * Cluster, m.moveTopTables()
 }
 
 func writeAt(file io.WriterAt, b []byte, at Entry) error {
-	_, err := file.WriteAt(b, int64(at))
+	_, err := file.WriteAt(b, at.offset())
 	return err
 }
 
-// compaction moves all clusters at or after end to free clusters before end. The old clusters stay intact
+// compaction moves all data at or after end to free clusters before end. The old clusters stay intact
 // until the file is truncated.
 type compaction struct {
 	*commit
@@ -133,16 +142,35 @@ type compaction struct {
 	step func() error
 }
 
-// relocate returns where a cluster belongs.
+// reachableEnd returns the lowest end for which the free clusters before it are certain to suffice. Compressed blocks fill
+// any two clusters in a row by more than half, and one of them may begin before end.
+func (m *compaction) reachableEnd() int64 {
+	// Tables of several clusters, which disks of more than 4 TiB have, stay where they are.
+	lowest := int64(1)
+	for at, clusters := range map[int64]int64{m.base.l1At: ceil(m.base.Tables(), TableBlocks), m.base.countTableAt: m.base.countTableLength} {
+		if clusters > 1 {
+			lowest = max(lowest, at/Cluster+clusters)
+		}
+	}
+	end, spare, reserve := int64(len(m.usage)), int64(bytes.Count(m.usage, []byte{0})), int64(0)
+	for ; end > lowest; end-- {
+		if use := m.usage[end-1]; use != 0 && use != whole {
+			spare, reserve = spare-1, 2
+		}
+		if spare--; spare < reserve {
+			break
+		}
+	}
+	return end
+}
+
+// relocate returns where the data of an entry belongs.
 func (m *compaction) relocate(e Entry) Entry {
-	if !e.HasData() || int64(e)/Cluster < m.end {
+	if !e.HasData() || e.offset()+e.length() <= m.end*Cluster {
 		return e
 	}
-	for m.inUse(m.firstFree) {
-		m.firstFree++
-	}
-	m.mark(m.firstFree, true)
-	return Entry(m.firstFree * Cluster)
+	moved, _ := m.allocate(e.length()) // it fails only beyond the end of the file
+	return moved
 }
 
 // syncCounts makes the refcounts and all earlier writes durable.
@@ -164,10 +192,11 @@ func (m *compaction) moveBlocks(n int64) error {
 			continue
 		}
 		changed = true
-		if err := errors.Join(m.step(), m.base.Read(m.buffer, e)); err != nil {
+		stored, err := m.base.readStored(m.buffer, e)
+		if err := errors.Join(m.step(), err); err != nil {
 			return err
 		}
-		if err := writeAt(m.file, m.buffer, table[i]); err != nil {
+		if err := writeAt(m.file, stored, table[i]); err != nil {
 			return err
 		}
 	}
@@ -181,7 +210,7 @@ func (m *compaction) moveBlocks(n int64) error {
 	return writeAt(m.file, encodeTable(table, copied), at)
 }
 
-// moveTopTables moves the refcount blocks, the refcount table and the L1 table, and then frees all clusters from end on.
+// moveTopTables moves the refcount blocks, the refcount table and the L1 table.
 func (m *compaction) moveTopTables() error {
 	l1At, countTableAt := m.relocate(Entry(m.base.l1At)), m.relocate(Entry(m.base.countTableAt))
 	for n, e := range m.countTable {
@@ -199,13 +228,5 @@ func (m *compaction) moveTopTables() error {
 	}
 	const offsetsAt = 40 // l1_table_offset and refcount_table_offset ("Header")
 	offsets := be.AppendUint64(be.AppendUint64(nil, uint64(l1At)), uint64(countTableAt))
-	if err := errors.Join(writeAt(m.file, offsets, offsetsAt), m.file.Sync()); err != nil {
-		return err
-	}
-	for cluster := m.end; cluster < int64(len(m.used))*64; cluster++ {
-		if m.inUse(cluster) {
-			m.mark(cluster, false)
-		}
-	}
-	return m.syncCounts()
+	return errors.Join(writeAt(m.file, offsets, offsetsAt), m.file.Sync())
 }

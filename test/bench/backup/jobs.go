@@ -54,7 +54,7 @@ func (b *bench) quorate(ctx context.Context) error {
 		if err := target.Init(ctx); err != nil {
 			return err
 		}
-		p, err := target.Write(ctx, store.Request{Machine: "m", ID: id, Recipients: recipients}, b.source())
+		p, err := target.Write(ctx, store.Request{Machine: "m", ID: id, Recipients: recipients, Compress: true}, b.source())
 		if err == nil && p.Disks[0].Method != want {
 			err = fmt.Errorf("unexpected backup method %s", p.Disks[0].Method)
 		}
