@@ -118,7 +118,7 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 		add(activity{op: opCheckpoint, ref: r.Id, detail: "named " + r.Name, queued: cp.Work == 0})
 	}
 	if cp.Fill != nil {
-		add(activity{op: opFill, ref: cp.Fill.Id, detail: "from the restore point " + cp.Fill.Source.GetPoint()})
+		add(activity{op: opFill, ref: cp.Fill.Id, detail: fillDetail(cp.Fill.Source)})
 	}
 	_, merges := NextMerge(cp)
 	if works := cp.Work != 0 && cp.Request == nil; works || merges {

@@ -45,6 +45,12 @@ func (d *Database) applyBackup(c *pb.Command) *pb.Result {
 		return d.backupLatest(k.BackupLatest)
 	case *pb.Command_BackupRead:
 		return d.backupRead(c, k.BackupRead)
+	case *pb.Command_BackupChecked:
+		return d.backupChecked(c, k.BackupChecked)
+	case *pb.Command_BackupReportingSet:
+		return d.backupReportingSet(c, k.BackupReportingSet)
+	case *pb.Command_BackupReport:
+		return d.backupReport(c, k.BackupReport)
 	}
 	return nil
 }

@@ -86,6 +86,7 @@ func (d *Database) backupTargetRemove(c *pb.Command, k *pb.BackupTargetRemove) *
 		d.cancelBackups(c, g, "its target was removed", func(j *pb.BackupJob) bool { return j.Target == k.Name })
 		delete(g.Backups.Latest, k.Name)
 		delete(g.Backups.Failed, k.Name)
+		delete(g.Backups.Checks, k.Name)
 		forgetDamage(g, k.Name)
 	}
 	delete(d.s.BackupTargets, k.Name)

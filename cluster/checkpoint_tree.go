@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/mutant"
 )
 
 // CheckpointOf returns the checkpoint with an id, even if it is deleted, or nil.
@@ -67,7 +68,8 @@ type Merge struct {
 // the oldest first, no data is copied twice. A deleted checkpoint with several children stays until
 // only one is left.
 func NextMerge(cp *pb.Checkpoints) (Merge, bool) {
-	if cp.GetFill() != nil { // the rest of the copy would overwrite what the merge has written
+	// The rest of the copy would overwrite what the merge has written.
+	if cp.GetFill() != nil && !mutant.On("merged before it is copied") {
 		return Merge{}, false
 	}
 	for _, c := range cp.GetList() {

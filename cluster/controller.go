@@ -151,6 +151,7 @@ func (c *Controller) Step(in Input) Decisions {
 	d.Commands = append(d.Commands, c.checkReserve(in)...)
 	d.Commands = append(d.Commands, diskFaults(in)...)
 	d.Commands = append(d.Commands, backupSlots(in)...)
+	d.Commands = append(d.Commands, dueReport(in)...)
 	d.Commands = append(d.Commands, replicaCommands(in)...)
 	d.Commands = append(d.Commands, quarantinesOver(in)...)
 	d.Commands = append(d.Commands, dropFormer(in)...)

@@ -67,7 +67,7 @@ func (p *planner) failbackCommand(in Input, g *pb.Group, n *pb.Node) (cmd *pb.Co
 	switch state := g.Status.GetState(); {
 	case quarantined(n):
 		return nil, inQuarantine
-	case g.Migration != nil, g.Saving != nil, g.Saved.GetTo() != 0, activeStorageMove(g) != nil, filling(g):
+	case g.Migration != nil, g.Saving != nil, g.Saved.GetTo() != 0, activeStorageMove(g) != nil, filling(g), hasAttachment(in.State, g):
 		return nil, "another operation on it is in progress"
 	case in.State.Nodes[g.Owner].GetState() != pb.NodeState_NODE_STATE_UP:
 		return nil, nodeNamed(in.State, g.Owner) + ", its owner, is down"

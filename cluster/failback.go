@@ -120,7 +120,7 @@ func (p *planner) tryReserve(g *pb.Group, node uint64) bool {
 func runsIdle(s *pb.State, g *pb.Group) bool {
 	return g.Desire == pb.Desire_DESIRE_STARTED && g.Status.GetState() == pb.GroupState_GROUP_STATE_ONLINE && g.Status.Epoch == g.Epoch &&
 		g.Migration == nil && g.Saving == nil && g.Saved == nil && !CaptureOpen(g) && activeStorageMove(g) == nil && !filling(g) &&
-		s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
+		!hasAttachment(s, g) && s.Nodes[g.Owner].GetState() == pb.NodeState_NODE_STATE_UP
 }
 
 // upFor returns how long a node has been up, as this leader observed it.

@@ -2,15 +2,16 @@ package cluster
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/shell"
 )
 
-// A VM can run before its disks are copied from a restore point. It writes to the layer above a deleted checkpoint, whose own layer
-// its owner fills meanwhile. The fill is stored with the checkpoints, so the VM's directory always says that its disks are incomplete.
-// When all is copied, a step of the checkpoint work ends the fill, and the usual merge leaves plain disks.
+// A VM can run before its disks are copied from a restore point or imported. It writes to the layer above a deleted checkpoint, whose
+// own layer its owner fills meanwhile. The fill is stored with the checkpoints, so the VM's directory always says that its disks
+// are incomplete. When all is copied, a step of the checkpoint work ends the fill, and the usual merge leaves plain disks.
 
 // FillFormat is the format from which a VM can run before its disks are copied.
 const FillFormat = 16
@@ -64,6 +65,26 @@ func CheckUnused(s *pb.State, source *pb.FillSource) error {
 	return nil
 }
 
+// ImportingFrom returns a VM that still needs the imported file with this path, or an empty string.
+func ImportingFrom(s *pb.State, path string) string {
+	for _, name := range slices.Sorted(maps.Keys(s.Groups)) {
+		for _, image := range s.Groups[name].GetCheckpoints().GetFill().GetSource().GetImport().GetImages() {
+			if image.Path == path {
+				return name
+			}
+		}
+	}
+	return ""
+}
+
+// fillDetail follows "the copy of the disks of web".
+func fillDetail(from *pb.FillSource) string {
+	if from.GetImport() != nil {
+		return "from the imported files"
+	}
+	return "from the restore point " + from.GetPoint()
+}
+
 // fillTrouble returns why the disks of a VM cannot be read completely now, or an empty string.
 func fillTrouble(g *pb.Group) string {
 	if fault := g.GetCheckpoints().GetFillProgress().GetFault(); fault != "" {
@@ -104,7 +125,11 @@ func (d *Database) filled(c *pb.Command, g *pb.Group, id uint64) *pb.Result {
 	if !filling(g) || cp.Fill.Id != id || !cp.FillProgress.GetComplete() {
 		return refuse(pb.Code_CODE_STALE, "the disks of %s are not copied", g.Name)
 	}
+	if cp.Fill.Source.GetImport() != nil {
+		d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs the imported files", g.Name)
+	} else {
+		d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs its restore point", g.Name)
+	}
 	cp.Fill, cp.FillProgress = nil, nil
-	d.event(c, Info, "disk-copy-done", g.Name, "the disks of %s are copied: it no longer needs its restore point", g.Name)
 	return ok()
 }

@@ -225,7 +225,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_AccountSignIn, *pb.Command_AccountRecheck:
 		return nil, false
-	case *pb.Command_GroupTags, *pb.Command_GroupGuest:
+	case *pb.Command_GroupTags, *pb.Command_GroupGuest, *pb.Command_BackupChecked, *pb.Command_BackupReport:
 		return nil, false
 	case *pb.Command_SiteAlive, *pb.Command_ReplicaDue, *pb.Command_ReplicaLate, *pb.Command_ReplicaReceive:
 		return nil, false

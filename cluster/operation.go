@@ -34,6 +34,7 @@ const (
 	opPause           = pb.Operation_OPERATION_PAUSE
 	opResume          = pb.Operation_OPERATION_RESUME
 	opFill            = pb.Operation_OPERATION_DISK_COPY
+	opAttach          = pb.Operation_OPERATION_ATTACH
 )
 
 // Overlap says how a new operation on a VM is handled while another operation is in progress.
@@ -78,36 +79,37 @@ const (
 //
 //	start stop save migration | storage-move cleanup | checkpoint revert merge | backup replication |
 //	restore clone checkpoint-clone | create import | rename template delete | settings disks |
-//	restart reset pause resume | disk-copy
+//	restart reset pause resume | disk-copy attach
 //
 // Apply reads it, so a cell between two operations of the kind byOwner that is or becomes Refused must depend on the format.
 var operations = map[pb.Operation]operation{
-	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
-	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
-	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR R", byOwner},
-	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR R", byOwner},
-	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR R", byOwner},
-	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb R", byOwner},
-	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR R", byOwner},
-	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR R", byOwner},
-	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii R", byOwner},
-	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii R", byOwner},
-	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii R", byOwner},
-	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
-	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR R", byHandlerWhileOff},
-	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb R", byHandler},
-	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandler},
-	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR R", byHandler},
-	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
-	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
-	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR R", byHandlerWhileOff},
-	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww R", byHandler},
-	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww R", byHandler},
-	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
-	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
-	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi R", byOwner},
-	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR R", byOwner},
-	opFill:            {"disk-copy", "copy of the disks", "copied", "bbRR Rb RRw ww RRR RR RRb bR bbbb R", byOwner},
+	opStart:           {"start", "start", "started", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
+	opStop:            {"stop", "stop", "stopped", "ibRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
+	opSave:            {"save", "save", "saved", "iiRR Rb RRw ww RRb RR RRR RR RRRR RR", byOwner},
+	opMigration:       {"migration", "migration", "migrated", "bRRR Rb RRw ww RRb RR RRR RR RRRR RR", byOwner},
+	opStorageMove:     {"storage-move", "storage move", "moved to another volume", "iiRR Rw RRw bb RRR RR RRR bR RRRR RR", byOwner},
+	opStorageCleanup:  {"storage-cleanup", "cleanup after the storage move", "cleaned up", "bbbb Rw RRw ww Rbb RR RRR ww bbbb Rb", byOwner},
+	opCheckpoint:      {"checkpoint", "checkpoint", "given a checkpoint", "wiRR Rb RRw ww RRb RR RRR ww RRRR RR", byOwner},
+	opRevert:          {"revert", "revert", "reverted", "RbRR Rb RRR ww RRb RR RRR ww RRRR RR", byOwner},
+	opMerge:           {"merge", "merge of deleted checkpoints", "merged", "iiii ib iiw ww Rii RR RRR bw iiii Rb", byOwner},
+	opBackup:          {"backup", "backup", "backed up", "iiii iw iii ww Rbb RR iii bi iiii Rb", byOwner},
+	opReplication:     {"replication", "replication", "replicated", "iiii iw iii iw Rbb RR iii bi iiii Rb", byOwner},
+	opRestore:         {"restore", "restore", "restored", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
+	opClone:           {"clone", "clone", "cloned", "RbRR Rb RRw bb Rbb RR RRR bR RRRR RR", byHandlerWhileOff},
+	opCheckpointClone: {"checkpoint-clone", "clone of a checkpoint", "cloned", "bbbb Rb bbw bb Rbb RR RRR bR bbbb Rb", byHandler},
+	opCreate:          {"create", "creation", "created", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandler},
+	opImport:          {"import", "import", "imported", "RbRR Rb RRw ww RRR RR RRR RR RRRR RR", byHandler},
+	opRename:          {"rename", "rename", "renamed", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
+	opTemplate:        {"template", "conversion", "converted", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
+	opDelete:          {"delete", "deletion", "removed", "RbRR Rb RRR ww RRR RR RRR RR RRRR RR", byHandlerWhileOff},
+	opSettingsChange:  {"settings-change", "change of the settings", "changed", "wwww wb wwb bb wbb RR www ww wwww Rw", byHandler},
+	opDiskChange:      {"disk-change", "change of the disks", "changed", "wwww wb www ww www RR www ww wwww Rw", byHandler},
+	opRestart:         {"restart", "restart", "restarted", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
+	opReset:           {"reset", "reset", "reset", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
+	opPause:           {"pause", "pause", "paused", "iiRR Rb Riw ww RRb RR RRR ww RRRi RR", byOwner},
+	opResume:          {"resume", "resume", "resumed", "biRR Rb Riw ww RRb RR RRR ww RRRR RR", byOwner},
+	opFill:            {"disk-copy", "copy of the disks", "copied", "bbRR Rb RRw ww RRR RR RRb bR bbbb Rb", byOwner},
+	opAttach:          {"attach", "attachment of disks", "given disks of a restore point", "bbii ib iib bb RRb RR RRR bb bbbb Rb", byHandler},
 }
 
 // OverlapOf returns what happens to the operation next while the operation running is in progress on the same VM.

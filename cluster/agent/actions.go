@@ -73,7 +73,7 @@ func (a *Agent) do(ctx context.Context, act cluster.Action) error {
 			return err
 		})
 	case cluster.ReleaseClaim:
-		return a.Claims.Release(ctx, act)
+		return a.releaseClaim(ctx, act)
 	case cluster.RemoveLeftover:
 		return a.Storage.removeLeftover(ctx, act)
 	case cluster.RunUpdate:
@@ -122,7 +122,7 @@ func (a *Agent) doForMachine(ctx context.Context, act cluster.Action) error {
 	case cluster.TendCheckpoints:
 		return a.Checkpoints.Tend(ctx, act)
 	case cluster.FillDisks:
-		return a.filler().Run(ctx, act.Group)
+		return a.fillDisks(ctx, act.Group)
 	case cluster.WatchCheckpoints:
 		return a.Checkpoints.Watch(ctx, act)
 	case cluster.AnswerWatch:

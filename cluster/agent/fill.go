@@ -17,7 +17,23 @@ import (
 const ReplicasFolder = ".replicas"
 
 func (a *Agent) filler() fill.Worker {
-	return fill.Worker{Node: a.ID.NodeID, DB: a.DB, Host: a.Host, Propose: a.Propose, HomeOf: a.HomeOf, Store: a.storeWith}
+	return fill.Worker{
+		Node: a.ID.NodeID, DB: a.DB, Host: a.Host, Propose: a.Propose, HomeOf: a.HomeOf, Store: a.storeWith,
+		ReadFrom: func(node uint64) (fill.RemoteRead, func(), error) {
+			remote, done, err := a.RemoteTo(node)
+			if err != nil {
+				return nil, nil, err
+			}
+			return remote.ImportRead, done, nil
+		},
+	}
+}
+
+func (a *Agent) fillDisks(ctx context.Context, name string) error {
+	if a.World.FillDisks != nil {
+		return a.World.FillDisks(ctx, name)
+	}
+	return a.filler().Run(ctx, name)
 }
 
 // SetFillKey gives this node the key of the restore point from which a VM's disks are copied.

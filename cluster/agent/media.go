@@ -15,6 +15,7 @@ import (
 	"connectrpc.com/connect"
 	"go.uber.org/zap"
 
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/image"
@@ -291,7 +292,11 @@ func (a *Agent) PlacesOnVolumes() (all []vm.Place) {
 // Unused returns an error if a VM uses, or may use, an image.
 func (a *Agent) Unused(path string) error {
 	by, unknown := a.MediaUsers()
+	importing := ""
+	a.DB.View(func(s *pb.State) { importing = cluster.ImportingFrom(s, path) })
 	switch names := by[path]; {
+	case importing != "":
+		return rpcerr.Refusedf("the disks of %s are still being copied from %s: wait for that (`clusterctl task list`)", importing, path)
 	case len(names) > 0:
 		return rpcerr.Refusedf("%s is used by %s: eject it first with `clusterctl vm eject %s`",
 			path, strings.Join(names, ", "), shell.Quote(names[0]))

@@ -211,6 +211,8 @@ type World struct {
 	Backups   backupjob.Data
 	// Checkpoints defaults to the implementation for a real server.
 	Checkpoints checkpoint.Folders
+	// FillDisks executes cluster.FillDisks. It defaults to the implementation for a real server.
+	FillDisks func(ctx context.Context, group string) error
 	// Guest returns the observed state of a guest, or nil if the guest is not monitored. lm is the status of
 	// the VM's process; disk is true if its disk responds.
 	Guest    func(mc Machine, lm cluster.LocalMachine, disk bool) *cluster.LocalGuest

@@ -93,6 +93,10 @@ func (a *Agent) writeState(ctx context.Context, mc Machine, act cluster.SaveMach
 	if err := a.checkStateSpace(folder, act.Volume, settings.MemoryMiB); err != nil {
 		return nil, err
 	}
+	// A task that was cancelled by force may have left its disks, with which the saved state could not be resumed.
+	if err := a.detachOnce(ctx, act.Group, func(uint64) bool { return true }); err != nil {
+		return nil, err
+	}
 	wctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	a.spawn(func() { a.watchSave(wctx, cancel, act) })

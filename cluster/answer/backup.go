@@ -30,11 +30,15 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 	if verdict, _ := plan.Judge(now, time.UnixMilli(b.SlotMs)); verdict == schedule.Due {
 		next.From = now
 	}
-	return &apipb.BackupScheduleInfo{
+	info := &apipb.BackupScheduleInfo{
 		Name: b.Name, Target: b.Target, Machines: slices.Clone(b.Machines), Except: slices.Clone(b.Except), Every: schedule.EveryText(plan.Every),
 		Window: plan.Window.String(), TimeZone: cmp.Or(b.Zone, "UTC"), Keep: cluster.KeepOf(b).String(), NextMs: next.From.UnixMilli(),
 		Tags: slices.Clone(b.Tags),
 	}
+	if v := b.Verification; v != nil {
+		info.VerifyEvery, info.VerifyBoot, info.VerifyExpect = schedule.EveryText(time.Duration(v.EveryMs)*time.Millisecond), v.Boot, v.ConsoleText
+	}
+	return info
 }
 
 // BackupStandings returns the backup status of each VM.

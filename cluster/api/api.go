@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/member"
@@ -69,6 +70,7 @@ type API struct {
 	instance    string
 	validations slots
 	copies      imageCopies
+	imports     fill.Imports
 	vmTraffic   trafficMeter
 	recent      struct {
 		sync.Mutex

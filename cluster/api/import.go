@@ -63,21 +63,33 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 			return nil, err
 		}
 	}
+	if res.Started = r.Msg.Start != nil; res.Started {
+		if err := checkEarlyImport(ctx, m, r.Msg, images); err != nil {
+			return nil, err
+		}
+	}
 	if r.Msg.Check {
 		return connect.NewResponse(res), verify(ctx, sums, func(int64, int64) {})
 	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_IMPORT, Machine: s.Name, Detail: "to " + res.Volume}
-	return connect.NewResponse(res), m.Claims.Run(ctx, task, func(ctx context.Context) error {
+	err = m.Claims.Run(ctx, task, func(ctx context.Context) error {
 		copied, over := h.copies.beginTask(ctx, s.Name)
 		defer over()
 		if err := verify(ctx, sums, copied); err != nil {
 			return err
+		}
+		if res.Started {
+			return h.stageImport(ctx, m, r.Msg, m.WithNewDevices(s), images, res.Volume)
 		}
 		if _, err := vm.Import(ctx, filepath.Join(h.Opt.StorageDir, res.Volume), m.WithNewDevices(s), images, copied); err != nil {
 			return creationFailed(m, s.Name, res.Volume, err)
 		}
 		return nil
 	})
+	if err == nil && res.Started {
+		err = h.startImported(ctx, m, s.Name, r.Msg.Start)
+	}
+	return connect.NewResponse(res), err
 }
 
 // planImport returns the settings of the VM and an image for each of its disks, and describes them in res.

@@ -44,8 +44,15 @@ func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
 	case *apipb.BackupRestoreRequest:
 		if err := c.checkPoint(ctx, r.Point); err != nil || r.NewName == "" {
 			return err
+		} else if r.Disk != "" {
+			return c.checkHighlyAvailable(ctx, r.NewName)
 		}
 		return c.checkFreeName(ctx, r.NewName)
+	case *apipb.BackupAttachRequest:
+		if err := c.checkPoint(ctx, r.Point); err != nil || r.Machine == "" {
+			return err
+		}
+		return c.checkHighlyAvailable(ctx, r.Machine)
 	case *apipb.TrashRestoreRequest:
 		return c.checkTrashRestore(ctx, r)
 	}

@@ -33,7 +33,7 @@ func showDevices(ctx context.Context, m *member.Member, name string, res *apipb.
 		}
 		res.Disks = append(res.Disks, &apipb.VmDiskInfo{
 			Path: d.Path, Format: d.Format, Size: d.Size, Bus: cmp.Or(d.Bus, vm.VirtIO), MaxIops: d.MaxIOPS, MaxThroughput: d.MaxThroughput,
-			Volume: m.VolumeOf(path),
+			Volume: m.VolumeOf(path), NoBackup: d.NoBackup,
 		})
 	}
 	for _, n := range next.Networks {

@@ -177,7 +177,7 @@ func (t trashRestore) addDisk(ctx context.Context, place vm.Place) error {
 		return err
 	}
 	add := &apipb.VmDiskAdd{Path: file, Format: t.entry.Disk.Format, Bus: t.entry.Disk.Bus}
-	add.MaxIops, add.MaxThroughput = t.entry.Disk.MaxIOPS, t.entry.Disk.MaxThroughput
+	add.MaxIops, add.MaxThroughput, add.NoBackup = t.entry.Disk.MaxIOPS, t.entry.Disk.MaxThroughput, t.entry.Disk.NoBackup
 	if ctx, err = t.m.Claims.Commit(ctx); err != nil {
 		return errors.Join(err, putBack())
 	}

@@ -61,8 +61,8 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		},
 		Quorum:  &pb.Quorum{Mode: q.GetMode(), WitnessDisk: q.GetWitnessDisk(), WitnessShare: q.GetWitnessShare()},
 		Portals: s.Portals, Networks: s.Networks, VirtualNetworks: s.VirtualNetworks, Notify: s.Notify, BackupTargets: s.BackupTargets,
-		BackupSchedules: s.BackupSchedules,
-		Nodes:           map[uint64]*pb.Node{}, Disks: map[string]*pb.Disk{}, Volumes: map[string]*pb.Volume{}, Groups: map[string]*pb.Group{},
+		BackupSchedules: s.BackupSchedules, BackupReporting: s.BackupReporting,
+		Nodes: map[uint64]*pb.Node{}, Disks: map[string]*pb.Disk{}, Volumes: map[string]*pb.Volume{}, Groups: map[string]*pb.Group{},
 		Affinities: map[string]*pb.Affinity{},
 	}
 	for id, n := range s.Nodes {
@@ -84,6 +84,9 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	for _, b := range s.BackupSchedules {
 		b.SinceMs, b.SlotMs, b.UntilMs = 0, 0, 0
+	}
+	if r := s.BackupReporting; r != nil {
+		r.LastMs = 0
 	}
 	out.Peers, out.Replicas = s.Peers, s.Replicas
 	for _, p := range s.Peers {

@@ -176,7 +176,7 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 		if now.BackupTargets[name] == nil {
 			set := &pb.BackupTargetSet{Add: true, Target: proto.CloneOf(saved.BackupTargets[name])}
 			if id := saved.Cluster.GetId(); cluster.FormatOf(now) < cluster.IdentityFormat {
-				set.Target.Id, set.Target.FormerClusters = "", nil
+				set.Target.Id, set.Target.FormerClusters, set.Target.Uncompressed = "", nil, false
 			} else if id != now.Cluster.GetId() { // the schedules continue to expire the restore points of the lost cluster
 				set.Target.FormerClusters = append(set.Target.FormerClusters, id, saved.Cluster.GetName())
 			}
@@ -190,10 +190,14 @@ func backupsOfMachines(now, saved *pb.State) (out []Step) {
 		if now.BackupSchedules[name] == nil {
 			set := &pb.BackupScheduleSet{Schedule: proto.CloneOf(saved.BackupSchedules[name])}
 			if cluster.FormatOf(now) < cluster.IdentityFormat {
-				set.Schedule.Removed = nil
+				set.Schedule.Removed, set.Schedule.Verification = nil, nil
 			}
 			out = append(out, Step{"backup schedule " + name, &pb.Command{Kind: &pb.Command_BackupScheduleSet{BackupScheduleSet: set}}})
 		}
+	}
+	if saved.BackupReporting != nil && now.BackupReporting == nil && cluster.FormatOf(now) >= cluster.VerificationFormat {
+		set := &pb.BackupReportingSet{Reporting: proto.CloneOf(saved.BackupReporting)}
+		out = append(out, Step{"daily report about backups", &pb.Command{Kind: &pb.Command_BackupReportingSet{BackupReportingSet: set}}})
 	}
 	return out
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"time"
 
 	pb "quorate/cluster/clusterpb"
@@ -56,6 +57,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	t := job.Target
 	r := store.Request{
 		Machine: job.directory(), Name: job.Machine, UUID: job.UUID, ID: job.Point, Full: job.Full, Recipients: t.Recipients,
+		Compress:      job.Compress,
 		Labels:        map[string]string{LabelCluster: job.Cluster, LabelClusterID: job.ClusterID},
 		BeforePublish: job.Confirm, Pace: store.Pace{Rate: int64(t.Bandwidth), Progress: job.Progress},
 	}
@@ -131,7 +133,9 @@ func running(mc *vm.Machine, job Job, files vmFiles) protection.Source {
 			o.NoFreeze = !files.settings.FreezesForReplica(job.Previous, time.Now())
 		}
 		for i, d := range now.Disks {
-			o.Disks = append(o.Disks, capture.Disk{Name: d.Path, Number: now.DiskNumber(i)})
+			if !slices.ContainsFunc(files.settings.Disks, func(set vm.Disk) bool { return set.Path == d.Path && set.NoBackup }) {
+				o.Disks = append(o.Disks, capture.Disk{Name: d.Path, Number: now.DiskNumber(i)})
+			}
 		}
 		return capture.Running(mc, o)(ctx, base)
 	}
@@ -164,6 +168,9 @@ func (s Server) openFiles(ctx context.Context, job Job) (vmFiles, error) {
 			return o, err
 		}
 		for _, d := range o.settings.Disks {
+			if d.NoBackup {
+				continue
+			}
 			files, formats, err := s.Host.OpenLayers(folder, d)
 			if err != nil {
 				o.close()

@@ -74,6 +74,8 @@ type Job struct {
 	// Off means that the VM is read from its files. Full means that the restore point must not depend on an
 	// earlier one.
 	Off, Full bool
+	// Compress is as in store.Request.
+	Compress bool
 	// Confirm returns an error if the attempt has been interrupted. It is called before the restore point is
 	// published, because a VM that is read from its files may have run on another node meanwhile.
 	Confirm  func(ctx context.Context) error
@@ -204,6 +206,7 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
 			ClusterID: s.Cluster.Id, Added: AddedAt(g), Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
+			Compress: cluster.Compresses(s, s.BackupTargets[j.Target]),
 		}
 		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
 			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)

@@ -24,7 +24,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 	case *apipb.VmChangeRequest_AddDisk:
 		d := k.AddDisk
 		c := changes.AddDisk{Path: d.Path, Format: d.Format, Size: d.Size, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}
-		if d.Volume != "" && d.Path != "" {
+		if c.NoBackup = d.NoBackup; d.Volume != "" && d.Path != "" {
 			return nil, rpcerr.Invalidf("the file %s is used where it is: leave out the volume", d.Path)
 		}
 		on := cmp.Or(d.Volume, m.VolumeOf(d.Path), volume)
@@ -36,7 +36,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		return c, m.DiskSizeCheck(on)(d.Size)
 	case *apipb.VmChangeRequest_SetDisk:
 		d := k.SetDisk
-		return changes.SetDisk{Disk: d.Disk, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput}, nil
+		return changes.SetDisk{Disk: d.Disk, Bus: d.Bus, MaxIOPS: d.MaxIops, MaxThroughput: d.MaxThroughput, NoBackup: d.NoBackup}, nil
 	case *apipb.VmChangeRequest_GrowDisk:
 		c := changes.GrowDisk{Disk: k.GrowDisk.Disk, Size: k.GrowDisk.Size}
 		if other := m.VolumeOf(changes.DiskPath(m.Folder(volume, r.Name), c.Disk)); other != "" {

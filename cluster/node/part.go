@@ -183,6 +183,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
+	m.wg.Go(func() { protect.VerifyOnSchedule(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.IdentifyTargets(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { site.Watch(m.ctx, m.admin, func() bool { return m.leaderStatus().IsLeader }) })
 	// Shutdown does not wait for these three goroutines: their directories may be on a hung file server.

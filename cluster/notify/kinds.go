@@ -3,9 +3,11 @@ package notify
 // Kinds are all kinds of events, as docs/scripting.md lists them.
 var Kinds = []string{
 	"address-taken", "administrator-added", "administrator-removed", "administrator-renewed", "authority-added",
-	"authority-replaced", "backup-archived", "backup-asked", "backup-cancelled", "backup-damaged", "backup-done",
+	"authority-replaced", "backup-archived", "backup-asked", "backup-attached", "backup-cancelled", "backup-damaged",
+	"backup-detached", "backup-done",
 	"backup-failed", "backup-interrupted", "backup-missed", "backup-not-archived", "backup-not-pruned",
-	"backup-not-thawed", "backup-removed", "backup-restored", "backup-schedule-removed", "backup-schedule-set",
+	"backup-not-thawed", "backup-not-verified", "backup-removed", "backup-report", "backup-report-set",
+	"backup-restored", "backup-schedule-removed", "backup-schedule-set",
 	"backup-target-added", "backup-target-removed", "backup-target-set", "backup-unscheduled", "backup-verified",
 	"balance-set",
 	"checkpoint-deleted", "checkpoint-failed", "checkpoint-made", "checkpoint-merged", "checkpoint-old",

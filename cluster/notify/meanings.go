@@ -23,6 +23,11 @@ var Meanings = map[string]Meaning{
 	"backup-not-pruned": {
 		"The target fills up. Pruning is retried after the next backup.", "Check the target: clusterctl backup target list",
 	},
+	"backup-not-verified": {
+		"The VM may not be restorable from this restore point. Its next restore point is verified too.",
+		"Fix the reported problem, and run: clusterctl backup verify NAME --boot",
+	},
+	"backup-report": {"A VM lacks a recent or intact restore point.", "See which: clusterctl backup report"},
 	"backup-unscheduled": {
 		"Data that the VM writes at its new site is not backed up. Its earlier restore points stay.",
 		"In the cluster that runs it: clusterctl backup schedule",

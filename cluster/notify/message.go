@@ -40,6 +40,12 @@ func newMessage(s *pb.State, t *pb.NotifyTarget, e *pb.Event, repeats uint32, mi
 	m.Subject = shortened(fmt.Sprintf("[%s] %s: %s", m.Cluster.Name, e.Level, text))
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n\n", text)
+	for line := range strings.Lines(e.Details) {
+		fmt.Fprintf(&b, "%s\n", Line(strings.TrimSuffix(line, "\n")))
+	}
+	if e.Details != "" {
+		b.WriteString("\n")
+	}
 	for _, row := range [][2]string{
 		{"Cluster", m.Cluster.Name},
 		{"Time", time.UnixMilli(e.AtMs).UTC().Format("2006-01-02 15:04:05 MST")},

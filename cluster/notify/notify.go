@@ -45,9 +45,11 @@ type Step struct {
 }
 
 // Wants reports whether a target receives an event. A target gets no events about itself, or each delivery
-// failure would cause another message.
+// failure would cause another message. E-mail addresses get the daily report whatever their severity, because a report that stays
+// away must mean that something is wrong.
 func Wants(t *pb.NotifyTarget, e *pb.Event) bool {
-	if slices.Index(Levels, e.Level) < slices.Index(Levels, t.Severity) || e.Subject == t.Name && isOwn(e.Kind) {
+	isReport := e.Kind == cluster.ReportKind && t.Mail != nil
+	if slices.Index(Levels, e.Level) < slices.Index(Levels, t.Severity) && !isReport || e.Subject == t.Name && isOwn(e.Kind) {
 		return false
 	}
 	return len(t.Kinds) == 0 || slices.ContainsFunc(t.Kinds, func(pattern string) bool {

@@ -35,7 +35,17 @@ type reading struct {
 	m     *member.Member
 	store *store.Store
 	key   string
-	out   *connect.ServerStream[apipb.BackupUpdate]
+	// out may be nil.
+	out *connect.ServerStream[apipb.BackupUpdate]
+	// rate is in bytes per second; 0: no limit.
+	rate int64
+}
+
+func (r reading) send(u *apipb.BackupUpdate) error {
+	if r.out == nil {
+		return nil
+	}
+	return r.out.Send(u)
 }
 
 func (h *Handlers) read(
@@ -45,12 +55,18 @@ func (h *Handlers) read(
 	if err != nil {
 		return reading{}, err
 	}
+	return readOn(ctx, m, c, key, out)
+}
+
+func readOn(
+	ctx context.Context, m *member.Member, c *apipb.BackupChoice, key string, out *connect.ServerStream[apipb.BackupUpdate],
+) (reading, error) {
 	p, err := findRestorePoint(ctx, m, c)
 	if err != nil {
 		return reading{}, err
 	}
 	st, err := open(ctx, m, p.target)
-	return reading{p, m, st, key, out}, err
+	return reading{stored: p, m: m, store: st, key: key, out: out}, err
 }
 
 // runPhase runs a phase that reads the restore point, and streams its progress. A slow caller does not slow the
@@ -65,7 +81,7 @@ func (r reading) runPhase(ctx context.Context, phase string, do func(*store.Stor
 			mu.Lock()
 			up := &apipb.BackupUpdate{Phase: phase, Point: info, Read: now.Done, Total: now.Total}
 			mu.Unlock()
-			_ = r.out.Send(up) // ctx ends if the caller has left
+			_ = r.send(up) // ctx ends if the caller has left
 			select {
 			case <-over:
 				return
@@ -74,6 +90,7 @@ func (r reading) runPhase(ctx context.Context, phase string, do func(*store.Stor
 		}
 	})
 	which := r.reading(r.key)
+	which.Rate = r.rate
 	which.Progress = func(p protection.Progress) {
 		claim.Progress(ctx, p.Done, p.Total)
 		mu.Lock()
@@ -208,6 +225,13 @@ func (h *Handlers) BackupRestore(
 	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, out)
 	if err != nil {
 		return err
+	}
+	if req.Msg.Disk != "" {
+		to, err := r.restoreDisk(ctx, req.Msg)
+		if err != nil {
+			return err
+		}
+		return out.Send(to)
 	}
 	if req.Msg.Replace && !assumesStop(req.Msg) { // without Replace, the name is simply taken
 		if err := r.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, cmp.Or(names.Clean(req.Msg.NewName), r.Machine)); err != nil {

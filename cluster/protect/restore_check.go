@@ -3,6 +3,7 @@ package protect
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -15,9 +16,14 @@ import (
 // checkRestore refuses a restore that could not complete, or whose VM could not replace the existing one. It
 // lists in the update what would be lost. Nothing is written.
 func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.BackupUpdate) error {
-	settings, _, _, err := p.Settings()
+	settings, _, files, err := p.Settings()
 	if err != nil {
 		return withRPCCode(err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if _, stored := p.Sizes[name]; !stored {
+			to.EmptyDisks = append(to.EmptyDisks, files[name])
+		}
 	}
 	if to.Replaces {
 		if err := r.checkReplacement(vm.Place{Settings: settings, Folder: p.Folder}, to); err != nil {

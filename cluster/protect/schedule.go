@@ -105,17 +105,26 @@ func scheduleOf(s *pb.State, r *apipb.BackupScheduleSetRequest) (*pb.BackupSched
 		b.Machines, b.Except = slices.Compact(slices.Sorted(slices.Values(r.Machines))), slices.Compact(slices.Sorted(slices.Values(r.Except)))
 	}
 	if r.TimeZone != nil {
-		if b.Zone = strings.TrimSpace(*r.TimeZone); strings.EqualFold(b.Zone, "UTC") {
-			b.Zone = ""
-		} else if backupjob.Zone(b.Zone) == nil {
-			return nil, rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)",
-				*r.TimeZone)
+		var err error
+		if b.Zone, err = readZone(*r.TimeZone); err != nil {
+			return nil, err
 		}
 	}
 	if err := readTimes(b, r); err != nil {
 		return nil, connect.NewError(connect.CodeInvalidArgument, err)
 	}
-	return b, nil
+	return b, readVerification(b, r)
+}
+
+// readZone returns the name of a time zone as the database has it.
+func readZone(typed string) (string, error) {
+	zone := strings.TrimSpace(typed)
+	if strings.EqualFold(zone, "UTC") {
+		return "", nil
+	} else if backupjob.Zone(zone) == nil {
+		return "", rpcerr.Invalidf("%q is not a time zone: write it as in Europe/Berlin or UTC (`timedatectl list-timezones` has all)", typed)
+	}
+	return zone, nil
 }
 
 // readTimes reads what was typed for --every, --window and --keep.

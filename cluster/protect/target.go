@@ -43,6 +43,7 @@ func describeTarget(ctx context.Context, m *member.Member, t *pb.BackupTarget) *
 	defer cancel()
 	info := answer.BackupTarget(t)
 	info.Folder = targetsOf(m).Folder(t)
+	m.DB.View(func(s *pb.State) { info.Compress = cluster.Compresses(s, t) })
 	st, err := open(ctx, m, t)
 	if err == nil {
 		info.Free, info.Size, err = st.Space(ctx)
@@ -93,6 +94,9 @@ func applySettings(ctx context.Context, t *pb.BackupTarget, set *apipb.BackupTar
 	}
 	if set.AppendOnly != nil {
 		t.AppendOnly = *set.AppendOnly
+	}
+	if set.Compress != nil {
+		t.Uncompressed = !*set.Compress
 	}
 	var keys []string
 	for _, key := range set.EncryptTo {
@@ -271,7 +275,7 @@ func (h *Handlers) BackupTargetSet(
 		(len(set.EncryptTo) > 0 || set.HoldMs != nil || set.AppendOnly != nil || set.Archive != nil) {
 		return nil, connect.NewError(connect.CodePermissionDenied, errors.New(
 			"only root on a node can change the keys of a target, its archive and the protection of its restore points: "+
-				"run `clusterctl backup target set` there. From here, you can set --bandwidth and --at-once"))
+				"run `clusterctl backup target set` there. From here, you can set --bandwidth, --at-once and --compress"))
 	}
 	t, err := targetNamed(m, r.Msg.Name)
 	if err != nil {

@@ -47,18 +47,21 @@ func (h *Handlers) BackupVerify(
 	if err != nil {
 		return err
 	}
-	err = r.runPhase(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) })
-	if err != nil {
+	if err := r.verify(ctx, req.Msg); err != nil {
 		return withRPCCode(err)
 	}
 	r.Verified, r.Damage = time.Now(), ""
-	r.recordCheck(ctx, "")
-	if req.Msg.Boot {
-		if err := testBoot(ctx, r, req.Msg); err != nil {
-			return withRPCCode(err)
-		}
-	}
 	return out.Send(&apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info()})
+}
+
+func (r reading) verify(ctx context.Context, req *apipb.BackupVerifyRequest) error {
+	if err := r.runPhase(ctx, "verifying", func(st *store.Store, which store.Reading) error { return st.Verify(ctx, which) }); err != nil {
+		return err
+	}
+	if r.recordCheck(ctx, ""); req.Boot {
+		return testBoot(ctx, r, req)
+	}
+	return nil
 }
 
 // testBoot restores a restore point to a scratch directory and boots it without networks, one at a time per node.
@@ -84,7 +87,7 @@ func testBoot(ctx context.Context, r reading, req *apipb.BackupVerifyRequest) er
 	p.Check = hasMemory
 	return p.Try(func(s vm.Settings, folder string) error {
 		s.Networks, s.Template = nil, false
-		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.out.Send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
+		if err := cmp.Or(endTrials(ctx, host), hasMemory(s), r.send(&apipb.BackupUpdate{Phase: "booting", Point: r.info()})); err != nil {
 			return err
 		}
 		// it holds the output of the previous test

@@ -36,7 +36,7 @@ To back up the cluster's own settings, see `+"`clusterctl cluster backup`"+`.`,
 		nounBackupTarget{a}, &cmdBackupSchedule{app: a}, &cmdBackupRun{app: a}, &cmdBackupJobs{app: a}, &cmdBackupCancel{app: a},
 		&cmdBackupStatus{a},
 		&cmdBackupList{app: a}, &cmdBackupVerify{app: a}, &cmdBackupRestore{app: a}, &cmdBackupRemove{app: a}, &cmdBackupExport{app: a},
-		&cmdBackupUnlock{app: a},
+		&cmdBackupUnlock{app: a}, &cmdBackupAttach{app: a}, &cmdBackupDetach{a}, &cmdBackupReport{app: a},
 		&cmdBackupFetch{app: a}, &cmdBackupKey{a})
 }
 

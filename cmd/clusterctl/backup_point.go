@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/client"
@@ -232,11 +233,15 @@ With --as, the VM gets a new UUID and new MAC addresses and can run alongside th
 --replace, an existing VM that is off gets the disks and settings of the restore point; its
 current disks and settings go to the volume's trash when the restore is complete.
 
+With --disk, only that disk is restored, to the existing VM or the one that --as names, which must
+be off. It is added, or with --replace takes the place of the disk with that name.
+
 With --files, no VM is created: the disks of the restore point appear as read-only files in a
 directory until you press Ctrl-C, and can be mounted. Run this as root on a computer that can
-access the target's directory.`,
+access the target's directory. Without root, use backup attach.`,
 		Example: `  clusterctl backup restore vWS08-SQL01 --as SQL01-yesterday --to Volume2
   clusterctl backup restore vWS08-SQL01@20261224-220004-17 --replace
+  clusterctl backup restore vWS08-SQL01 --disk disk1.raw --replace
   clusterctl backup restore vWS08-SQL01 --files`,
 		RunE: c.app.long(c.run),
 	}
@@ -250,6 +255,8 @@ access the target's directory.`,
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	addEarlyStartFlags(cmd, &c.early)
 	f.BoolVar(&c.files, "files", false, "expose the restore point's disks in a directory instead")
+	f.StringVar(&c.req.Disk, "disk", "", "restore only this `disk`, to a VM that exists")
+	complete(cmd, "disk", cobra.NoFileCompletions)
 	complete(cmd, "as", cobra.NoFileCompletions)
 	complete(cmd, "to", c.app.names(volumeNames))
 	return cmd
@@ -261,13 +268,16 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	} else if c.early.NoWait || c.early.Bandwidth != 0 {
 		return usage("--no-wait and --bandwidth are for a VM that runs during its restore: add --start")
 	}
-	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start) {
-		return usage("--files does not create a VM: leave out --as, --to, --replace, --keep-identity and --start")
+	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start || c.req.Disk != "") {
+		return usage("--files does not create a VM: leave out --as, --to, --replace, --keep-identity, --disk and --start")
 	} else if c.files {
 		return c.app.showDisks(ctx, cl, &c.point, args[0])
 	}
 	c.req.Point = c.point.of(args[0])
 	if c.req.Key, err = c.point.key(); err != nil {
+		return err
+	}
+	if err := c.checkUnderstood(ctx, cl); err != nil {
 		return err
 	}
 	if c.req.Replace && !c.yes {
@@ -282,9 +292,12 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if c.app.asJSON() {
 		return c.app.printJSON(message(end))
 	}
-	c.app.printf("%s is on %s as it was at %s (%s).\n", clean(end.Name), clean(end.Volume), c.app.minute(end.Point.GetAtMs()),
+	c.app.printf("%s is on %s as it was at %s (%s).\n", restoredName(end), clean(end.Volume), c.app.minute(end.Point.GetAtMs()),
 		pointName(end.Point))
 	c.app.printUndo(end.Trash)
+	if len(end.EmptyDisks) > 0 {
+		c.app.printf("These disks were left out of the backup, and are empty: %s.\n", clean(list(end.EmptyDisks)))
+	}
 	if len(end.DroppedDisks) > 0 {
 		c.app.printf("The VM no longer has these disks: %s.\n", clean(list(end.DroppedDisks)))
 	}
@@ -299,6 +312,27 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 		c.app.printf("Start it with: clusterctl vm start %s\n", clean(shell.Quote(end.Name)))
 	}
 	return nil
+}
+
+func restoredName(u *apipb.BackupUpdate) string {
+	if u.Disk != "" {
+		return clean("The disk " + u.Disk + " of " + u.Name)
+	}
+	return clean(u.Name)
+}
+
+// checkUnderstood refuses --disk for a node of an earlier version, which would ignore it and restore the whole VM.
+func (c *cmdBackupRestore) checkUnderstood(ctx context.Context, cl *client.Client) error {
+	if c.req.Disk == "" {
+		return nil
+	}
+	check := proto.CloneOf(&c.req)
+	check.Check = true
+	plan, err := c.app.lastUpdate(cl.Cluster.BackupRestore(ctx, connect.NewRequest(check)))
+	if err == nil && plan.Disk == "" {
+		return &statusError{client.ExitRefused, "the node has an earlier version, which lacks --disk: upgrade it"}
+	}
+	return err
 }
 
 // confirm prompts before a VM is replaced, and pins the request to the restore point that was shown.
@@ -316,7 +350,11 @@ func (c *cmdBackupRestore) confirm(ctx context.Context, cl *client.Client) error
 		return usage("nothing was typed, so nothing was replaced: in scripts, use --yes")
 	}
 	c.app.printf("%s will be restored to %s (%s). All data written since then will be deleted.\n",
-		clean(plan.Name), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+		restoredName(plan), c.app.minute(plan.Point.GetAtMs()), pointName(plan.Point))
+	if len(plan.EmptyDisks) > 0 {
+		c.app.printf("These disks were left out of the backup, and will be empty: %s. To keep them, restore the others with --disk.\n",
+			clean(list(plan.EmptyDisks)))
+	}
 	if len(plan.DroppedDisks) > 0 {
 		c.app.printf("The VM will lose these disks, which are not in the restore point: %s.\n", clean(list(plan.DroppedDisks)))
 	}

@@ -22,6 +22,7 @@ type cmdBackupSchedule struct {
 	app   *app
 	flags *pflag.FlagSet
 	req   apipb.BackupScheduleSetRequest
+	boot  bool
 }
 
 func (c *cmdBackupSchedule) command() *cobra.Command {
@@ -32,9 +33,13 @@ Without a window, the first backup starts immediately.
 
 --keep 7d,4w,12m keeps the newest restore point of each of the last 7 days, 4 weeks and 12 months
 that have one. The units are h, d, w, m and y; a bare number keeps that many of the latest restore
-points. Restore points from `+"`clusterctl backup run`"+` are never removed.`,
+points. Restore points from `+"`clusterctl backup run`"+` are never removed.
+
+--verify-every 7d reads a VM's new restore point back if the last one that was verified is that much
+older. --verify-boot also starts it, as backup verify --boot does, unless it is encrypted.`,
 		`  clusterctl backup schedule --every 1d --keep 7d,4w,12m --window 22:00-05:00
-  clusterctl backup schedule --name databases --machines vWS08-SQL01 --every 1h --keep 24h`,
+  clusterctl backup schedule --name databases --machines vWS08-SQL01 --every 1h --keep 24h
+  clusterctl backup schedule --verify-every 7d --verify-boot`,
 		&cmdBackupScheduleList{c.app}, &cmdBackupScheduleRemove{c.app})
 	cmd.RunE = c.app.once(c.run)
 	f := cmd.Flags()
@@ -48,8 +53,11 @@ points. Restore points from `+"`clusterctl backup run`"+` are never removed.`,
 	f.StringArrayVar(&c.req.Tags, "tag", nil, "back up the VMs that have this `tag` when a backup is due; can be repeated")
 	f.BoolVar(&c.req.All, "all", false, "back up all VMs, including those added later (the default)")
 	f.StringSliceVar(&c.req.Except, "except", nil, "back up all but these `VMs`")
+	f.String("verify-every", "", "`time` between two verified restore points of a VM, as in 7d, or never (the default)")
+	f.BoolVar(&c.boot, "verify-boot", false, "also boot the verified restore points, without networking")
+	f.String("verify-expect", "", "`text` on the serial console that indicates a successful boot (default: the guest agent responds)")
 	c.app.targetFlag(cmd, &c.req.Target, "the only one")
-	for _, flag := range []string{"every", "keep", "window", "time-zone"} {
+	for _, flag := range []string{"every", "keep", "window", "time-zone", "verify-every", "verify-expect"} {
 		complete(cmd, flag, cobra.NoFileCompletions)
 	}
 	complete(cmd, "name", c.app.backupScheduleNames())
@@ -74,10 +82,14 @@ func ownZone() string {
 func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []string) error {
 	for flag, to := range map[string]**string{
 		"every": &c.req.Every, "keep": &c.req.Keep, "window": &c.req.Window, "time-zone": &c.req.TimeZone,
+		"verify-every": &c.req.VerifyEvery, "verify-expect": &c.req.VerifyExpect,
 	} {
 		if c.flags.Changed(flag) {
 			*to = new(c.flags.Lookup(flag).Value.String())
 		}
+	}
+	if c.flags.Changed("verify-boot") {
+		c.req.VerifyBoot = &c.boot
 	}
 	if proto.Size(&c.req) == 0 {
 		return (&cmdBackupScheduleList{c.app}).run(ctx, cl, nil)
@@ -99,13 +111,17 @@ func (c *cmdBackupSchedule) run(ctx context.Context, cl *client.Client, _ []stri
 }
 
 func (a *app) backupSchedules(all ...*apipb.BackupScheduleInfo) {
-	g := grid{head: table.Row{"Name", "Machines", "Target", "Every", "Window", "Time zone", "Keep", "Next"}}
+	g := grid{head: table.Row{"Name", "Machines", "Target", "Every", "Window", "Time zone", "Keep", "Verify", "Next"}}
 	for _, b := range all {
 		machines := cmp.Or(list(slices.Concat(b.Machines, each(b.Tags, func(tag string) string { return "tag " + tag }))), "all")
 		if len(b.Except) > 0 {
 			machines += " but " + list(b.Except)
 		}
-		g.rows = append(g.rows, row(b.Name, machines, b.Target, b.Every, b.Window, b.TimeZone, b.Keep, a.minute(b.NextMs)))
+		verify := b.VerifyEvery
+		if b.VerifyBoot {
+			verify += ", with boot"
+		}
+		g.rows = append(g.rows, row(b.Name, machines, b.Target, b.Every, b.Window, b.TimeZone, b.Keep, verify, a.minute(b.NextMs)))
 	}
 	a.grid(g)
 }

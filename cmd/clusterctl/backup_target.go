@@ -50,7 +50,7 @@ func (a *app) backupTargetNames() cobra.CompletionFunc {
 }
 
 func (a *app) backupTargets(targets ...*apipb.BackupTargetInfo) {
-	g := grid{head: table.Row{"Name", "Directory", "Free", "At once", "Bandwidth", "Protection", "State"}}
+	g := grid{head: table.Row{"Name", "Directory", "Free", "At once", "Bandwidth", "Compression", "Protection", "State"}}
 	for _, t := range targets {
 		var protection []string
 		if len(t.EncryptTo) > 0 {
@@ -72,7 +72,11 @@ func (a *app) backupTargets(targets ...*apipb.BackupTargetInfo) {
 		if t.Bandwidth > 0 {
 			limit = formatSize(int64(t.Bandwidth)) + "/s"
 		}
-		g.rows = append(g.rows, row(t.Name, t.Directory, free, t.AtOnce, limit, list(protection), cmp.Or(t.Fault, "ok")))
+		compression := ""
+		if t.Compress {
+			compression = "zstd"
+		}
+		g.rows = append(g.rows, row(t.Name, t.Directory, free, t.AtOnce, limit, compression, list(protection), cmp.Or(t.Fault, "ok")))
 	}
 	a.grid(g)
 }
@@ -117,6 +121,7 @@ type targetSettings struct {
 	encryptTo  []string
 	hold       time.Duration
 	appendOnly bool
+	compress   bool
 	archive    apipb.BackupArchive
 	secretFile string
 }
@@ -129,6 +134,7 @@ func (s *targetSettings) add(cmd *cobra.Command) {
 	f.StringSliceVar(&s.encryptTo, "encrypt-to", nil, "public `keys` to encrypt new restore points to, or none (see backup key)")
 	f.DurationVar(&s.hold, "hold", 0, "`time` during which a new restore point cannot be removed, as in 30d")
 	f.BoolVar(&s.appendOnly, "append-only", false, "never remove restore points; for shares that forbid deletion")
+	f.BoolVar(&s.compress, "compress", true, "compress new restore points; --compress=false for storage that deduplicates")
 	f.StringVar(&s.archive.Url, "archive", "", "`URL` of a bucket that gets a copy of each restore point, as in s3://BUCKET/PREFIX, or none")
 	f.StringVar(&s.archive.Endpoint, "s3-endpoint", "", "`URL` of the S3 server (default: Amazon S3)")
 	f.StringVar(&s.archive.Region, "s3-region", "", "S3 `region`")
@@ -160,6 +166,9 @@ func (s *targetSettings) given() (out *apipb.BackupTargetSettings, err error) {
 	}
 	if s.flags.Changed("append-only") {
 		out.AppendOnly = &s.appendOnly
+	}
+	if s.flags.Changed("compress") {
+		out.Compress = &s.compress
 	}
 	return out, err
 }
@@ -218,7 +227,7 @@ func (c *cmdBackupTargetSet) command() *cobra.Command {
 			}
 			req := &apipb.BackupTargetSetRequest{Name: args[0], Settings: settings}
 			if proto.Size(req.Settings) == 0 {
-				return usage("name a setting: --bandwidth, --at-once, --encrypt-to, --hold, --append-only or --archive")
+				return usage("name a setting: --bandwidth, --at-once, --compress, --encrypt-to, --hold, --append-only or --archive")
 			}
 			return c.app.backupTarget(cl.Cluster.BackupTargetSet(ctx, connect.NewRequest(req)))
 		}),

@@ -12,7 +12,10 @@ import (
 	"quorate/cluster/client"
 )
 
-const busHelp = "bus of the disk: `virtio`, scsi or sata"
+const (
+	busHelp    = "bus of the disk: `virtio`, scsi or sata"
+	backupHelp = "include the disk in backups and replicas; --backup=false leaves it out"
+)
 
 // nounVMDisk groups the commands for a VM's disks.
 type nounVMDisk struct{ app *app }
@@ -51,9 +54,13 @@ func (c *cmdVMDiskList) run(ctx context.Context, cl *client.Client, args []strin
 	}
 	var rows []table.Row
 	for _, d := range res.Msg.Disks {
-		rows = append(rows, row(d.Path, formatSize(d.Size), d.Bus, d.Format, limitsText(d), waitOf(res.Msg, "disk "+d.Path)))
+		backup := "yes"
+		if d.NoBackup {
+			backup = "no"
+		}
+		rows = append(rows, row(d.Path, formatSize(d.Size), d.Bus, d.Format, limitsText(d), backup, waitOf(res.Msg, "disk "+d.Path)))
 	}
-	printTable(c.app.out, table.Row{"Disk", "Size", "Bus", "Format", "Limits", "At the next start"}, rows)
+	printTable(c.app.out, table.Row{"Disk", "Size", "Bus", "Format", "Limits", "Backed up", "At the next start"}, rows)
 	c.app.printLeaving(res.Msg, "disk ")
 	return nil
 }
@@ -87,6 +94,7 @@ type cmdVMDiskAdd struct {
 	disk   apipb.VmDiskAdd
 	size   size
 	limits diskLimitFlags
+	backup bool
 }
 
 func (c *cmdVMDiskAdd) command() *cobra.Command {
@@ -106,6 +114,7 @@ prints the disk's name, and whether a running VM gets the disk immediately.`,
 	f.StringVar(&c.disk.Format, "format", "", "with --file: `raw` or qcow2 (default: by file name)")
 	f.StringVar(&c.disk.Bus, "bus", "", busHelp+" (default: same as the first disk)")
 	f.StringVar(&c.disk.Volume, "volume", "", "`volume` for a new disk (default: that of the VM's directory)")
+	f.BoolVar(&c.backup, "backup", true, backupHelp)
 	complete(cmd, "volume", c.app.names(volumeNames))
 	cmd.MarkFlagsMutuallyExclusive("volume", "file")
 	c.limits.add(cmd)
@@ -122,6 +131,7 @@ func (c *cmdVMDiskAdd) run(ctx context.Context, cl *client.Client, args []string
 	if c.disk.Path == "" && c.size < 1<<20 {
 		return usage("--size %s is less than 1 MiB: add a unit, as in 20GiB", c.size.String())
 	}
+	c.disk.NoBackup = !c.backup
 	c.disk.Size, c.disk.MaxIops, c.disk.MaxThroughput = int64(c.size), c.limits.iops.orZero(), c.limits.throughput.orZero()
 	return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_AddDisk{AddDisk: &c.disk}},
 		"%[2]s was added to %[1]s.")
@@ -153,31 +163,40 @@ and the file system in the guest.`,
 type cmdVMDiskSet struct {
 	app    *app
 	bus    string
+	backup bool
 	limits diskLimitFlags
 }
 
 func (c *cmdVMDiskSet) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "set NAME DISK", Short: "Change the limits or the bus of a disk", Args: cobra.ExactArgs(2),
+		Use: "set NAME DISK", Short: "Change the limits or the bus of a disk, or leave it out of backups", Args: cobra.ExactArgs(2),
 		Long: `Limits the guest's reads and writes on a disk, immediately. The disk stays within both limits.
 Backups, merges and storage moves are not limited.
+
+--backup=false leaves the disk's data out of backups and replicas. A VM that is restored or failed
+over to another site gets an empty disk in its place.
 
 --bus changes the bus of a disk, from the VM's next start. The guest needs a driver for the bus. For
 Windows on a sata disk: add a small virtio disk, install its driver from the virtio-win ISO image,
 and then change the bus of the other disks.`,
 		Example: `  clusterctl vm disk set web1 disk0.raw --max-iops 500 --max-throughput 100MiB/s
   clusterctl vm disk set web1 disk0.raw --max-iops none
+  clusterctl vm disk set sql1 disk2.raw --backup=false
   clusterctl vm disk set win1 disk0.raw --bus virtio`,
 		ValidArgsFunction: c.app.devicesOf(diskPaths),
-		RunE: c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
-			set := &apipb.VmDiskSet{Disk: args[1], Bus: c.bus, MaxIops: c.limits.iops.value, MaxThroughput: c.limits.throughput.value}
-			return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}},
-				"The disk of %s was changed.")
-		}),
 	}
+	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
+		set := &apipb.VmDiskSet{Disk: args[1], Bus: c.bus, MaxIops: c.limits.iops.value, MaxThroughput: c.limits.throughput.value}
+		if cmd.Flags().Changed("backup") {
+			set.NoBackup = new(!c.backup)
+		}
+		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}},
+			"The disk of %s was changed.")
+	})
+	cmd.Flags().BoolVar(&c.backup, "backup", true, backupHelp)
 	cmd.Flags().StringVar(&c.bus, "bus", "", busHelp)
 	c.limits.add(cmd)
-	cmd.MarkFlagsOneRequired("bus", "max-iops", "max-throughput")
+	cmd.MarkFlagsOneRequired("bus", "max-iops", "max-throughput", "backup")
 	complete(cmd, "bus", busWords)
 	return cmd
 }

@@ -25,6 +25,8 @@ type cmdVMImport struct {
 	networks []string
 	from     string
 	hardware hardwareFlags
+	start    bool
+	early    apipb.EarlyStart
 	// shown maps a path to the name that the user gave.
 	shown func(path string) string
 }
@@ -47,10 +49,15 @@ snapshots is imported in its latest state.
 For each file, give the name of an uploaded image (see media list) or a path. Root on a node can
 name any file on that node; from other computers only files below /ClusterStorage are allowed.
 With --from, root on a node can import files from another computer over ssh. The disks are copied
-only once.`,
+only once.
+
+With --start, the VM is made highly available and runs at once, and its disks are copied meanwhile.
+The files must stay unchanged until that has ended. The copy continues if the command is
+interrupted, so with --from, root on this node needs a key that ssh can use without a prompt.`,
 		Example: `  clusterctl vm import web1.ova --check
   clusterctl vm import /srv/sql/sql.vmx --network "VM Network=br0"
   clusterctl vm import --from ssh://root@esxi1/vmfs/volumes/datastore1/sql sql.vmx
+  clusterctl vm import --from ssh://root@esxi1/vmfs/volumes/datastore1/sql sql.vmx --start
   clusterctl vm import shop.ova --vm database --secure-boot=false
   clusterctl vm import win2022.vhdx --os windows --memory 8GiB --cpus 4 --network br0`,
 		ValidArgsFunction: c.app.mediaNames(cobra.ShellCompDirectiveDefault),
@@ -77,6 +84,8 @@ only once.`,
 	f.StringVar(&c.req.BootDisk, "boot-disk", "", "`file` of the disk that the VM boots from (default: unchanged)")
 	f.BoolVar(&c.req.DiscardState, "discard-state", false, "import a suspended VM without its memory, as after a power failure")
 	f.BoolVar(&c.req.SkipManifest, "skip-manifest", false, "do not compare the files of an appliance with the checksums in its manifest")
+	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
+	addEarlyStartFlags(cmd, &c.early)
 	c.hardware.add(c.app, cmd)
 	for flag, help := range map[string]string{
 		"os": "operating `system` of the guest: linux, windows or other", "firmware": "`firmware`: bios or uefi",
@@ -102,6 +111,11 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 	}
 	if c.req.Cpus < 0 {
 		return usage("--cpus %d: a VM needs at least 1", c.req.Cpus)
+	}
+	if c.start { // this command waits for the copies itself, when all VMs of an appliance run
+		c.req.Start = &apipb.EarlyStart{Bandwidth: c.early.Bandwidth, NoWait: true}
+	} else if c.early.NoWait || c.early.Bandwidth != 0 {
+		return usage("--no-wait and --bandwidth are for a VM that runs during its import: add --start")
 	}
 	c.req.MemoryMib = int64(c.memory) >> 20
 	c.req.Os, c.req.Firmware = c.req.Hardware.GetOs(), c.req.Hardware.GetFirmware() // nodes of an earlier version read only these
@@ -145,6 +159,9 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 	if c.req.Check || slices.ContainsFunc(plans, func(p *apipb.VmImportResponse) bool { return len(p.Needs) > 0 }) {
 		return c.finishCheck(plans)
 	}
+	if c.start && !plans[0].Started {
+		return &statusError{client.ExitRefused, "the node has an earlier version, which lacks --start: upgrade it"}
+	}
 	for i, plan := range plans {
 		if i > 0 && !c.app.asJSON() {
 			c.app.printf("\n")
@@ -154,6 +171,14 @@ func (c *cmdVMImport) request(ctx context.Context, cl *client.Client, files []st
 			return c.failedMidway(plans[:i], vms[i:], err)
 		} else if err != nil {
 			return err
+		}
+	}
+	if c.start && !c.early.NoWait {
+		if err := c.app.awaitDiskCopies(ctx, cl, each(plans, (*apipb.VmImportResponse).GetName)); err != nil {
+			return err
+		}
+		if !c.app.asJSON() {
+			c.app.printf("All disks are copied: the imported files are no longer needed.\n")
 		}
 	}
 	if c.app.asJSON() {
@@ -225,6 +250,10 @@ func (c *cmdVMImport) importOne(ctx context.Context, cl *client.Client, plan *ap
 			if !slices.Contains(plan.Left, text) { // the plan has not read the manifest
 				c.app.printf("Not taken over: %s\n", clean(c.shown(text)))
 			}
+		}
+		if res.Msg.Started {
+			c.app.printf("\n%s runs. Keep its files until its disks are copied (`clusterctl task list`).\n", clean(res.Msg.Name))
+			return res.Msg, nil
 		}
 		c.app.printf("\n%s was created in %s; make it highly available with `clusterctl vm add %s`.\n",
 			clean(res.Msg.Name), clean(res.Msg.Folder), shell.Quote(clean(res.Msg.Name)))

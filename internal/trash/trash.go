@@ -89,6 +89,8 @@ type DiskInfo struct {
 	// MaxIOPS and MaxThroughput are its limits.
 	MaxIOPS       int64 `json:"max_iops,omitempty"`
 	MaxThroughput int64 `json:"max_throughput,omitempty"`
+	// NoBackup is set if backups left it out.
+	NoBackup bool `json:"no_backup,omitempty"`
 }
 
 // CheckpointInfo identifies the checkpoint on which a reverted state is based. The ID alone is not unique: a

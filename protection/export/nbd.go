@@ -73,15 +73,20 @@ func ServeNBD(ctx context.Context, l net.Listener, images []protection.Image) er
 		}
 		// This goroutine is not awaited, because it may hang in a read from the target.
 		go func() {
-			end := sync.OnceFunc(func() { _ = conn.Close() })
-			defer func() { end(); <-places }()
-			defer context.AfterFunc(serving, end)()
-			c := &client{in: bufio.NewReader(conn), out: bufio.NewWriter(conn), images: images}
-			// An error affects only this client's connection.
-			if conn.SetDeadline(time.Now().Add(handshakeTimeout)) == nil && c.handshake() == nil && conn.SetDeadline(time.Time{}) == nil {
-				_ = c.serve()
-			}
+			defer func() { <-places }()
+			ServeClient(serving, conn, images)
 		}()
+	}
+}
+
+// ServeClient serves one connection until ctx is done or an error occurs, and closes it.
+func ServeClient(ctx context.Context, conn net.Conn, images []protection.Image) {
+	end := sync.OnceFunc(func() { _ = conn.Close() })
+	defer end()
+	defer context.AfterFunc(ctx, end)()
+	c := &client{in: bufio.NewReader(conn), out: bufio.NewWriter(conn), images: images}
+	if conn.SetDeadline(time.Now().Add(handshakeTimeout)) == nil && c.handshake() == nil && conn.SetDeadline(time.Time{}) == nil {
+		_ = c.serve() // an error affects only this client
 	}
 }
 

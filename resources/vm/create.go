@@ -96,6 +96,8 @@ type draft struct {
 	sources []*qemuimg.Source
 	copied  func(done, total int64)
 	seed    func(path string, s Settings) error // as in Spec
+	// finish, if not nil, is called with the new directory before that gets its name.
+	finish func(folder string, s Settings) error
 }
 
 // drafted completes the settings of a new VM, or returns an ErrSpec.
@@ -107,7 +109,7 @@ func (s Settings) drafted(copied func(done, total int64)) (draft, error) {
 	if err != nil {
 		return draft{}, fmt.Errorf("%w: %w", ErrSpec, err)
 	}
-	return draft{s, variables, make([]*qemuimg.Source, len(s.Disks)), copied, nil}, nil
+	return draft{Settings: s, variables: variables, sources: make([]*qemuimg.Source, len(s.Disks)), copied: copied}, nil
 }
 
 // CheckNew returns ErrSpec if a VM with these settings cannot be created on this node.
@@ -195,6 +197,21 @@ func Import(ctx context.Context, volumeRoot string, s Settings, images []Image, 
 	return d.make(ctx, volumeRoot)
 }
 
+// ImportEmpty is Import for disks that are copied later. They have the sizes in the settings. finish is called with the new
+// directory before that gets its name.
+func ImportEmpty(ctx context.Context, volumeRoot string, s Settings, finish func(folder string, s Settings) error) (Settings, error) {
+	s.Disks = slices.Clone(s.Disks)
+	d, err := s.withMACs().drafted(nil)
+	if err == nil {
+		err = checkNameUnused(volumeRoot, s.Name)
+	}
+	if err != nil {
+		return Settings{}, err
+	}
+	d.finish = finish
+	return d.make(ctx, volumeRoot)
+}
+
 // checkNameUnused returns ErrExists if the volume has an entry with the VM's name.
 func checkNameUnused(volumeRoot, name string) error {
 	folder := filepath.Join(volumeRoot, name)
@@ -217,7 +234,10 @@ func (d draft) make(ctx context.Context, volumeRoot string) (Settings, error) {
 	if d.seed != nil {
 		err = d.seed(filepath.Join(tmp, seedFile), d.Settings)
 	}
-	if err := errors.Join(err, copyVariables(d.variables, tmp), d.fill(ctx, tmp)); err != nil {
+	if err = errors.Join(err, copyVariables(d.variables, tmp), d.fill(ctx, tmp)); err == nil && d.finish != nil {
+		err = cmp.Or(d.finish(tmp, d.Settings), syncTree(tmp))
+	}
+	if err != nil {
 		return Settings{}, errors.Join(err, removeIncomplete(tmp))
 	}
 	folder := filepath.Join(volumeRoot, d.Name)

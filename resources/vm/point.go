@@ -3,6 +3,7 @@ package vm
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -163,12 +164,21 @@ type FromPoint struct {
 	Discard func(folder string) (movedTo string, err error)
 }
 
-// Settings returns the new VM's settings, their text, and the file name for each disk of the restore point. A
-// disk that was not yet attached at the time of the restore point is omitted.
-func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string, err error) {
-	old, err := parseIn(p.Folder, p.Files[pointSettings])
+// Original returns the settings as they are in the restore point.
+func (p FromPoint) Original() (Settings, error) {
+	s, err := parseIn(p.Folder, p.Files[pointSettings])
 	if err != nil {
-		return s, nil, nil, fmt.Errorf("%w: the settings in the restore point: %w", ErrSpec, err)
+		return s, fmt.Errorf("%w: the settings in the restore point: %w", ErrSpec, err)
+	}
+	return s, nil
+}
+
+// Settings returns the new VM's settings, their text, and the file name for each disk of the restore point. A
+// disk that was not yet attached at the time of the restore point is omitted. One that was excluded from it is kept.
+func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string, err error) {
+	old, err := p.Original()
+	if err != nil {
+		return s, nil, nil, err
 	}
 	taken := map[string]bool{filepath.Base(SettingsPath(p.Folder)): true, swtpm.Folder: true}
 	name := func(want, or string) string {
@@ -184,14 +194,14 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 	var disks []Disk
 	names, paths := map[string]string{}, map[string]string{}
 	for i, d := range old.Disks {
-		if size, has := p.Sizes[d.Path]; has {
+		if size, has := p.Sizes[d.Path]; has || d.NoBackup {
 			file := filepath.Base(d.Path)
 			if d.Format != "raw" {
 				file = strings.TrimSuffix(file, filepath.Ext(file)) + ".raw"
 			}
 			annex := Place{Settings: Settings{Disks: disks}, Folder: p.Folder}.relocated(d.Path, p.Keeps)
 			names[d.Path] = filepath.Join(annex, name(file, "disk"+strconv.Itoa(i)+".raw"))
-			d.Path, d.Format, d.Size = names[d.Path], "raw", size
+			d.Path, d.Format, d.Size = names[d.Path], "raw", cmp.Or(size, d.Size)
 			disks = append(disks, d)
 		}
 	}
@@ -318,6 +328,13 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 			paths[disk] = filepath.Join(tmp, file)
 		} else if paths[disk], err = annexes.fileFor(file); err != nil {
 			return err
+		}
+		if _, stored := p.Sizes[disk]; !stored {
+			excluded := s.Disks[slices.IndexFunc(s.Disks, func(d Disk) bool { return d.Path == file })]
+			if err := makeDisk(context.Background(), paths[disk], excluded.Size, nil, nil); err != nil {
+				return err
+			}
+			delete(paths, disk)
 		}
 	}
 	errs := []error{p.Write(paths), os.WriteFile(filepath.Join(tmp, s.Name+".yaml"), text, 0o640)}

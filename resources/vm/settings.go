@@ -146,6 +146,8 @@ type Disk struct {
 	// MaxIOPS and MaxThroughput limit the guest's reads and writes together, in requests and in bytes per second; 0: no limit.
 	MaxIOPS       int64 `yaml:"max_iops,omitempty" since:"16"`
 	MaxThroughput int64 `yaml:"max_throughput,omitempty" measure:"rate" since:"16"`
+	// NoBackup leaves the disk's data out of backups and replicas. A VM that is restored from them gets an empty disk instead.
+	NoBackup bool `yaml:"no_backup,omitempty" since:"16"`
 }
 
 // Network is a NIC and its network.

@@ -5,10 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"quorate/test/stage"
 )
@@ -19,8 +22,8 @@ func earlyStartScenarios() []scenario {
 		name: "restore-started", nodes: 2, fresh: true, quick: true, play: restoreStarted,
 		story: "a VM runs from an encrypted restore point, and loses its clusterd, its node and the target during the copy",
 	}, {
-		name: "site-failover-started", nodes: 2, fresh: true, play: siteFailoverStarted,
-		story: "a VM runs from its replica at once, and its node loses its power during the copy",
+		name: "import-started", nodes: 2, fresh: true, holds: true, play: importStarted,
+		story: "a VM runs from its files on an ssh server, which goes away and changes them during the copy",
 	}}
 }
 
@@ -137,24 +140,61 @@ func abandonCopy(s *stage.Stage, point, key string) {
 	})
 }
 
-func siteFailoverStarted(a *stage.Stage) {
-	b, _ := twoSites(a, 2, "1h")
-	a.Must("s1", "vm", "stop", stage.Machine)
-	a.Must("s1", "replica", "sync", stage.Machine)
-	b.Tell("%s", b.Must("s1", append([]string{"replica", "failover", stage.Machine, "--yes", "--force"}, slowCopy...)...))
-	b.Counts()
-	if percent := copyPercent(b, "s1"); percent < 0 {
-		b.Fatalf("the copy has already ended")
+// importFlags give the imported VM the hardware that the lab's guest needs.
+var importFlags = []string{"--name", stage.Machine, "--memory", "256MiB", "--cpus", "1", "--disk-bus", "virtio", "--start"}
+
+func runOnHost(s *stage.Stage, command ...string) {
+	if out, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+		s.Fatalf("%v: %v: %s", command, err, out)
 	}
-	refusedWith(b, "still being copied", "replica", "disable", stage.Machine)
-	owner, _, epoch := b.MustStatus("s1").Owner()
-	b.Kill(owner)
-	b.MovedTo(b.Other(owner), epoch)
-	b.Counts()
-	b.Start(owner)
-	awaitPlainDisks(b, b.Other(owner))
-	b.Healthy()
-	b.Counts()
-	b.Must("s1", "vm", "stop", stage.Machine)
-	nothingLost(b, a, b)
+}
+
+// fakeSSH gives the nodes an ssh that starts its own server, without a port. It fails while the returned file exists.
+func fakeSSH(s *stage.Stage) (away string) {
+	at := func(name string) string { return filepath.Join(s.Lab.Dir(), "ssh-"+name) }
+	for _, key := range []string{"host", "user"} {
+		runOnHost(s, "ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", at(key))
+	}
+	for path, text := range map[string]string{
+		at("sshd"): fmt.Sprintf("HostKey %s\nAuthorizedKeysFile %s.pub\nStrictModes no\nPermitRootLogin yes\nUsePAM no\n"+
+			"Subsystem sftp internal-sftp\n", at("host"), at("user")),
+		at("conf"): fmt.Sprintf("Host *\nProxyCommand /usr/sbin/sshd -i -f %s\nIdentityFile %s\nStrictHostKeyChecking no\n"+
+			"UserKnownHostsFile /dev/null\nLogLevel ERROR\n", at("sshd"), at("user")),
+		s.Lab.Program("s1", "ssh"): fmt.Sprintf("#!/bin/sh\nif [ -e %s ]; then echo 'No route to host' >&2; exit 255; fi\n"+
+			"mkdir -p /run/sshd\nexec /usr/bin/ssh -F %s \"$@\"\n", at("away"), at("conf")),
+	} {
+		s.Check(os.WriteFile(path, []byte(text), 0o700))
+	}
+	return at("away")
+}
+
+func importStarted(s *stage.Stage) {
+	s.Create()
+	s.Must("s1", "csv", "enable")
+	s.Must("s1", "csv", "add")
+	store, away := filepath.Join(s.Lab.Dir(), "datastore"), fakeSSH(s)
+	s.Check(os.Mkdir(store, 0o700))
+	runOnHost(s, "qemu-img", "convert", "-O", "vmdk", "-o", "subformat=twoGbMaxExtentSparse", stage.GuestImage(), store+"/sql.vmdk")
+	before, _ := s.Sh("s1", "sha256sum "+store+"/*")
+
+	command := []string{"vm", "import", "--from", "ssh://root@esxi1" + store, "sql.vmdk"}
+	s.Tell("%s", s.Must("s1", slices.Concat(command, importFlags, slowCopy)...))
+	s.Counts()
+
+	s.Check(os.WriteFile(away, nil, 0o600))
+	s.Sh("s1", "kill -9 $(pidof sshfs)") // the node's own, in its PID namespace
+	awaitStatus(s, "s2", "No route to host")
+	part := store + "/sql-s001.vmdk"
+	info, err := os.Stat(part)
+	s.Check(errors.Join(err, os.Chtimes(part, time.Time{}, time.Unix(1, 0)), os.Remove(away)))
+	awaitStatus(s, "s2", "was changed after the import began")
+	s.Check(os.Chtimes(part, time.Time{}, info.ModTime()))
+
+	awaitPlainDisks(s, "s1")
+	s.Healthy()
+	s.Verify()
+	want, _ := s.Sh("s1", "head -c 64M "+stage.GuestImage()+" | sha256sum")
+	if after, _ := s.Sh("s1", "sha256sum "+store+"/*"); after != before || systemSum(s) != want {
+		s.Fatalf("the files had the checksums %s, and have %s; the VM's system has %s, want %s", before, after, systemSum(s), want)
+	}
 }

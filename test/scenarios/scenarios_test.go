@@ -44,7 +44,9 @@ type scenario struct {
 	fresh bool
 	// twoPaths scenarios have two storage networks, and share their own cluster.
 	twoPaths bool
-	play     func(s *stage.Stage)
+	// holds scenarios are fresh ones whose daemons can be held at a step (internal/hold).
+	holds bool
+	play  func(s *stage.Stage)
 }
 
 // scenarios returns all scenarios in the order in which they run.
@@ -54,7 +56,7 @@ func scenarios() []scenario {
 		witnessScenarios(), membershipScenarios(), storageMoves(), maintenanceScenarios(), balanceScenarios(), groupScenarios(),
 		sizingScenarios(),
 		databaseScenarios(), guestScenarios(), hardwareScenarios(), checkpointScenarios(), replicaScenarios(), backupScenarios(),
-		recoveryScenarios(), windowsScenarios(), earlyStartScenarios())
+		recoveryScenarios(), windowsScenarios(), earlyStartScenarios(), earlyStartCuts(), partialRestoreScenarios())
 }
 
 // TestScenarios runs the scenarios. Those that leave the cluster unchanged share one cluster.
@@ -71,7 +73,12 @@ func TestScenarios(t *testing.T) {
 				if !*all { // many other scenarios measure times, or load the CPUs on purpose
 					t.Parallel()
 				}
-				s := stage.Raise(t, sc.nodes)
+				var s *stage.Stage
+				if sc.holds {
+					s = stage.RaiseWith(t, sc.nodes, programsWithHolds(t))
+				} else {
+					s = stage.Raise(t, sc.nodes)
+				}
 				s.Tell("%s: %s", sc.name, sc.story)
 				sc.play(s)
 			})

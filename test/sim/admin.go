@@ -188,6 +188,8 @@ func (a *admin) do(c *clusterd, client int) {
 			&pb.Command{Kind: &pb.Command_GroupMove{GroupMove: &pb.GroupMove{Name: g, To: to.id}}})
 	case "control":
 		a.control(c, g)
+	case "restore and start":
+		a.restoreAndStart(c, client, g)
 	case "checkpoint":
 		a.checkpoint(c, g)
 	case "plug":

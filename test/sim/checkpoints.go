@@ -53,6 +53,8 @@ type layered struct {
 	want   blocks
 	at     map[uint64]blocks
 	writes uint64
+	// source is the restore point from which layer 0 was last filled.
+	source blocks
 }
 
 // view returns the disk content that the layers add up to, or nil if a layer is missing.
@@ -87,7 +89,11 @@ func (c *layerCheck) present(group string) []uint64 { return cluster.PresentLaye
 // reads is called when a VM reads its disk.
 func (c *layerCheck) reads(m *machine) {
 	d := c.of(m.group)
-	if has := d.view(m.layers); m.n.mayWrite(m.volume) && (has == nil || !maps.Equal(has, d.want)) {
+	has := d.view(m.layers)
+	if m.readsSource {
+		has = c.viewOnSource(m)
+	}
+	if m.n.mayWrite(m.volume) && (has == nil || !maps.Equal(has, d.want)) {
 		c.w.fail("layers", "%s on %s reads %v from the layers %v, but wrote %v", m.group, m.n.name, has, m.layers, d.want)
 	}
 }
@@ -108,7 +114,8 @@ func (c *layerCheck) wrote(m *machine) {
 // unsettled describes checkpoint work that is still pending for a VM in a healthy cluster, or returns "".
 func (c *layerCheck) unsettled(g *pb.Group) string {
 	cp, d := g.Checkpoints, c.of(g.Name)
-	if _, merge := cluster.NextMerge(cp); merge || cp.GetWork() != 0 || cp.GetRequest() != nil || cluster.CheckpointsUnsettled(g) {
+	if _, merge := cluster.NextMerge(cp); merge || cp.GetWork() != 0 || cp.GetRequest() != nil || cluster.CheckpointsUnsettled(g) ||
+		cp.GetFill() != nil {
 		return fmt.Sprintf("the checkpoints of %s are not settled: %v", g.Name, cp)
 	}
 	if len(d.layers) != len(cp.GetList())+1 {

@@ -81,18 +81,28 @@ func (c *claimCheck) left(s *pb.State) string {
 	return ""
 }
 
-// restore stops a VM and replaces its disks, with the steps of the handler of `backup restore --replace`.
-func (a *admin) restore(c *clusterd, client int, g string) {
-	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: pb.Desire_DESIRE_STOPPED})
+// needsClaims reports whether the theme needs a database of today's format from its beginning.
+func (w *world) needsClaims() bool {
+	return w.opt.Theme == claimsTheme.name || w.opt.Theme == fillsTheme.name
+}
+
+// switchPower starts a VM or cuts its power, and records that in the history of desired states.
+func (a *admin) switchPower(c *clusterd, client int, g string, desire pb.Desire) {
+	i := a.w.checks.history.begin(client, wish{group: g, in: c.incarnation, write: true, value: desire})
 	res, err := c.propose(&pb.Command{
-		Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: pb.Desire_DESIRE_STOPPED, Hard: true}},
+		Kind: &pb.Command_GroupDesire{GroupDesire: &pb.GroupDesire{Name: g, Desire: desire, Hard: desire == pb.Desire_DESIRE_STOPPED}},
 	})
 	if res != nil {
-		a.w.checks.history.end(i, pb.Desire_DESIRE_STOPPED, err != nil)
+		a.w.checks.history.end(i, desire, err != nil)
 	}
+}
+
+// restore stops a VM and replaces its disks, with the steps of the handler of `backup restore --replace`.
+func (a *admin) restore(c *clusterd, client int, g string) {
+	a.switchPower(c, client, g, pb.Desire_DESIRE_STOPPED)
 	a.w.e.sleep(time.Second)
 	claim := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: g}
-	err = c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
+	err := c.agent.Claims.Run(c.agent.Ctx, claim, func(ctx context.Context) error {
 		volume := c.db.State().Groups[g].GetVolume()
 		err := c.pass(ctx, a.w.e.between(time.Second, 10*time.Second), volume)
 		if err == nil {

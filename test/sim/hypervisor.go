@@ -31,6 +31,7 @@ type machine struct {
 	mig               transfer
 	disks             int        // number of hot-plugged disks
 	layers            []uint64   // of its disk, the lowest first
+	readsSource       bool       // instead of layer 0, which is being filled
 	from              *stateFile // the saved state that it was restored from, until it runs
 }
 
@@ -49,7 +50,7 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 		n: n, p: n.process("qemu"), group: group, volume: volume, pid: uint64(n.w.qemus), in: d.in, incoming: incoming,
 		disks: n.w.checks.hardware.written[group],
 	}
-	m.layers = n.w.checks.layers.present(group)
+	m.layers, m.readsSource = n.w.checks.layers.present(group), n.w.checks.layers.of(group).index.GetFill() != nil
 	n.machines = append(n.machines, m)
 	n.every(m.p, 700*time.Millisecond, func() bool { m.work(); return true })
 	if !m.isRole() {

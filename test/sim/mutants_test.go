@@ -86,6 +86,8 @@ var mutants = []struct {
 	{"state used twice", "saves", 0, 1, "a saved state is used up by a commit before a process runs by it"},
 	{"top is used before it is committed", "checkpoints", 0, 1, "a machine writes to a new layer only when the database has it"},
 	{"merge is not committed first", "checkpoints", 0, 1, "a machine continues on a merged layer only when the database has that"},
+	{"merged before it is copied", "fills", 0, 1, "an overlay is merged only into a disk that is complete"},
+	{"source ends under its VM", "fills", 0, 1, "a VM reads the files of its disks before their source is given up"},
 	{"policy ignored", "policies", 0, 1, "nothing runs on a node that its policy bars"},
 	{"LUN out of reach", "roles", 0, 1, "no group goes to a node that has said that it does not reach its LUN"},
 	{"acts while disarmed", "drains", 0, 1, "a disarmed cluster moves and starts nothing unasked"},

@@ -109,6 +109,8 @@ type Done struct {
 	// Checkpoints counts checkpoints of running VMs. Reverts and Merges count those operations that reached
 	// the disk.
 	Checkpoints, Reverts, Merges int
+	// Fills counts the disks that were copied under a VM that could already run, and ResumedFills the copies that were continued.
+	Fills, ResumedFills int
 	// StorageMoves counts completed storage moves.
 	StorageMoves int
 	// Replaced counts the restores that replaced a VM's disks.
@@ -160,6 +162,7 @@ func (d *Done) add(o Done) {
 	d.SiteFailovers += o.SiteFailovers
 	d.Plugged += o.Plugged
 	d.Checkpoints, d.Reverts, d.Merges = d.Checkpoints+o.Checkpoints, d.Reverts+o.Reverts, d.Merges+o.Merges
+	d.Fills, d.ResumedFills = d.Fills+o.Fills, d.ResumedFills+o.ResumedFills
 	d.Broken += o.Broken
 	d.Forced += o.Forced
 	d.Superseded += o.Superseded

@@ -2,6 +2,7 @@ package stage
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ func (s *Stage) watch(node string) {
 		stop()
 	}
 	s.watching[node] = cancel
+	machine := cmp.Or(s.followed, Machine)
 	name := filepath.Join(s.dir, fmt.Sprintf("console-%s-%d", node, len(s.consoles)))
 	s.consoles = append(s.consoles, name)
 	s.mu.Unlock()
@@ -28,7 +30,7 @@ func (s *Stage) watch(node string) {
 	s.Check(err)
 	s.wg.Go(func() {
 		defer out.Close()
-		_, _ = s.Lab.Exec(ctx, node, []string{"tail", "-q", "-s", "0.05", "-c", "+1", "-F", "/run/quorate/machines/" + Machine + "/console.log"},
+		_, _ = s.Lab.Exec(ctx, node, []string{"tail", "-q", "-s", "0.05", "-c", "+1", "-F", "/run/quorate/machines/" + machine + "/console.log"},
 			box.Stdio{Out: out})
 	})
 }
@@ -118,3 +120,16 @@ func (s *Stage) Verify() {
 	}
 	s.Tell("%d acknowledged writes over %d starts of the guest, none lost", len(c.Ticks), len(c.Boots))
 }
+
+// Follow makes Console and Counts use another VM with the lab's guest.
+func (s *Stage) Follow(machine string) {
+	s.mu.Lock()
+	s.followed = machine
+	s.mu.Unlock()
+	for _, node := range s.Lab.Nodes() {
+		s.watch(node)
+	}
+}
+
+// GuestImage returns the disk image of the lab's guest.
+func GuestImage() string { return image }

@@ -44,6 +44,7 @@ type watched struct {
 	mu       sync.Mutex
 	consoles []string // files, one for each period in which a node had power
 	watching map[string]context.CancelFunc
+	followed string // the VM whose console is watched; empty: Machine
 	wg       sync.WaitGroup
 	closed   sync.Once
 }

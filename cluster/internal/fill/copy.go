@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/sparse"
 	"quorate/protection"
 )
 
@@ -26,14 +27,14 @@ var errVolume = errors.New("cannot write to the volume")
 
 // disk is the incomplete file of a disk.
 type disk struct {
-	path, name string // in the VM's settings, and in the restore point
+	path, name string // in the VM's settings, and in the source; a disk that the source lacks is complete
 	size       int64
 	// start is the position of its first byte. Positions count through all disks of the VM.
 	start int64
 	file  *os.File
 }
 
-// failedRead is a read of the guest that the restore point could not serve.
+// failedRead is a read of the guest that the source could not serve.
 type failedRead struct {
 	disk           disk
 	offset, length int64
@@ -76,7 +77,7 @@ func (f readerFunc) ReadAt(b []byte, offset int64) (int, error) { return f(b, of
 
 func (c *copier) readForGuest(ctx context.Context, d disk, b []byte, offset int64) (int, error) {
 	length := int64(len(b))
-	if d.start+offset+length <= c.position.Load() {
+	if d.name == "" || d.start+offset+length <= c.position.Load() {
 		return d.file.ReadAt(b, offset)
 	}
 	c.guestReads.Add(1)
@@ -89,15 +90,16 @@ func (c *copier) readForGuest(ctx context.Context, d disk, b []byte, offset int6
 }
 
 // run copies the rest of the disks, and commits that they are complete.
-func (c *copier) run(ctx context.Context) error {
+func (c *copier) run(ctx context.Context) (err error) {
 	extents, total := make([][]protection.Extent, len(c.disks)), int64(0)
 	for i, d := range c.disks {
-		image, _, err := c.source.image(d.name)
-		if err != nil {
+		if d.name == "" {
+			continue
+		}
+		if extents[i], err = c.source.extents(ctx, d.name, d.size); err != nil {
 			return err
 		}
-		extents[i] = image.Data
-		for _, e := range image.Data {
+		for _, e := range extents[i] {
 			total += min(e.End(), d.size) - e.Offset
 		}
 	}
@@ -123,6 +125,9 @@ func (c *copier) run(ctx context.Context) error {
 		}
 		end = d.start + d.size
 	}
+	if err := c.source.confirm(ctx, c.disks); err != nil {
+		return err
+	}
 	c.position.Store(end)
 	return c.syncAndCommit(&pb.FillProgress{Done: total, Total: total, Complete: true})
 }
@@ -142,7 +147,7 @@ func (c *copier) copyChunk(ctx context.Context, d disk, offset, length int64) er
 	if err != nil {
 		return err
 	}
-	if _, err := d.file.WriteAt(data, offset); err != nil {
+	if err := sparse.WriteAt(d.file, data, offset); err != nil {
 		return fmt.Errorf("%w: %w", errVolume, err)
 	}
 	c.position.Store(d.start + offset + length)

@@ -2,6 +2,7 @@ package fill
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"os"
@@ -49,7 +50,7 @@ func newRig(t *testing.T) *rig {
 
 // copier returns what a node has after it has taken the VM over.
 func (r *rig) copier() *copier {
-	var images []protection.Image
+	var all []protection.Image
 	for i, d := range r.disks {
 		read := func(b []byte, offset int64) (int, error) {
 			if err := r.fails(i, offset); err != nil {
@@ -57,9 +58,9 @@ func (r *rig) copier() *copier {
 			}
 			return bytes.NewReader(r.content[i]).ReadAt(b, offset)
 		}
-		images = append(images, protection.Image{Disk: d.name, Size: d.size, Data: dataExtents, Content: readerFunc(read)})
+		all = append(all, protection.Image{Disk: d.name, Size: d.size, Data: dataExtents, Content: readerFunc(read)})
 	}
-	open := func() (*store.Opened, error) { return &store.Opened{Images: images}, nil }
+	open := func(context.Context) (images, error) { return restorePoint{&store.Opened{Images: all}}, nil }
 	c := &copier{
 		disks: r.disks, progress: r.progress, source: &source{stall: time.Minute, open: open},
 		commit: func(p *pb.FillProgress) error { r.progress = p; return nil },

@@ -12,66 +12,188 @@ import (
 	"quorate/protection/store"
 )
 
-// Stall is how long a restore point may take to respond until it counts as unreachable, which pauses the VM.
-const Stall = 15 * time.Second
+const (
+	// Stall is how long a source may take to respond until it counts as unreachable, which pauses the VM.
+	Stall = 15 * time.Second
+	// slowSteps is how many times longer it may take to open a source, or to map a part of a disk.
+	slowSteps = 8
+	// mapSize is how many bytes of a disk are mapped at once.
+	mapSize = 16 << 30
+)
 
-// source is a restore point that is opened when it is needed, and again after each error.
+// images are the open disks of a source. Several goroutines may use them at once. A call may hang, whatever its context.
+type images interface {
+	read(ctx context.Context, name string, offset, length int64) ([]byte, error)
+	// extents returns the parts of a range that may have data, in ascending order.
+	extents(ctx context.Context, name string, offset, length int64) ([]protection.Extent, error)
+	close()
+}
+
+// restorePoint implements images.
+type restorePoint struct{ *store.Opened }
+
+func (p restorePoint) image(name string) (protection.Image, error) {
+	i := slices.IndexFunc(p.Images, func(image protection.Image) bool { return image.Disk == name })
+	if i < 0 {
+		return protection.Image{}, fmt.Errorf("%w: the restore point has no disk %q", store.ErrDamaged, name)
+	}
+	return p.Images[i], nil
+}
+
+func (p restorePoint) read(_ context.Context, name string, offset, length int64) ([]byte, error) {
+	image, err := p.image(name)
+	if err != nil {
+		return nil, err
+	}
+	data := make([]byte, length)
+	_, err = io.ReadFull(io.NewSectionReader(image.Content, offset, length), data)
+	return data, err
+}
+
+func (p restorePoint) extents(_ context.Context, name string, offset, length int64) (list []protection.Extent, _ error) {
+	image, err := p.image(name)
+	first, _ := slices.BinarySearchFunc(image.Data, offset, func(e protection.Extent, at int64) int { return int(e.End() - 1 - at) })
+	for _, e := range image.Data[first:] {
+		from, to := max(e.Offset, offset), min(e.End(), offset+length)
+		if from >= to {
+			break
+		}
+		list = append(list, protection.Extent{Offset: from, Length: to - from})
+	}
+	return list, err
+}
+
+func (p restorePoint) close() { _ = p.Close() } // nothing was written
+
+// source opens its images when they are needed, and again after each error. Its calls never hang.
 type source struct {
-	open  func() (*store.Opened, error)
+	open  func(context.Context) (images, error)
 	stall time.Duration
 
 	mu     sync.Mutex
-	opened *store.Opened
+	opened *openImages
 }
 
-func (s *source) image(name string) (protection.Image, *store.Opened, error) {
+// openImages gives images an identity.
+type openImages struct{ images }
+
+// within runs do, and waits for it until ctx is done or the limit has passed. A result that arrives later is passed to late.
+func within[T any](ctx context.Context, limit time.Duration, do func(context.Context) (T, error), late func(T)) (zero T, _ error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("their source has not responded for %v", limit))
+	defer cancel()
+	var value T
+	done := make(chan error)
+	go func() {
+		var err error
+		value, err = do(ctx)
+		select {
+		case done <- err:
+		case <-ctx.Done():
+			if err == nil && late != nil {
+				late(value)
+			}
+		}
+	}()
+	select {
+	case err := <-done:
+		return value, err
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+}
+
+func (s *source) current(ctx context.Context) (*openImages, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.opened == nil {
-		opened, err := s.open()
+		opened, err := within(ctx, slowSteps*s.stall, s.open, images.close)
 		if err != nil {
-			return protection.Image{}, nil, err
+			return nil, err
 		}
-		s.opened = opened
+		s.opened = &openImages{opened}
 	}
-	i := slices.IndexFunc(s.opened.Images, func(image protection.Image) bool { return image.Disk == name })
-	if i < 0 {
-		return protection.Image{}, nil, fmt.Errorf("%w: the restore point has no disk %q", store.ErrDamaged, name)
+	return s.opened, nil
+}
+
+func call[T any](ctx context.Context, s *source, limit time.Duration, do func(context.Context, images) (T, error)) (zero T, _ error) {
+	opened, err := s.current(ctx)
+	if err != nil {
+		return zero, err
 	}
-	return s.opened.Images[i], s.opened, nil
+	value, err := within(ctx, limit, func(ctx context.Context) (T, error) { return do(ctx, opened) }, nil)
+	if err != nil {
+		s.drop(opened)
+		return zero, err
+	}
+	return value, nil
 }
 
 // read returns a part of a disk in a new buffer, because a read that hangs may fill it much later.
 func (s *source) read(ctx context.Context, name string, offset, length int64) ([]byte, error) {
-	image, opened, err := s.image(name)
-	if err != nil {
-		return nil, err
-	}
-	data, result := make([]byte, length), make(chan error, 1)
-	go func() {
-		_, err := io.ReadFull(io.NewSectionReader(image.Content, offset, length), data)
-		result <- err
-	}()
-	select {
-	case err = <-result:
-	case <-ctx.Done():
-		err = ctx.Err()
-	case <-time.After(s.stall):
-		err = fmt.Errorf("the restore point has not responded for %v", s.stall)
-	}
-	if err != nil {
-		s.drop(opened)
-		return nil, err
-	}
-	return data, nil
+	return call(ctx, s, s.stall, func(ctx context.Context, from images) ([]byte, error) { return from.read(ctx, name, offset, length) })
 }
 
-// drop closes the restore point, unless it has been opened again since. nil closes any.
-func (s *source) drop(opened *store.Opened) {
+func (s *source) mapRange(ctx context.Context, name string, offset, length int64) ([]protection.Extent, error) {
+	return call(ctx, s, slowSteps*s.stall, func(ctx context.Context, from images) ([]protection.Extent, error) {
+		return from.extents(ctx, name, offset, length)
+	})
+}
+
+// extents returns where a disk may have data.
+func (s *source) extents(ctx context.Context, name string, size int64) (all []protection.Extent, _ error) {
+	for offset := int64(0); offset < size; offset += mapSize {
+		list, err := s.mapRange(ctx, name, offset, min(mapSize, size-offset))
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range list {
+			all = protection.AppendExtent(all, e)
+		}
+	}
+	return all, nil
+}
+
+// confirm makes the source check that its disks have not changed, which it does for each map.
+func (s *source) confirm(ctx context.Context, disks []disk) error {
+	for _, d := range disks {
+		if d.name == "" {
+			continue
+		}
+		if _, err := s.mapRange(ctx, d.name, 0, 0); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// drop closes the images, unless they have been opened again since. nil closes any.
+func (s *source) drop(opened *openImages) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.opened != nil && (opened == nil || opened == s.opened) {
-		go func(o *store.Opened) { _ = o.Close() }(s.opened) // closing a file of a share that hangs may hang too
+		go s.opened.close() // closing a file of a share that hangs may hang too
 		s.opened = nil
 	}
+}
+
+// Disks returns the disks of a restore point for a VM that must not hang with the target: a read fails after Stall. open is called
+// at once, and again after an error. done closes the restore point.
+func Disks(ctx context.Context, disks []protection.PointDisk, open func(context.Context) (*store.Opened, error)) (
+	all []protection.Image, done func(), err error,
+) {
+	s := &source{stall: Stall, open: func(ctx context.Context) (images, error) {
+		opened, err := open(ctx)
+		return restorePoint{opened}, err
+	}}
+	for _, d := range disks {
+		all = append(all, protection.Image{
+			Name: d.File, Disk: d.Name, Size: d.Size, Data: []protection.Extent{{Length: d.Size}},
+			Content: readerFunc(func(b []byte, offset int64) (int, error) {
+				data, err := s.read(ctx, d.Name, offset, int64(len(b)))
+				return copy(b, data), err
+			}),
+		})
+	}
+	_, err = s.current(ctx)
+	return all, func() { s.drop(nil) }, err
 }

@@ -1,7 +1,8 @@
-// Package fill lets a VM run before its disks are copied from a restore point. cluster/fill.go has the rules.
+// Package fill lets a VM run before its disks are copied from a restore point or the files of an import. cluster/fill.go
+// has the rules.
 //
-// A request handler creates the VM's directory with Stage. The agent of the VM's owner then runs a Worker, which serves the disks
-// to QEMU and copies them.
+// A request handler creates the VM's directory with Stage or Begin. The agent of the VM's owner then runs a Worker, which
+// serves the disks to QEMU and copies them.
 //
 // Caveats: the key of an encrypted restore point is only in the run directory of the nodes that were given it.
 package fill
@@ -43,22 +44,11 @@ func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb
 	if err != nil {
 		return p, err
 	}
-	// The database adopts an index only if that is newer than what it has of a VM that is replaced.
-	var id, revision uint64
-	db.View(func(s *pb.State) {
-		old := s.Groups[settings.Name].GetCheckpoints()
-		id, revision = old.GetNext()+1, old.GetRevision()+1
-	})
-	cp := &pb.Checkpoints{
-		List:    []*pb.Checkpoint{{Id: id, Name: "restore point " + source.Point, AtMs: time.Now().UnixMilli(), Complete: true, Deleted: true}},
-		Current: id, Top: id, Next: id, Revision: revision,
-		Fill: &pb.Fill{Id: id, Source: source, Bandwidth: bandwidth, Names: map[string]string{}},
-	}
+	names := map[string]string{}
 	for name, file := range files {
-		cp.Fill.Names[file] = name
-	}
-	for _, d := range settings.Disks {
-		cp.Disks = append(cp.Disks, &pb.CheckpointDisk{Path: d.Path, Format: d.Format, Size: d.Size})
+		if _, stored := p.Sizes[name]; stored {
+			names[file] = name
+		}
 	}
 	p.Write = func(paths map[string]string) error {
 		for name, path := range paths {
@@ -69,15 +59,33 @@ func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb
 		return nil
 	}
 	p.Finish = func(folder string) error {
-		if err := checkpoint.DisksOf(folder, cp).NewLayer(ctx, id, 0); err != nil {
-			return err
-		}
-		if err := (checkpoint.Server{}).WriteIndex(ctx, folder, cp, false); err != nil {
+		if err := Begin(ctx, db, folder, settings, &pb.Fill{Source: source, Bandwidth: bandwidth, Names: names}); err != nil {
 			return err
 		}
 		return commit()
 	}
 	return p, nil
+}
+
+// Begin puts an overlay on each disk of a new VM, and records in its directory that the disks are incomplete.
+func Begin(ctx context.Context, db *replica.Database, folder string, settings vm.Settings, f *pb.Fill) error {
+	// The database adopts an index only if that is newer than what it has of a VM that is replaced.
+	var revision uint64
+	db.View(func(s *pb.State) {
+		old := s.Groups[settings.Name].GetCheckpoints()
+		f.Id, revision = old.GetNext()+1, old.GetRevision()+1
+	})
+	cp := &pb.Checkpoints{
+		List:    []*pb.Checkpoint{{Id: f.Id, Name: "before the first start", AtMs: time.Now().UnixMilli(), Complete: true, Deleted: true}},
+		Current: f.Id, Top: f.Id, Next: f.Id, Revision: revision, Fill: f,
+	}
+	for _, d := range settings.Disks {
+		cp.Disks = append(cp.Disks, &pb.CheckpointDisk{Path: d.Path, Format: d.Format, Size: d.Size})
+	}
+	if err := checkpoint.DisksOf(folder, cp).NewLayer(ctx, f.Id, 0); err != nil {
+		return err
+	}
+	return checkpoint.Server{}.WriteIndex(ctx, folder, cp, false)
 }
 
 func createSparse(path string, size int64) error {

@@ -39,6 +39,8 @@ type Worker struct {
 	HomeOf  func(group string) string
 	// Store returns the store that has a restore point.
 	Store func(context.Context, *pb.FillSource) (*store.Store, error)
+	// ReadFrom connects to the node that has the files of an import.
+	ReadFrom func(node uint64) (read RemoteRead, done func(), err error)
 }
 
 // SetKey stores the key of a VM's encrypted restore point until the VM leaves this node, or its disks are copied.
@@ -72,7 +74,7 @@ func (w Worker) Run(ctx context.Context, name string) error {
 
 	c := &copier{
 		bandwidth: g.Checkpoints.Fill.Bandwidth, progress: g.Checkpoints.FillProgress,
-		source: &source{stall: Stall, open: func() (*store.Opened, error) { return w.open(ctx, g, dir) }},
+		source: &source{stall: Stall, open: func(ctx context.Context) (images, error) { return w.open(ctx, g, dir) }},
 		commit: func(p *pb.FillProgress) error {
 			report := &pb.FillReport{Group: name, Epoch: g.Epoch, Fill: g.Checkpoints.Fill.Id, Progress: p}
 			_, err := w.Propose(ctx, &pb.Command{Kind: &pb.Command_FillReport{FillReport: report}})
@@ -112,8 +114,11 @@ func (w Worker) cancelWhenOver(ctx context.Context, cancel func(), began *pb.Gro
 	}
 }
 
-func (w Worker) open(ctx context.Context, g *pb.Group, dir string) (*store.Opened, error) {
+func (w Worker) open(ctx context.Context, g *pb.Group, dir string) (images, error) {
 	from := g.Checkpoints.Fill.Source
+	if from.Import != nil {
+		return w.openImport(ctx, g.Name, from.Import)
+	}
 	key, err := os.ReadFile(filepath.Join(dir, keyFile))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -126,7 +131,7 @@ func (w Worker) open(ctx context.Context, g *pb.Group, dir string) (*store.Opene
 	if errors.Is(err, store.ErrNeedsKey) {
 		err = fmt.Errorf("%w: give it with `clusterctl backup unlock %s --key-file FILE`", err, shell.Quote(g.Name))
 	}
-	return opened, err
+	return restorePoint{opened}, err
 }
 
 // serveAndCopy returns when ctx is done, or the VM's own files fail. It continues to serve the disks after they are copied.

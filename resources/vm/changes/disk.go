@@ -23,8 +23,9 @@ type AddDisk struct {
 	Size   int64 // bytes
 	// Bus is virtio, scsi or sata; empty: that of the first disk.
 	Bus string
-	// MaxIOPS and MaxThroughput are as in vm.Disk.
+	// MaxIOPS, MaxThroughput and NoBackup are as in vm.Disk.
 	MaxIOPS, MaxThroughput int64
+	NoBackup               bool
 	// Volume is where a new file is created; empty: the volume of the VM's directory.
 	Volume string
 	// blank: the file does not exist yet.
@@ -46,6 +47,7 @@ func (c AddDisk) apply(s, running *vm.Settings) error {
 	slot, err := freeSlot(*s, running, bus)
 	s.Disks = append(s.Disks, vm.Disk{
 		Path: c.Path, Format: c.Format, Size: vm.DiskSize(c.Size), Bus: bus, Slot: slot, MaxIOPS: c.MaxIOPS, MaxThroughput: c.MaxThroughput,
+		NoBackup: c.NoBackup,
 	})
 	return err
 }
@@ -67,10 +69,11 @@ func freeSlot(s vm.Settings, running *vm.Settings, bus string) (int, error) {
 
 // SetDisk gives a disk other limits, or another bus from the next start of the VM.
 type SetDisk struct {
-	// Bus may be empty if a limit is set.
+	// Bus may be empty if something else is set.
 	Disk, Bus string
-	// MaxIOPS and MaxThroughput are as in vm.Disk. Nil leaves them unchanged.
+	// MaxIOPS, MaxThroughput and NoBackup are as in vm.Disk. Nil leaves them unchanged.
 	MaxIOPS, MaxThroughput *int64
+	NoBackup               *bool
 }
 
 func (c SetDisk) apply(s, running *vm.Settings) error {
@@ -80,6 +83,10 @@ func (c SetDisk) apply(s, running *vm.Settings) error {
 	}
 	set(&d.MaxIOPS, c.MaxIOPS)
 	set(&d.MaxThroughput, c.MaxThroughput)
+	set(&d.NoBackup, c.NoBackup)
+	if d.NoBackup && !slices.ContainsFunc(s.Disks, func(d vm.Disk) bool { return !d.NoBackup && busOf(d) != vm.Flash }) {
+		return fmt.Errorf("%s is the last of its disks that is backed up: take the VM out of its schedules instead", d.Path)
+	}
 	if OnlyLimits(c) {
 		return nil
 	}
@@ -176,6 +183,15 @@ func diskNamed(s *vm.Settings, text string) (*vm.Disk, error) {
 		}
 	}
 	return nil, fmt.Errorf("it has no disk %q: its disks are %s", text, diskPaths(s))
+}
+
+// DiskNamed returns the disk that a user names.
+func DiskNamed(s vm.Settings, text string) (vm.Disk, error) {
+	d, err := diskNamed(&s, text)
+	if err != nil {
+		return vm.Disk{}, err
+	}
+	return *d, nil
 }
 
 // DiskPath returns the path in the settings of the disk that a user names, or "" if the VM in folder has no such disk.

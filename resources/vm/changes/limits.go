@@ -8,11 +8,11 @@ import (
 	"quorate/resources/vm"
 )
 
-// OnlyLimits reports whether a change sets nothing but the limits of a disk. The guest's hardware stays the same, so a saved VM resumes
-// with the change.
+// OnlyLimits reports whether a change sets nothing but the limits of a disk, or whether it is backed up. The guest's hardware stays the
+// same, so a saved VM resumes with the change.
 func OnlyLimits(c Change) bool {
 	k, is := c.(SetDisk)
-	return is && k.Bus == "" && k.setsLimits()
+	return is && k.Bus == "" && (k.setsLimits() || k.NoBackup != nil)
 }
 
 func (c SetDisk) setsLimits() bool { return c.MaxIOPS != nil || c.MaxThroughput != nil }

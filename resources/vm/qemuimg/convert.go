@@ -149,8 +149,11 @@ func (s *Source) checkIntact(ctx context.Context, options string) error {
 	return err
 }
 
-// convert writes the disk of an image to a file.
-func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) error {
+// Check rejects a damaged image. It reads the image's tables, but none of its data.
+func (s *Source) Check(ctx context.Context) error {
+	if s.driver == "raw" {
+		return nil
+	}
 	if err := s.checkIntact(ctx, s.options()); err != nil {
 		return err
 	}
@@ -158,6 +161,14 @@ func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) e
 		if err := s.checkIntact(ctx, "driver=vmdk,file.driver=file,file.filename=/"+tableName(i)); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// convert writes the disk of an image to a file.
+func (s *Source) convert(ctx context.Context, to *os.File, copied func(int64)) error {
+	if err := s.Check(ctx); err != nil {
+		return err
 	}
 	// If the disk went through the host's cache, making it durable would delay others.
 	cache := "none"

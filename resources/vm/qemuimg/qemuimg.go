@@ -29,6 +29,8 @@ type Command struct {
 	Files []File
 	// Said receives qemu-img's output.
 	Said io.Writer
+	// listener makes the command one of qemu-nbd, which serves on this socket.
+	listener *os.File
 }
 
 // File is a file that qemu-img sees.
@@ -53,7 +55,11 @@ const (
 
 // Run runs qemu-img and waits for it to exit. qemu-img is killed when ctx is done or this process exits.
 func (c Command) Run(ctx context.Context) error {
-	program, err := exec.LookPath("qemu-img")
+	name := "qemu-img"
+	if c.listener != nil {
+		name = "qemu-nbd"
+	}
+	program, err := exec.LookPath(name)
 	if err != nil {
 		return fmt.Errorf("images that are not raw need Debian's package qemu-utils: %w", err)
 	}
@@ -68,6 +74,9 @@ func (c Command) Run(ctx context.Context) error {
 	defer none.Close()
 	cmd := exec.CommandContext(ctx, program, c.Args...)
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = "/", []string{"LC_ALL=C"}, none, c.Said, &complaint
+	if c.listener != nil { // socket activation (sd_listen_fds(3)); the process is the first in its PID namespace
+		cmd.ExtraFiles, cmd.Env = []*os.File{c.listener}, append(cmd.Env, "LISTEN_FDS=1", "LISTEN_PID=1")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig: unix.SIGKILL, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWPID | unix.CLONE_NEWIPC,
 	}
@@ -92,7 +101,7 @@ func (c Command) Run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	if text := bytes.TrimPrefix(bytes.TrimSpace(complaint.Text), []byte("qemu-img: ")); err != nil && len(text) > 0 {
+	if text := bytes.TrimPrefix(bytes.TrimSpace(complaint.Text), []byte(name+": ")); err != nil && len(text) > 0 {
 		return &Error{string(text), err}
 	}
 	return err

@@ -158,6 +158,8 @@ const (
 	// NodeServiceBackupUnlockProcedure is the fully-qualified name of the NodeService's BackupUnlock
 	// RPC.
 	NodeServiceBackupUnlockProcedure = "/quorate.api.v1.NodeService/BackupUnlock"
+	// NodeServiceImportReadProcedure is the fully-qualified name of the NodeService's ImportRead RPC.
+	NodeServiceImportReadProcedure = "/quorate.api.v1.NodeService/ImportRead"
 	// ClusterServiceVersionProcedure is the fully-qualified name of the ClusterService's Version RPC.
 	ClusterServiceVersionProcedure = "/quorate.api.v1.ClusterService/Version"
 	// ClusterServiceValidateProcedure is the fully-qualified name of the ClusterService's Validate RPC.
@@ -499,6 +501,15 @@ const (
 	// ClusterServiceBackupRestoreProcedure is the fully-qualified name of the ClusterService's
 	// BackupRestore RPC.
 	ClusterServiceBackupRestoreProcedure = "/quorate.api.v1.ClusterService/BackupRestore"
+	// ClusterServiceBackupAttachProcedure is the fully-qualified name of the ClusterService's
+	// BackupAttach RPC.
+	ClusterServiceBackupAttachProcedure = "/quorate.api.v1.ClusterService/BackupAttach"
+	// ClusterServiceBackupReportProcedure is the fully-qualified name of the ClusterService's
+	// BackupReport RPC.
+	ClusterServiceBackupReportProcedure = "/quorate.api.v1.ClusterService/BackupReport"
+	// ClusterServiceBackupReportSetProcedure is the fully-qualified name of the ClusterService's
+	// BackupReportSet RPC.
+	ClusterServiceBackupReportSetProcedure = "/quorate.api.v1.ClusterService/BackupReportSet"
 	// ClusterServiceEventsProcedure is the fully-qualified name of the ClusterService's Events RPC.
 	ClusterServiceEventsProcedure = "/quorate.api.v1.ClusterService/Events"
 	// ClusterServiceEventAddProcedure is the fully-qualified name of the ClusterService's EventAdd RPC.
@@ -1237,6 +1248,8 @@ type NodeServiceClient interface {
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
 	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
 	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
+	// ImportRead reads from this node's files of a VM that runs on another node during its import.
+	ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error)
 }
 
 // NewNodeServiceClient constructs a client for the quorate.api.v1.NodeService service. By default,
@@ -1424,6 +1437,12 @@ func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
 			connect.WithClientOptions(opts...),
 		),
+		importRead: connect.NewClient[apipb.ImportReadRequest, apipb.ImportReadResponse](
+			httpClient,
+			baseURL+NodeServiceImportReadProcedure,
+			connect.WithSchema(nodeServiceMethods.ByName("ImportRead")),
+			connect.WithClientOptions(opts...),
+		),
 	}
 }
 
@@ -1458,6 +1477,7 @@ type nodeServiceClient struct {
 	certify         *connect.Client[apipb.CertifyRequest, apipb.CertifyResponse]
 	secret          *connect.Client[apipb.SecretRequest, apipb.SecretResponse]
 	backupUnlock    *connect.Client[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse]
+	importRead      *connect.Client[apipb.ImportReadRequest, apipb.ImportReadResponse]
 }
 
 // Describe calls quorate.api.v1.NodeService.Describe.
@@ -1605,6 +1625,11 @@ func (c *nodeServiceClient) BackupUnlock(ctx context.Context, req *connect.Reque
 	return c.backupUnlock.CallUnary(ctx, req)
 }
 
+// ImportRead calls quorate.api.v1.NodeService.ImportRead.
+func (c *nodeServiceClient) ImportRead(ctx context.Context, req *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error) {
+	return c.importRead.CallUnary(ctx, req)
+}
+
 // NodeServiceHandler is an implementation of the quorate.api.v1.NodeService service.
 type NodeServiceHandler interface {
 	// Describe returns this node's identity, addresses, hardware and software versions.
@@ -1668,6 +1693,8 @@ type NodeServiceHandler interface {
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
 	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
 	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
+	// ImportRead reads from this node's files of a VM that runs on another node during its import.
+	ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error)
 }
 
 // NewNodeServiceHandler builds an HTTP handler from the service implementation. It returns the path
@@ -1851,6 +1878,12 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
 		connect.WithHandlerOptions(opts...),
 	)
+	nodeServiceImportReadHandler := connect.NewUnaryHandler(
+		NodeServiceImportReadProcedure,
+		svc.ImportRead,
+		connect.WithSchema(nodeServiceMethods.ByName("ImportRead")),
+		connect.WithHandlerOptions(opts...),
+	)
 	return "/quorate.api.v1.NodeService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case NodeServiceDescribeProcedure:
@@ -1911,6 +1944,8 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 			nodeServiceSecretHandler.ServeHTTP(w, r)
 		case NodeServiceBackupUnlockProcedure:
 			nodeServiceBackupUnlockHandler.ServeHTTP(w, r)
+		case NodeServiceImportReadProcedure:
+			nodeServiceImportReadHandler.ServeHTTP(w, r)
 		default:
 			http.NotFound(w, r)
 		}
@@ -2034,6 +2069,10 @@ func (UnimplementedNodeServiceHandler) Secret(context.Context, *connect.Request[
 
 func (UnimplementedNodeServiceHandler) BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.BackupUnlock is not implemented"))
+}
+
+func (UnimplementedNodeServiceHandler) ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.ImportRead is not implemented"))
 }
 
 // ClusterServiceClient is a client for the quorate.api.v1.ClusterService service.
@@ -2312,6 +2351,13 @@ type ClusterServiceClient interface {
 	// BackupRestore restores a VM from a restore point on this node, and makes it highly available. If the
 	// caller disconnects, it stops and cleans up.
 	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
+	// BackupAttach gives a running VM disks of a restore point. What the guest writes to them is discarded. Cancel the task to
+	// detach them.
+	BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error)
+	// BackupReport says which VMs were backed up and verified in the last day, and which lack a recent restore point.
+	BackupReport(context.Context, *connect.Request[apipb.BackupReportRequest]) (*connect.Response[apipb.BackupReportResponse], error)
+	// BackupReportSet chooses when that report is sent each day.
+	BackupReportSet(context.Context, *connect.Request[apipb.BackupReportSetRequest]) (*connect.Response[apipb.BackupReportResponse], error)
 	// Events streams the events that match the request. With follow, it also streams new events as they occur.
 	Events(context.Context, *connect.Request[apipb.EventsRequest]) (*connect.ServerStreamForClient[apipb.Event], error)
 	// EventAdd durably adds a user's note to the event log.
@@ -3144,6 +3190,24 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
 			connect.WithClientOptions(opts...),
 		),
+		backupAttach: connect.NewClient[apipb.BackupAttachRequest, apipb.BackupAttachResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupAttachProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupAttach")),
+			connect.WithClientOptions(opts...),
+		),
+		backupReport: connect.NewClient[apipb.BackupReportRequest, apipb.BackupReportResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupReportProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupReport")),
+			connect.WithClientOptions(opts...),
+		),
+		backupReportSet: connect.NewClient[apipb.BackupReportSetRequest, apipb.BackupReportResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupReportSetProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupReportSet")),
+			connect.WithClientOptions(opts...),
+		),
 		events: connect.NewClient[apipb.EventsRequest, apipb.Event](
 			httpClient,
 			baseURL+ClusterServiceEventsProcedure,
@@ -3415,6 +3479,9 @@ type clusterServiceClient struct {
 	backupRemove          *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
 	backupVerify          *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
 	backupRestore         *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
+	backupAttach          *connect.Client[apipb.BackupAttachRequest, apipb.BackupAttachResponse]
+	backupReport          *connect.Client[apipb.BackupReportRequest, apipb.BackupReportResponse]
+	backupReportSet       *connect.Client[apipb.BackupReportSetRequest, apipb.BackupReportResponse]
 	events                *connect.Client[apipb.EventsRequest, apipb.Event]
 	eventAdd              *connect.Client[apipb.EventAddRequest, apipb.EventAddResponse]
 	logCollect            *connect.Client[apipb.LogCollectRequest, apipb.LogPiece]
@@ -4080,6 +4147,21 @@ func (c *clusterServiceClient) BackupRestore(ctx context.Context, req *connect.R
 	return c.backupRestore.CallServerStream(ctx, req)
 }
 
+// BackupAttach calls quorate.api.v1.ClusterService.BackupAttach.
+func (c *clusterServiceClient) BackupAttach(ctx context.Context, req *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error) {
+	return c.backupAttach.CallUnary(ctx, req)
+}
+
+// BackupReport calls quorate.api.v1.ClusterService.BackupReport.
+func (c *clusterServiceClient) BackupReport(ctx context.Context, req *connect.Request[apipb.BackupReportRequest]) (*connect.Response[apipb.BackupReportResponse], error) {
+	return c.backupReport.CallUnary(ctx, req)
+}
+
+// BackupReportSet calls quorate.api.v1.ClusterService.BackupReportSet.
+func (c *clusterServiceClient) BackupReportSet(ctx context.Context, req *connect.Request[apipb.BackupReportSetRequest]) (*connect.Response[apipb.BackupReportResponse], error) {
+	return c.backupReportSet.CallUnary(ctx, req)
+}
+
 // Events calls quorate.api.v1.ClusterService.Events.
 func (c *clusterServiceClient) Events(ctx context.Context, req *connect.Request[apipb.EventsRequest]) (*connect.ServerStreamForClient[apipb.Event], error) {
 	return c.events.CallServerStream(ctx, req)
@@ -4471,6 +4553,13 @@ type ClusterServiceHandler interface {
 	// BackupRestore restores a VM from a restore point on this node, and makes it highly available. If the
 	// caller disconnects, it stops and cleans up.
 	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error
+	// BackupAttach gives a running VM disks of a restore point. What the guest writes to them is discarded. Cancel the task to
+	// detach them.
+	BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error)
+	// BackupReport says which VMs were backed up and verified in the last day, and which lack a recent restore point.
+	BackupReport(context.Context, *connect.Request[apipb.BackupReportRequest]) (*connect.Response[apipb.BackupReportResponse], error)
+	// BackupReportSet chooses when that report is sent each day.
+	BackupReportSet(context.Context, *connect.Request[apipb.BackupReportSetRequest]) (*connect.Response[apipb.BackupReportResponse], error)
 	// Events streams the events that match the request. With follow, it also streams new events as they occur.
 	Events(context.Context, *connect.Request[apipb.EventsRequest], *connect.ServerStream[apipb.Event]) error
 	// EventAdd durably adds a user's note to the event log.
@@ -5299,6 +5388,24 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceBackupAttachHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupAttachProcedure,
+		svc.BackupAttach,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupAttach")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupReportHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupReportProcedure,
+		svc.BackupReport,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupReport")),
+		connect.WithHandlerOptions(opts...),
+	)
+	clusterServiceBackupReportSetHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupReportSetProcedure,
+		svc.BackupReportSet,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupReportSet")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceEventsHandler := connect.NewServerStreamHandler(
 		ClusterServiceEventsProcedure,
 		svc.Events,
@@ -5695,6 +5802,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceBackupVerifyHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupRestoreProcedure:
 			clusterServiceBackupRestoreHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupAttachProcedure:
+			clusterServiceBackupAttachHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupReportProcedure:
+			clusterServiceBackupReportHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupReportSetProcedure:
+			clusterServiceBackupReportSetHandler.ServeHTTP(w, r)
 		case ClusterServiceEventsProcedure:
 			clusterServiceEventsHandler.ServeHTTP(w, r)
 		case ClusterServiceEventAddProcedure:
@@ -6260,6 +6373,18 @@ func (UnimplementedClusterServiceHandler) BackupVerify(context.Context, *connect
 
 func (UnimplementedClusterServiceHandler) BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupRestore is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupAttach is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupReport(context.Context, *connect.Request[apipb.BackupReportRequest]) (*connect.Response[apipb.BackupReportResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupReport is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupReportSet(context.Context, *connect.Request[apipb.BackupReportSetRequest]) (*connect.Response[apipb.BackupReportResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupReportSet is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) Events(context.Context, *connect.Request[apipb.EventsRequest], *connect.ServerStream[apipb.Event]) error {

@@ -1,4 +1,4 @@
-package main
+package sshdir
 
 import (
 	"errors"
@@ -60,26 +60,26 @@ func TestDirectoryIsMountedOverSSH(t *testing.T) {
 		}
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
-	r, err := mountRemote(t.Context(), "ssh://root@elsewhere"+folder+"/")
+	r, err := Mount(t.Context(), "ssh://root@elsewhere"+folder+"/", os.Stderr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.close()
-	path := filepath.Join(r.dir, "web 1.vmx")
+	defer r.Close()
+	path := filepath.Join(r.Path, "web 1.vmx")
 	if text, err := os.ReadFile(path); err != nil || string(text) != "a machine" {
 		t.Errorf("ReadFile on the mount = %q, %v, want \"a machine\"", text, err)
 	}
 	if err := os.WriteFile(path, nil, 0o600); err == nil {
 		t.Error("WriteFile on the read-only mount succeeded")
 	}
-	if got, want := r.restoreURL("no "+path), "no ssh://root@elsewhere"+folder+"/web 1.vmx"; got != want {
+	if got, want := r.WithURL("no "+path), "no ssh://root@elsewhere"+folder+"/web 1.vmx"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	r.close()
-	if _, err := os.Lstat(r.dir); !errors.Is(err, os.ErrNotExist) {
+	r.Close()
+	if _, err := os.Lstat(r.Path); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("Lstat of the mount point after close = %v, want ErrNotExist", err)
 	}
-	if _, err := mountRemote(t.Context(), "ssh://root@elsewhere/srv/none"); err == nil || !strings.Contains(err.Error(), "by hand") {
-		t.Errorf("mountRemote of a missing directory = %v, want an error containing \"by hand\"", err)
+	if _, err := Mount(t.Context(), "ssh://root@elsewhere/srv/none", nil); err == nil || !strings.Contains(err.Error(), "No such file") {
+		t.Errorf("Mount of a missing directory = %v, want an error with the words of sshfs", err)
 	}
 }

@@ -1,0 +1,27 @@
+package cluster
+
+import pb "quorate/cluster/clusterpb"
+
+// AttachFormat is the format from which a running VM can get disks of a restore point.
+const AttachFormat = 16
+
+// InterruptsAttachment names the operation that waits until a VM's attached disks are gone, or returns an empty string. The holder
+// of the claim watches it.
+func InterruptsAttachment(s *pb.State, name string) string {
+	for _, a := range activities(s, name) {
+		if !a.idle && OverlapOf(opAttach, a.op) == Interrupts {
+			return a.title()
+		}
+	}
+	return ""
+}
+
+// hasAttachment keeps the cluster's own migrations from taking the disks away from their user.
+func hasAttachment(s *pb.State, g *pb.Group) bool {
+	for _, t := range s.Claims {
+		if t.Operation == opAttach && t.Machine == g.Name {
+			return true
+		}
+	}
+	return false
+}

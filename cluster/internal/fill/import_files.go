@@ -1,0 +1,223 @@
+package fill
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/socket"
+	"quorate/internal/sshdir"
+	"quorate/internal/tempdir"
+	"quorate/protection"
+	"quorate/protection/capture/nbd"
+	"quorate/resources/vm/qemuimg"
+)
+
+const (
+	// connections is how many requests an image serves at once: the copy's, and those of the guest.
+	connections = 4
+	// stampInterval is how often reads check that an image is unchanged.
+	stampInterval = time.Second
+)
+
+// importFiles implements images with the files of an import that this node can open.
+type importFiles struct {
+	disks   map[string]*importedDisk
+	mounted *sshdir.Dir // may be nil
+	stop    context.CancelFunc
+}
+
+// importedDisk is an image that a qemu-nbd serves.
+type importedDisk struct {
+	name    string // for messages
+	image   *qemuimg.Source
+	stamp   string
+	checked atomic.Int64 // when the stamp was last compared, in Unix ns
+	size    int64        // of the export, which may be less than a disk's whole blocks
+	conns   []net.Conn
+	idle    chan *nbd.Client
+}
+
+func openImportFiles(ctx context.Context, from *pb.ImportSource) (_ *importFiles, err error) {
+	serving, stop := context.WithCancel(context.WithoutCancel(ctx))
+	files := &importFiles{disks: map[string]*importedDisk{}, stop: stop}
+	defer func() {
+		if err != nil {
+			files.close()
+		}
+	}()
+	if from.Remote != "" {
+		if files.mounted, err = sshdir.Mount(ctx, from.Remote, nil); err != nil {
+			return nil, err
+		}
+	}
+	for disk, described := range from.Images {
+		d, path := &importedDisk{name: described.Path, stamp: described.Stamp}, described.Path
+		if !filepath.IsAbs(path) && files.mounted != nil {
+			path = filepath.Join(files.mounted.Path, path)
+			d.name = files.mounted.WithURL(path)
+		}
+		if d.image, err = openImage(ctx, d.name, path, described); err != nil {
+			return nil, err
+		}
+		files.disks[disk] = d
+		if err := d.checkUnchanged(); err != nil {
+			return nil, err
+		}
+		if err := d.serve(ctx, serving); err != nil {
+			return nil, fmt.Errorf("%s cannot be read: %w", d.name, err)
+		}
+	}
+	return files, nil
+}
+
+func openImage(ctx context.Context, name, path string, described *pb.ImportImage) (*qemuimg.Source, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // opening a pipe would block
+	if err != nil {
+		return nil, fmt.Errorf("%s cannot be read: %w", name, errors.Unwrap(err))
+	}
+	defer f.Close()
+	image := qemuimg.Image{Name: name, File: f, Offset: described.Offset, Size: described.Length, Raw: described.Raw}
+	if described.Length == 0 {
+		image.Beside = func(part string) (*os.File, error) {
+			dir, err := os.OpenRoot(filepath.Dir(path))
+			if err != nil {
+				return nil, err
+			}
+			defer dir.Close()
+			return dir.OpenFile(part, os.O_RDONLY|unix.O_NONBLOCK, 0)
+		}
+	}
+	return image.Open(ctx)
+}
+
+// serve starts the disk's qemu-nbd, which lives until serving is done. All clients connect before the socket is removed.
+func (d *importedDisk) serve(ctx, serving context.Context) error {
+	dir, err := os.MkdirTemp(tempdir.Usable(), "quorate-import-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	path := filepath.Join(dir, "socket")
+	listener, err := socket.Listen(path)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	for range connections {
+		conn, err := socket.Dial(ctx, path)
+		if err != nil {
+			return err
+		}
+		d.conns = append(d.conns, conn)
+	}
+	listening, err := listener.(*net.UnixListener).File()
+	if err != nil {
+		return err
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	go func() {
+		defer listening.Close()
+		fail(cmp.Or(d.image.Serve(serving, listening, connections), errors.New("qemu-nbd has ended")))
+	}()
+	d.idle = make(chan *nbd.Client, connections)
+	for _, conn := range d.conns {
+		client, err := nbd.Open(ctx, conn, "", nbd.Allocation)
+		if err != nil {
+			return err
+		}
+		d.size = client.Size
+		d.idle <- client
+	}
+	return nil
+}
+
+func (d *importedDisk) checkUnchanged() error {
+	stamp, err := d.image.Stamp()
+	if err != nil {
+		return fmt.Errorf("%s cannot be read: %w", d.name, errors.Unwrap(err))
+	} else if stamp != d.stamp {
+		return fmt.Errorf("%s was changed after the import began: put the files back as they were, with their times, "+
+			"or delete the VM and import it again", d.name)
+	}
+	d.checked.Store(time.Now().UnixNano())
+	return nil
+}
+
+// use runs a request on a disk, and then checks the image if the last check is older than maxAge.
+func (f *importFiles) use(ctx context.Context, name string, maxAge time.Duration, do func(*nbd.Client, int64) error) error {
+	d := f.disks[name]
+	if d == nil {
+		return fmt.Errorf("the import has no disk %q", name)
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case client := <-d.idle:
+		err := do(client, d.size)
+		if d.idle <- client; err != nil {
+			return fmt.Errorf("%s cannot be read: %w", d.name, err)
+		}
+	}
+	if time.Since(time.Unix(0, d.checked.Load())).Abs() < maxAge {
+		return nil
+	}
+	return d.checkUnchanged()
+}
+
+func (f *importFiles) read(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	data := make([]byte, length)
+	return data, f.use(ctx, name, stampInterval, func(c *nbd.Client, size int64) error {
+		return c.Read(ctx, data[:max(0, min(length, size-offset))], offset, chunkSize)
+	})
+}
+
+// extents rounds to whole chunks, which bounds the list. The copy skips the zeros in them.
+func (f *importFiles) extents(ctx context.Context, name string, offset, length int64) (list []protection.Extent, _ error) {
+	end := offset + length
+	add := func(at, n int64, flags uint32) {
+		if from := max(offset, at/chunkSize*chunkSize); flags&nbd.Zero == 0 {
+			list = protection.AppendExtent(list, protection.Extent{Offset: from, Length: min(end, (at+n+chunkSize-1)/chunkSize*chunkSize) - from})
+		}
+	}
+	err := f.use(ctx, name, 0, func(c *nbd.Client, size int64) (err error) {
+		for at := offset; err == nil && at < min(end, size); {
+			at, err = c.Status(ctx, at, min(nbd.MaxRequest, min(end, size)-at), add)
+		}
+		return err
+	})
+	return list, err
+}
+
+func (f *importFiles) close() {
+	f.stop()
+	if f.mounted != nil { // first, because that ends the calls that hang in it
+		f.mounted.Close()
+	}
+	for _, d := range f.disks {
+		for _, conn := range d.conns {
+			_ = conn.Close() // nothing was written to the image
+		}
+		d.image.Close()
+	}
+}
+
+// CheckImport returns an error if this node cannot read the files of an import by itself.
+func CheckImport(ctx context.Context, from *pb.ImportSource) error {
+	files, err := within(ctx, slowSteps*Stall, func(ctx context.Context) (*importFiles, error) { return openImportFiles(ctx, from) },
+		(*importFiles).close)
+	if err == nil {
+		go files.close()
+	}
+	return err
+}

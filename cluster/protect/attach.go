@@ -1,0 +1,235 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"connectrpc.com/connect"
+	"golang.org/x/sys/unix"
+
+	"quorate/cluster"
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/claim"
+	"quorate/cluster/internal/fill"
+	"quorate/internal/qmp"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
+	"quorate/protection"
+	"quorate/protection/export"
+	"quorate/protection/store"
+	"quorate/resources/vm"
+)
+
+const (
+	// defaultAttach and longestAttach say after which time attached disks are detached.
+	defaultAttach = 8 * time.Hour
+	longestAttach = 7 * 24 * time.Hour
+	// plugTimeout limits the commands to QEMU that attach or detach disks.
+	plugTimeout = 30 * time.Second
+)
+
+// attachment gives a running VM disks of a restore point for as long as it holds a claim.
+type attachment struct {
+	reading
+	disks []protection.PointDisk
+	res   *apipb.BackupAttachResponse
+}
+
+// BackupAttach implements the service. The VM's node serves the disks.
+func (h *Handlers) BackupAttach(
+	ctx context.Context, req *connect.Request[apipb.BackupAttachRequest],
+) (*connect.Response[apipb.BackupAttachResponse], error) {
+	if ms := req.Msg.ForMs; ms < 0 || ms > longestAttach.Milliseconds() {
+		return nil, rpcerr.Invalidf("disks can be attached for at most 7 days: write the time as in --for 2h")
+	}
+	r, err := h.read(ctx, req.Msg.Point, req.Msg.Key, nil)
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(req.Msg.Machine, r.Machine)
+	owner, err := runningOn(r, name)
+	switch {
+	case err != nil:
+		return nil, err
+	case owner == r.m.ID.NodeID:
+		res, err := r.attach(ctx, name, req.Msg)
+		return connect.NewResponse(res), err
+	case access.CallerOf(ctx).Role == access.Node:
+		return nil, rpcerr.Refusedf("%s has just moved to another node: repeat the command", name)
+	}
+	node, done, err := r.m.ClusterOf(owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return node.BackupAttach(ctx, connect.NewRequest(req.Msg))
+}
+
+func runningOn(r reading, name string) (owner uint64, err error) {
+	r.m.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		switch tooOld := cluster.Has(s, cluster.AttachFormat); {
+		case tooOld != nil:
+			err = rpcerr.Refusedf("disks cannot be attached: %w", tooOld)
+		case g.GetType() != cluster.TypeVM:
+			err = rpcerr.NotFoundf("there is no highly available VM %q: name a running one with --to", name)
+		case g.Desire != pb.Desire_DESIRE_STARTED || g.Status.GetState() != pb.GroupState_GROUP_STATE_ONLINE:
+			err = rpcerr.Refusedf("%s does not run: start it with `clusterctl vm start %s`, or name another VM with --to", name, shell.Quote(name))
+		}
+		owner = g.GetOwner()
+	})
+	return owner, err
+}
+
+// attach returns when the guest has the disks. The attachment then continues without the caller.
+func (r reading) attach(ctx context.Context, name string, req *apipb.BackupAttachRequest) (*apipb.BackupAttachResponse, error) {
+	disks, err := r.guestDisks(ctx, req.Disks...)
+	if err != nil {
+		return nil, err
+	}
+	a := attachment{reading: r, res: &apipb.BackupAttachResponse{Point: r.info(), Machine: name, Bus: strings.ToLower(strings.TrimSpace(req.Bus))}}
+	for _, d := range disks {
+		stored, _ := r.Disk(d.Path)
+		a.disks, a.res.Disks = append(a.disks, stored), append(a.res.Disks, d.Path)
+	}
+	limit := cmp.Or(time.Duration(req.ForMs)*time.Millisecond, defaultAttach)
+	a.res.UntilMs = time.Now().Add(limit).UnixMilli()
+
+	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	unhook := context.AfterFunc(r.m.Ctx, cancel)
+	attached, ended := make(chan struct{}), make(chan error, 1)
+	go func() {
+		defer cancel()
+		defer unhook()
+		task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_ATTACH, Machine: name, Detail: "from " + r.Machine + "@" + r.ID}
+		ended <- r.m.Claims.Run(lasting, task, func(ctx context.Context) error { return a.run(ctx, limit, attached) })
+	}()
+	select {
+	case <-attached:
+		return a.res, nil
+	case err := <-ended:
+		return a.res, err
+	case <-ctx.Done():
+		cancel()
+		return nil, ctx.Err()
+	}
+}
+
+func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<- struct{}) (err error) {
+	name, id := a.res.Machine, claim.ID(ctx)
+	mc, err := a.m.RunningMachine(ctx, name)
+	if err != nil {
+		return err
+	} else if mc == nil {
+		return rpcerr.Refusedf("%s has just stopped, or moved to another node: repeat the command", name)
+	}
+	if a.res.Bus, err = mc.Settings().AttachBus(a.res.Bus); err != nil {
+		return rpcerr.Refusedf("%s cannot get the disks: %w", name, err)
+	}
+	serving, hangUp := context.WithCancel(ctx)
+	defer hangUp()
+	disks, release, err := a.serve(serving, mc.Folder())
+	if err != nil {
+		return err
+	}
+	plugging, cancel := context.WithTimeout(ctx, plugTimeout)
+	defer cancel()
+	reset, done, err := mc.Attach(plugging, id, a.res.Bus, disks)
+	release()
+	defer done()
+	why := "they could not all be attached"
+	if a.res.Task = id; err == nil {
+		record(ctx, a.m, note("backup-attached", name, "%s has the disks %s of the restore point %s of %s",
+			name, strings.Join(a.res.Disks, ", "), a.ID, a.Machine))
+		close(attached)
+		why = a.await(ctx, limit, reset)
+	}
+	hangUp() // first, because QEMU waits for the requests of a device that it removes
+	if detachErr := a.m.Detach(context.WithoutCancel(ctx), name, id); err != nil || detachErr != nil {
+		return errors.Join(err, detachErr)
+	}
+	record(ctx, a.m, note("backup-detached", name, "%s no longer has the disks of the restore point %s: %s", name, a.ID, why))
+	return nil
+}
+
+// await returns why the disks must be detached.
+func (a attachment) await(ctx context.Context, limit time.Duration, reset <-chan qmp.Event) (why string) {
+	for over := time.After(limit); ; {
+		changed := a.m.DB.Next()
+		if a.m.DB.View(func(s *pb.State) { why = cluster.InterruptsAttachment(s, a.res.Machine) }); why != "" {
+			return why + " needs that"
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return "their task was cancelled"
+		case <-over:
+			return "their time is over"
+		case <-reset: // the guest could take a copy for its own file system, which has the same IDs
+			return "it was restarted or stopped"
+		}
+	}
+}
+
+// serve serves the disks until ctx is done. release closes this process's copies of the files that QEMU gets.
+func (a attachment) serve(ctx context.Context, folder string) (disks []vm.AttachedDisk, release func(), err error) {
+	images, closePoint, err := fill.Disks(ctx, a.disks, func(ctx context.Context) (*store.Opened, error) {
+		return a.store.Open(ctx, a.reading.reading(a.key))
+	})
+	context.AfterFunc(ctx, closePoint)
+	var files []*os.File
+	release = func() {
+		for _, f := range files {
+			_ = f.Close() // nothing that was written to it is needed after a crash
+		}
+	}
+	for _, image := range images {
+		d := vm.AttachedDisk{Export: image.Name}
+		if err == nil {
+			d.Overlay, err = namelessOverlay(folder, image.Size)
+		}
+		if err == nil {
+			d.Server, err = serveOnPair(ctx, image)
+		}
+		disks, files = append(disks, d), append(files, d.Overlay, d.Server)
+	}
+	if err != nil {
+		release()
+	}
+	return disks, release, withRPCCode(err)
+}
+
+// namelessOverlay returns an empty image on the VM's volume, whose space is freed when it is closed, also by a crash.
+func namelessOverlay(folder string, size int64) (*os.File, error) {
+	path := filepath.Join(folder, fmt.Sprint(".making-overlay-", time.Now().UnixNano()))
+	if err := store.Overlay(path, "", size); err != nil {
+		return nil, fmt.Errorf("the VM's volume needs space for what the guest writes to the disks: %w", err)
+	}
+	f, err := os.OpenFile(path, os.O_RDWR, 0)
+	return f, errors.Join(err, os.Remove(path))
+}
+
+// serveOnPair returns a socket whose other end serves an image by NBD until ctx is done.
+func serveOnPair(ctx context.Context, image protection.Image) (*os.File, error) {
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	ours, theirs := os.NewFile(uintptr(pair[0]), "nbd"), os.NewFile(uintptr(pair[1]), "nbd")
+	defer ours.Close()
+	conn, err := net.FileConn(ours)
+	if err != nil {
+		return nil, errors.Join(err, theirs.Close())
+	}
+	go export.ServeClient(ctx, conn, []protection.Image{image})
+	return theirs, nil
+}

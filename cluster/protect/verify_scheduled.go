@@ -1,0 +1,114 @@
+package protect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
+
+	"quorate/cluster"
+	"quorate/cluster/api/apipb"
+	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
+	"quorate/protection/schedule"
+	"quorate/protection/store"
+)
+
+// verificationPoll is how often a node looks for a restore point that a schedule wants verified.
+const verificationPoll = 2 * time.Second
+
+// VerifyOnSchedule verifies the restore points of this node's VMs, one at a time, until ctx is done.
+func VerifyOnSchedule(ctx context.Context, m *member.Member) {
+	var unrecorded *pb.BackupChecked // without quorum, the verification is not repeated
+	for tick := time.Tick(verificationPoll); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
+		}
+		var v cluster.Verification
+		due := false
+		m.DB.View(func(s *pb.State) {
+			v, due = cluster.NextVerification(s, m.ID.NodeID)
+			v.Point, v.How = proto.CloneOf(v.Point), proto.CloneOf(v.How)
+		})
+		if !due || m.Barrier(ctx) != nil {
+			continue
+		}
+		if unrecorded.GetMachine() != v.Machine || unrecorded.Target != v.Target || unrecorded.Check.Point != v.Point.Id {
+			unrecorded = &pb.BackupChecked{Machine: v.Machine, Target: v.Target, Check: check(ctx, m, v)}
+		}
+		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupChecked{BackupChecked: proto.CloneOf(unrecorded)}}); err == nil {
+			unrecorded = nil
+		}
+	}
+}
+
+// check does not boot an encrypted restore point, because no node has its key.
+func check(ctx context.Context, m *member.Member, v cluster.Verification) *pb.BackupCheck {
+	result := &pb.BackupCheck{Point: v.Point.Id, PointMs: v.Point.AtMs}
+	r, err := readOn(ctx, m, &apipb.BackupChoice{Machine: v.Machine, Point: v.Point.Id, Target: v.Target}, "", nil)
+	if err == nil {
+		r.rate = int64(r.target.Bandwidth)
+		result.Booted = v.How.Boot && r.Key == ""
+		err = r.verify(ctx, &apipb.BackupVerifyRequest{Boot: result.Booted, ConsoleText: v.How.ConsoleText})
+	}
+	if coded, is := errors.AsType[*connect.Error](err); is {
+		err = coded.Unwrap()
+	}
+	if errors.Is(err, store.ErrDamaged) {
+		result.Booted, result.Fault = false, store.ErrDamaged.Error() // its own event has the details
+	} else if err != nil {
+		result.Booted, result.Fault = false, err.Error()
+	}
+	return result
+}
+
+// maxExpect limits the text by which a schedule recognizes a boot, in bytes.
+const maxExpect = 200
+
+// readVerification reads what was typed for --verify-every, --verify-boot and --verify-expect.
+func readVerification(b *pb.BackupSchedule, r *apipb.BackupScheduleSetRequest) error {
+	if r.VerifyEvery != nil && meansNever(*r.VerifyEvery) {
+		b.Verification = nil
+	} else if r.VerifyEvery != nil {
+		every, err := schedule.ParseEvery(*r.VerifyEvery)
+		if err != nil {
+			return rpcerr.Invalidf("--verify-every: %w", err)
+		}
+		b.Verification = cmp.Or(b.Verification, &pb.BackupVerification{})
+		b.Verification.EveryMs = every.Milliseconds()
+	}
+	v := b.Verification
+	if v == nil && (r.GetVerifyBoot() || r.GetVerifyExpect() != "") {
+		return rpcerr.Invalidf("the schedule %s verifies nothing: say how often it does, as in --verify-every 7d", b.Name)
+	} else if v == nil {
+		return nil
+	}
+	if r.VerifyBoot != nil {
+		if v.Boot = *r.VerifyBoot; !v.Boot {
+			v.ConsoleText = ""
+		}
+	}
+	if r.VerifyExpect != nil {
+		v.ConsoleText = *r.VerifyExpect
+	}
+	switch {
+	case v.ConsoleText != "" && !v.Boot:
+		return rpcerr.Invalidf("--verify-expect is the text of a boot: add --verify-boot")
+	case len(v.ConsoleText) > maxExpect || strings.ContainsFunc(v.ConsoleText, unicode.IsControl):
+		return rpcerr.Invalidf("--verify-expect %.40q: give a part of one line, with at most %d bytes", v.ConsoleText, maxExpect)
+	}
+	return nil
+}
+
+func meansNever(text string) bool {
+	return slices.Contains([]string{"", "never", "none", "off", "no", "0", "никогда"}, strings.ToLower(strings.TrimSpace(text)))
+}
