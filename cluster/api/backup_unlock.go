@@ -38,6 +38,10 @@ func (h *API) BackupUnlock(
 	case access.CallerOf(ctx).Role == access.Node:
 		return nil, rpcerr.Refusedf("%s has just moved to another node: repeat the command", r.Msg.Machine)
 	}
-	res, err := callOn(ctx, h, owner, nodeService.BackupUnlock, r.Msg)
-	return connect.NewResponse(res), err
+	there, done, err := m.ClusterOf(owner)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	return there.BackupUnlock(ctx, connect.NewRequest(r.Msg))
 }

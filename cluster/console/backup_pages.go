@@ -36,7 +36,7 @@ func backupsPage(a viewRequest) error {
 		a.offerButtons(a.opener("schedule", a.T("Schedule backups")), a.opener("backup-run", a.T("Back up now")))
 	}
 	if a.ReadsCluster() {
-		a.showPanels(a.schedulesPanel())
+		a.showPanels(a.schedulesPanel(), a.reportPanel())
 	}
 	a.showPanels(targets, a.jobsPanel())
 	showPaged(a, vms, all, func(b *apipb.BackupStanding) []string { return append([]string{b.Machine}, b.Schedules...) }, a.standingRow)
@@ -87,9 +87,13 @@ func (a viewRequest) schedulesPanel() panel {
 		if s.Window != "always" {
 			every.Detail = s.Window + " " + s.TimeZone
 		}
+		name := textCell(s.Name)
+		if s.VerifyEvery != "" {
+			name.Detail = a.T("verified every %s", s.VerifyEvery)
+		}
 		p.Rows = append(p.Rows, panelRow{
 			ID: s.Name, Cells: []panelCell{
-				textCell(s.Name), textCell(a.coverage(s.Machines, s.Tags, s.Except)), textCell(s.Target), every, textCell(a.Word(s.Keep)),
+				name, textCell(a.coverage(s.Machines, s.Tags, s.Except)), textCell(s.Target), every, textCell(a.Word(s.Keep)),
 				{AtMs: s.NextMs},
 			},
 			Buttons: []form{a.opener("schedule", a.T("Change"), "schedule", s.Name), a.opener("schedule-remove", a.T("Remove"), "schedule", s.Name)},
@@ -296,6 +300,10 @@ func (a viewRequest) pointRow(p *apipb.BackupPointInfo) panelRow {
 	default:
 		open("restore", a.T("Restore in place"))
 		open("restore-copy", a.T("Restore as new"))
+		open("restore-disk", a.T("Restore one disk"))
+	}
+	if p.Damage == "" {
+		open("attach", a.T("Get files"))
 	}
 	open("verify", a.T("Verify"))
 	open("point-remove", a.T("Delete"))

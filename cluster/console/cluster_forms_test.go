@@ -61,6 +61,26 @@ var protectionForms = []formCase{
 		"point-remove&name=gone&point=p2&target=nas", "", "backup remove gone@p2 --target nas",
 		`BackupRemove point {machine: "gone" point: "p2" target: "nas"}`,
 	},
+	{
+		"attach&name=vWS08-DC01&point=p3&target=nas", "for=2 hours", "backup attach vWS08-DC01@p3 --target nas --to vWS08-DC01 --for 2h",
+		`BackupAttach point {machine: "vWS08-DC01" point: "p3" target: "nas"} machine: "vWS08-DC01" for_ms: 7200000`,
+	},
+	{
+		"restore-disk&name=vWS08-DC01&point=p3&target=nas", "replace=yes", "--disk disk0.raw --as vWS08-DC01 --replace",
+		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01" replace: true disk: "disk0.raw"`,
+	},
+	{"unlock&name=crm", "key=AGE-HUSH-KEY-1", "backup unlock crm --key-file", `BackupUnlock machine: "crm" key: "AGE-HUSH-KEY-1"`},
+	{"backup-report", "daily=7am", "backup report --daily 7am --time-zone UTC", `BackupReportSet daily: "7am" time_zone: "UTC"`},
+	{"site-failover", "order=crm", "replica test crm --no-wait", `ReplicaTest machine: "crm" start {no_wait: true}`},
+	{
+		"site-failover", "order=crm&kind=forced&confirm=ws08r2-cl01", "replica failover crm --force --no-wait",
+		`ReplicaFailover machine: "crm" force: true start {no_wait: true}`,
+	},
+	{
+		"schedule&schedule=databases", "verify-every=7d&verify-boot=yes", "--verify-every 7d --verify-boot=true",
+		`BackupScheduleSet name: "databases" target: "nas" machines: "vWS08-SQL01" tags: "shop" every: "1h" keep: "24h" window: "always"
+		time_zone: "UTC" verify_every: "7d" verify_boot: true verify_expect: ""`,
+	},
 	{"fetch&name=gone", "", "backup fetch gone@p2 --target nas", `BackupFetch point {machine: "gone" point: "p2" target: "nas"}`},
 	{
 		"replicate", "name=vWS08-DC01&every=30 s", "replica enable vWS08-DC01 --to site-b --every 30s --keep 1d",

@@ -23,6 +23,9 @@ func replicasPage(a viewRequest) error {
 	if len(a.Status.Peers) > 0 {
 		a.offerButtons(a.opener("replicate", a.T("Replicate a VM")))
 	}
+	if slices.ContainsFunc(all, func(r *apipb.ReplicaInfo) bool { return r.Role != "primary" }) {
+		a.offerButtons(a.opener("site-failover", a.T("Fail several VMs over")))
+	}
 	showPaged(a, panel{
 		ID: "replicas", Title: a.T("Replicas"), Columns: a.headings("VM", "Direction", "State", "Lag"), Search: a.T("VM or cluster"),
 		Empty: a.T("A replica is a copy of a VM in a cluster at another site, at most a few minutes old."),

@@ -22,13 +22,14 @@ var operationTitles = map[string]phrase{
 	"checkpoint-clone": say("Cloning of a checkpoint"), "create": say("Creation"), "import": say("Import of a VM"),
 	"rename": say("Renaming"), "template": say("Conversion"), "delete": say("Deletion"),
 	"settings-change": say("Change of settings"), "disk-change": say("Change of disks"), "restart": say("Reboot"),
-	"disk-copy": say("Copy of disks"),
-	"reset":     say("Hard reset"), "pause": say("Pausing"), "resume": say("Resumption"),
+	"disk-copy": say("Copy of disks"), "attach": say("Attached disks of a restore point"),
+	"reset": say("Hard reset"), "pause": say("Pausing"), "resume": say("Resumption"),
 }
 
 // administratorsCancel are the operations that an operator may not begin, and so may not cancel.
 var administratorsCancel = []string{
 	"revert", "restore", "clone", "checkpoint-clone", "create", "import", "rename", "template", "delete", "settings-change", "disk-change",
+	"attach",
 }
 
 func (p page) operationTitle(t *apipb.TaskInfo) string {
@@ -84,8 +85,13 @@ func tasksPage(a viewRequest) error {
 		if t.EndedMs > 0 {
 			began.Detail = a.T("took %s", a.spanText(max(0, t.EndedMs-t.BegunMs)))
 		}
+		var buttons []form
+		if !hasEnded(t) && strings.Contains(t.Reason, "clusterctl backup unlock") {
+			buttons = append(buttons, a.opener("unlock", a.T("Give the key again"), "name", t.Machine))
+		}
 		return panelRow{
-			ID: strconv.FormatUint(t.Id, 10), Acts: a.cancelButton(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
+			Buttons: buttons,
+			ID:      strconv.FormatUint(t.Id, 10), Acts: a.cancelButton(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
 				{Text: a.operationTitle(t), Reason: t.Detail},
 				a.nameCell(t.Machine), a.taskState(t), began,
 				textCell(cmp.Or(t.By, a.T("the cluster itself"))),

@@ -162,6 +162,9 @@ func (p page) vmDisksSection(m *vmDetails) vmSection {
 		if d.MaxThroughput > 0 {
 			text = append(text, p.T("at most %s/s", quantity.Text(d.MaxThroughput)))
 		}
+		if d.NoBackup {
+			text = append(text, p.T("not backed up"))
+		}
 		s.Devices = append(s.Devices, vmDevice{
 			Name: d.Path, Text: joinNonEmpty(text...), Pending: m.pendingFor("disk "+d.Path) != nil || m.pendingFor("limits of "+d.Path) != nil,
 			Links: []link{

@@ -18,12 +18,14 @@ func pointFields(a viewRequest, in input) []field {
 	fields := []field{subjectField(in, "name"), carried(in, "point"), carried(in, "target")}
 	// The plan reports an error of this call.
 	if p, _ := readWithin(a, panelTime, service.BackupShow, &apipb.BackupShowRequest{Point: in.point()}); p.GetEncrypted() {
-		fields = append(fields, field{
-			Name: "key", Label: "Private key", Kind: "secret-lines", Must: true,
-			Hint: "The restore point is encrypted. Paste the content of the key file. The cluster does not store it.",
-		})
+		fields = append(fields, privateKeyField)
 	}
 	return fields
+}
+
+var privateKeyField = field{
+	Name: "key", Label: "Private key", Kind: "secret-lines", Must: true,
+	Hint: "The restore point is encrypted. Paste the content of the key file. The cluster does not store it.",
 }
 
 func (in input) point() *apipb.BackupChoice {
@@ -94,7 +96,8 @@ var restoreCopy = wizard{
 	fields: func(a viewRequest, in input) ([]field, error) {
 		return append(pointFields(a, in),
 			field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
-			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...), startAtOnce), nil
+			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...),
+			startAtOnce, copyBandwidth), nil
 	},
 }
 
@@ -103,11 +106,25 @@ var startAtOnce = field{
 	Hint: "Its disks are copied while it runs. Until then it cannot be migrated or backed up.",
 }
 
+var copyBandwidth = rateField(field{Name: "bandwidth", Label: "Bandwidth of the copy while it runs", Advanced: true}, 0)
+
+// earlyStart reads startAtOnce and copyBandwidth. The task bar shows the copy, so the job does not wait for it.
+func (in input) earlyStart() (how *apipb.EarlyStart, flags string) {
+	if !in.ticked("start") {
+		return nil, ""
+	}
+	how, flags = &apipb.EarlyStart{NoWait: true, Bandwidth: int64(in.rate("bandwidth"))}, " --start --no-wait"
+	if how.Bandwidth > 0 {
+		flags += " --bandwidth " + rateValue(uint64(how.Bandwidth))
+	}
+	return how, flags
+}
+
 var restoreDeleted = wizard{
 	title: "Restore a deleted VM", intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available.",
 	back: backToNamed("/points"), prepare: prepareRestore,
 	fields: func(a viewRequest, in input) ([]field, error) {
-		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), startAtOnce), nil
+		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), startAtOnce, copyBandwidth), nil
 	},
 }
 
@@ -117,12 +134,9 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 	if err != nil {
 		return p, err
 	}
+	early, flags := in.earlyStart()
 	request := func() *apipb.BackupRestoreRequest {
-		r := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume")}
-		if in.ticked("start") {
-			r.Start = &apipb.EarlyStart{NoWait: true} // the task bar shows the copy
-		}
-		return r
+		return &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume"), Start: early}
 	}
 	to, err := checkRestore(a, point, request())
 	if err != nil {
@@ -133,15 +147,20 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 		p.Title = a.T("Restore %s as the new VM %s?", point.Machine, to.Name)
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
 	}
-	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...)
-	if in.ticked("start") {
-		p.Command += " --start --no-wait"
-	}
+	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...) + flags
+	p.Facts = append(p.Facts, emptyDisksFact(a, to)...)
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		to, err := restore(ctx, api, request(), tell)
 		return restored(to), err
 	}
 	return p, nil
+}
+
+func emptyDisksFact(a viewRequest, to *apipb.BackupUpdate) []fact {
+	if len(to.GetEmptyDisks()) == 0 {
+		return nil
+	}
+	return []fact{{a.T("Not backed up, and so empty"), strings.Join(to.EmptyDisks, ", ")}}
 }
 
 func restored(to *apipb.BackupUpdate) outcome {
@@ -157,7 +176,8 @@ func restored(to *apipb.BackupUpdate) outcome {
 var restoreInPlace = wizard{
 	title: "Restore a VM", intro: "The VM's disks and settings are replaced with those of the restore point.",
 	fields: func(a viewRequest, in input) ([]field, error) {
-		return append(pointFields(a, in), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))}), nil
+		return append(pointFields(a, in), field{Name: "was", Kind: "hidden", Value: ofGroup(a.Status, in.get("name"))},
+			startAtOnce, copyBandwidth), nil
 	},
 	byTag: true, back: backToNamed("/points"), prepare: checkReplace,
 }
@@ -180,17 +200,22 @@ func checkReplace(a viewRequest, in input) (plan, error) {
 	if point.Damage != "" {
 		return p, fault("this restore point is damaged: %s. Choose another one", point.Damage)
 	}
-	p.Title, p.Command = a.T("Restore %s from this backup?", g.Name), pointCommand("restore", point, "--replace")
+	early, flags := in.earlyStart()
+	p.Title, p.Command = a.T("Restore %s from this backup?", g.Name), pointCommand("restore", point, "--replace")+flags
 	p.Warning = a.T("All data that %s wrote since this restore point will be lost, and so will later changes to its settings.", g.Name)
 	if !isOff(g) {
 		p.Warning += " " + a.T("Its power is cut, and it starts again.")
-		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command + "\n" + command("vm start", shell.Quote(g.Name))
+		p.Command = command("vm stop --hard", shell.Quote(g.Name)) + "\n" + p.Command
+		if early == nil {
+			p.Command += "\n" + command("vm start", shell.Quote(g.Name))
+		}
 	}
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		return replace(ctx, api, in, tell)
 	}
-	check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g)}
+	check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g), Start: early}
 	to, err := checkRestore(a, point, check)
+	p.Facts = append(p.Facts, emptyDisksFact(a, to)...)
 	if disks := to.GetDroppedDisks(); len(disks) > 0 {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
 	}
@@ -217,10 +242,11 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 		return outcome{}, fault("there is no VM %q", in.get("name"))
 	}
 	ran := !isOff(g)
+	early, _ := in.earlyStart()
 	if ran {
 		// Another operation may have started since the confirmation. Do not cut the power for a restore that
 		// would be refused.
-		check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, Check: true, AfterStop: true}
+		check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, Check: true, AfterStop: true, Start: early}
 		if _, err := restore(ctx, api, check, func(phrase) {}); err != nil {
 			return outcome{}, err
 		}
@@ -228,11 +254,11 @@ func replace(ctx context.Context, api service, in input, tell func(phrase)) (out
 			return outcome{}, err
 		}
 	}
-	to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true}, tell)
-	if err != nil && ran {
+	to, err := restore(ctx, api, &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, Start: early}, tell)
+	if err != nil && ran && early == nil {
 		return outcome{}, fault("%s is switched off, and was not restored: %s", g.Name, err)
 	}
-	if err != nil || !ran {
+	if err != nil || !ran || early != nil {
 		return restored(to), err
 	}
 	tell(say("%s starts.", g.Name))

@@ -30,7 +30,7 @@ var importMachine = wizard{
 		return append([]field{
 			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
-		}, fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{}))...), err
+		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{})), startAtOnce, copyBandwidth)...), err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		r := &apipb.VmImportRequest{Name: in.get("name"), Files: in.all("files")}
@@ -38,6 +38,8 @@ var importMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
+		early, earlyFlags := in.earlyStart()
+		r.Start = early
 		check := proto.CloneOf(r)
 		check.Check, check.SkipManifest = true, true // reading all disks takes long, and the import does it
 		m, err := message(a.api.VmImport(a.ctx, connect.NewRequest(check)))
@@ -47,9 +49,12 @@ var importMachine = wizard{
 		if len(m.Needs) > 0 {
 			return plan{}, errors.New(strings.Join(m.Needs, "; "))
 		}
-		line := command(slices.Concat([]string{"vm import", quotedWords(r.Files), "--name", shell.Quote(m.Name)}, flags)...)
+		line := command(slices.Concat([]string{"vm import", quotedWords(r.Files), "--name", shell.Quote(m.Name)}, flags)...) + earlyFlags
+		if early == nil {
+			line += "\n" + protectCommands(m.Name, m.Volume, false)
+		}
 		return plan{
-			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line + "\n" + protectCommands(m.Name, m.Volume, false),
+			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line,
 			Facts: []fact{
 				{a.T("Memory"), quantity.Text(m.MemoryMib << 20)},
 				{a.T("CPUs"), strconv.Itoa(int(m.Cpus))},
@@ -63,6 +68,8 @@ var importMachine = wizard{
 				res, err := message(api.VmImport(ctx, connect.NewRequest(r)))
 				if stop(); err != nil {
 					return outcome{}, err
+				} else if res.Started {
+					return outcome{Text: say("%s runs, and its disks are being copied.", res.Name), Made: res.Name, ShowsPage: true}, nil
 				}
 				return protect(ctx, api, &apipb.VmAddRequest{Name: res.Name, Volume: res.Volume}, false, tell)
 			},

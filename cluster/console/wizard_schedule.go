@@ -9,6 +9,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/backupjob"
+	"quorate/internal/shell"
 	"quorate/protection/schedule"
 )
 
@@ -88,6 +89,15 @@ func scheduleFields(a viewRequest, in input) ([]field, error) {
 			Hint: "If you select no VM and no tag, all VMs are backed up, also those that are added later.",
 		},
 		{Name: "tags", Label: "VMs with a tag", Kind: "several", Options: names(slices.Sorted(maps.Keys(tags))), Values: s.Tags},
+		{
+			Name: "verify-every", Label: "Verify every", Kind: "text", Value: s.VerifyEvery,
+			Hint: "The time between two restore points of a VM that are read back, as in 7d. Empty: never.",
+		},
+		tick(field{Name: "verify-boot", Label: "Also start a copy without networks, to see that it boots"}, s.VerifyBoot),
+		{
+			Name: "verify-expect", Label: "Text that shows a successful boot", Kind: "text", Value: s.VerifyExpect, Advanced: true,
+			Hint: "On the serial console, as in login:. Empty: the guest agent must respond.",
+		},
 		{Name: "except", Label: "Except", Kind: "several", Options: vms, Values: s.Except, Advanced: true},
 	}, nil
 }
@@ -113,13 +123,38 @@ func prepareSchedule(a viewRequest, in input) (plan, error) {
 	case !strings.EqualFold(*r.TimeZone, "UTC") && backupjob.Zone(*r.TimeZone) == nil:
 		return plan{}, fault("%q is not a time zone: write it as in Europe/Berlin or UTC", *r.TimeZone)
 	}
+	verification, err := readVerification(in, r, old)
 	return plan{
 		Title: a.T("Save the schedule %s?", r.Name), Facts: []fact{{a.T("VMs"), a.coverage(r.Machines, r.Tags, r.Except)}},
 		Command: clusterctl("backup schedule").with("--name", r.Name).with("--target", r.Target).with("--every", *r.Every).
 			with("--keep", *r.Keep).with("--window", *r.Window).with("--time-zone", *r.TimeZone).when(r.All, "--all").
-			withList("--machines", r.Machines, "").withEach("--tag", r.Tags).withList("--except", r.Except, "").String(),
+			withList("--machines", r.Machines, "").withEach("--tag", r.Tags).withList("--except", r.Except, "").String() + verification,
 		run: calling(service.BackupScheduleSet, r, say("The schedule %s was saved.", r.Name)),
-	}, nil
+	}, err
+}
+
+// readVerification adds to a request how the schedule verifies, and returns the flags for that.
+func readVerification(in input, r *apipb.BackupScheduleSetRequest, old *apipb.BackupScheduleInfo) (flags string, err error) {
+	every, boot := in.get("verify-every"), in.ticked("verify-boot")
+	switch {
+	case every == "" && boot:
+		return "", fault("say how often the restore points are verified, as in 7d")
+	case every == "" && old.GetVerifyEvery() == "":
+		return "", nil
+	case every == "":
+		r.VerifyEvery = new("never")
+		return " --verify-every never", nil
+	}
+	r.VerifyEvery, r.VerifyBoot, r.VerifyExpect = &every, &boot, new("")
+	flags = fmt.Sprintf(" --verify-every %s --verify-boot=%t", shell.Quote(every), boot)
+	if expect := in.get("verify-expect"); boot && expect != old.GetVerifyExpect() {
+		flags += " --verify-expect " + shell.Quote(expect)
+	}
+	if boot {
+		*r.VerifyExpect = in.get("verify-expect")
+	}
+	_, err = schedule.ParseEvery(every)
+	return flags, err
 }
 
 var removeSchedule = wizard{
@@ -155,17 +190,22 @@ var setTarget = wizard{
 			subjectField(in, "target"),
 			rateField(field{Name: "bandwidth", Label: "Bandwidth of each backup"}, t.GetBandwidth()),
 			{Name: "at-once", Label: "Backups at once on a node", Kind: "number", Min: 1, Must: true, Value: fmt.Sprint(t.GetAtOnce())},
+			tick(field{Name: "compress", Label: "Compress new restore points", Hint: "Not for storage that deduplicates."}, t.GetCompress()),
 		}, err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		name := in.get("target")
 		set := &apipb.BackupTargetSettings{Bandwidth: new(in.rate("bandwidth")), AtOnce: new(uint32(in.number("at-once")))}
+		t, err := targetNamed(a, name)
+		if on := in.ticked("compress"); on != t.GetCompress() {
+			set.Compress = &on
+		}
 		return plan{
 			Title: a.T("Change %s?", name),
 			Command: clusterctl("backup target set", name).with("--bandwidth", rateValue(*set.Bandwidth)).
-				with("--at-once", fmt.Sprint(*set.AtOnce)).String(),
+				with("--at-once", fmt.Sprint(*set.AtOnce)).when(set.Compress != nil, fmt.Sprint("--compress=", set.GetCompress())).String(),
 			run: calling(service.BackupTargetSet, &apipb.BackupTargetSetRequest{Name: name, Settings: set}, say("%s was changed.", name)),
-		}, nil
+		}, err
 	},
 }
 

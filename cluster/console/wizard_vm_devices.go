@@ -110,7 +110,9 @@ var setVMDisk = vmForm{
 	set := &apipb.VmDiskSet{Disk: d.Path}
 	return vmEdit{
 		append(diskLimitSettings(d, false, into(&set.MaxIops), into(&set.MaxThroughput)),
-			textSetting(choose(field{Name: "bus", Label: "Bus", Value: d.Bus}, diskBusOptions...), storeIn(&set.Bus))),
+			textSetting(choose(field{Name: "bus", Label: "Bus", Value: d.Bus}, diskBusOptions...), storeIn(&set.Bus)),
+			booleanSetting(tick(field{Name: "backup", Label: "Include it in backups and replicas", Hint: "Otherwise a restored VM gets it empty."},
+				!d.NoBackup), func(on bool) { set.NoBackup = new(!on) })),
 		[]string{"vm disk set", shell.Quote(m.Name), shell.Quote(d.Path)},
 		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetDisk{SetDisk: set}}),
 	}, nil

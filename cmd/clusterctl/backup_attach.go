@@ -37,11 +37,11 @@ migrated, saved or given a checkpoint.`,
 	f := cmd.Flags()
 	f.StringVar(&c.req.Machine, "to", "", "running `VM` that gets the disks (default: the VM of the restore point)")
 	f.StringArrayVar(&c.req.Disks, "disk", nil, "attach only this `disk`; can be repeated")
-	f.StringVar(&c.req.Bus, "bus", "", "`bus` of the disks: usb or scsi (default: usb for Windows, otherwise scsi)")
+	f.StringVar(&c.req.Bus, "controller", "", "`controller` for the disks: usb or scsi (default: usb for Windows, otherwise scsi)")
 	f.DurationVar(&c.limit, "for", 0, "`time` after which the disks are detached (default 8h)")
 	complete(cmd, "to", c.app.names(machineNames))
 	complete(cmd, "disk", cobra.NoFileCompletions)
-	complete(cmd, "bus", cobra.FixedCompletions([]string{"usb", "scsi"}, cobra.ShellCompDirectiveNoFileComp))
+	complete(cmd, "controller", cobra.FixedCompletions(wordLists["controller"].words, cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 

@@ -41,7 +41,7 @@ func (c *cmdBackupUnlock) run(ctx context.Context, cl *client.Client, args []str
 	if err != nil {
 		return err
 	}
-	res, err := cl.Node.BackupUnlock(ctx, connect.NewRequest(&apipb.BackupUnlockRequest{Machine: args[0], Key: key}))
+	res, err := cl.Cluster.BackupUnlock(ctx, connect.NewRequest(&apipb.BackupUnlockRequest{Machine: args[0], Key: key}))
 	if err != nil {
 		return err
 	}

@@ -29,6 +29,7 @@ var wordLists = map[string]wordList{
 	"card":         {words: vmwords.CardModels},
 	"clock":        {words: vmwords.Clocks},
 	"compress":     {words: []string{"auto", "on", "off"}},
+	"controller":   {words: []string{"usb", "scsi"}},
 	"converge":     {words: []string{"wait", "pause", "bandwidth", "throttle"}, many: true},
 	"disk-bus":     {words: vmwords.DiskBuses},
 	"firmware":     {words: vmwords.Firmwares},

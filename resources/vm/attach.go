@@ -53,9 +53,9 @@ func (s Settings) AttachBus(wanted string) (string, error) {
 	case has[wanted]:
 		return wanted, nil
 	case wanted == SCSI:
-		return "", errors.New("it was started without a SCSI controller: use --bus usb")
+		return "", errors.New("it was started without a SCSI controller: use --controller usb")
 	}
-	return "", errors.New("it was started without a USB controller: use --bus scsi if the guest has a driver for virtio SCSI, " +
+	return "", errors.New("it was started without a USB controller: use --controller scsi if the guest has a driver for virtio SCSI, " +
 		"or run `clusterctl vm set NAME --upgrade-devices`, and stop and start it")
 }
 

@@ -93,8 +93,8 @@ func (e earlyStart) cut(node string) {
 		st, err := e.StatusOf(node)
 		if e.Release(node, st); err != nil {
 			return err
-		} else if st.Node(node) != "up" || !e.Mounted(node, "/ClusterStorage/"+volume) {
-			return fmt.Errorf("it is %s", st.Node(node))
+		} else if volumes := e.Must(node, "csv", "list", "-o", "json"); st.Node(node) != "up" || strings.Count(volumes, `"direct"`) < 2 {
+			return fmt.Errorf("it is %s: %s", st.Node(node), volumes)
 		}
 		return nil
 	})

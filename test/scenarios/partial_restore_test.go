@@ -84,6 +84,7 @@ func backupSingleDisk(s *stage.Stage) {
 	for disk, want := range map[string]string{"disk1.raw": "first", "disk2.raw": "-----", "disk3.raw": "first"} {
 		wantLabel(s, "copy", disk, want)
 	}
+	s.Must("s1", "vm", "delete", "copy", "--yes")
 	s.Must("s1", "vm", "start", vm)
 	s.Healthy()
 }
@@ -151,7 +152,7 @@ func backupAttach(s *stage.Stage) {
 		{"usb", func() { s.Must("s1", "live-migrate", vm) }},
 		{"scsi", func() { s.Must("s1", "checkpoint", "create", vm, "--memory") }},
 	} {
-		s.Tell("%s", s.Must("s2", "backup", "attach", vm, "--bus", c.bus))
+		s.Tell("%s", s.Must("s2", "backup", "attach", vm, "--controller", c.bus))
 		shows("disk first guest", i+1)
 		c.ends()
 		shows("gone", i+1)

@@ -155,9 +155,6 @@ const (
 	NodeServiceCertifyProcedure = "/quorate.api.v1.NodeService/Certify"
 	// NodeServiceSecretProcedure is the fully-qualified name of the NodeService's Secret RPC.
 	NodeServiceSecretProcedure = "/quorate.api.v1.NodeService/Secret"
-	// NodeServiceBackupUnlockProcedure is the fully-qualified name of the NodeService's BackupUnlock
-	// RPC.
-	NodeServiceBackupUnlockProcedure = "/quorate.api.v1.NodeService/BackupUnlock"
 	// NodeServiceImportReadProcedure is the fully-qualified name of the NodeService's ImportRead RPC.
 	NodeServiceImportReadProcedure = "/quorate.api.v1.NodeService/ImportRead"
 	// ClusterServiceVersionProcedure is the fully-qualified name of the ClusterService's Version RPC.
@@ -501,6 +498,9 @@ const (
 	// ClusterServiceBackupRestoreProcedure is the fully-qualified name of the ClusterService's
 	// BackupRestore RPC.
 	ClusterServiceBackupRestoreProcedure = "/quorate.api.v1.ClusterService/BackupRestore"
+	// ClusterServiceBackupUnlockProcedure is the fully-qualified name of the ClusterService's
+	// BackupUnlock RPC.
+	ClusterServiceBackupUnlockProcedure = "/quorate.api.v1.ClusterService/BackupUnlock"
 	// ClusterServiceBackupAttachProcedure is the fully-qualified name of the ClusterService's
 	// BackupAttach RPC.
 	ClusterServiceBackupAttachProcedure = "/quorate.api.v1.ClusterService/BackupAttach"
@@ -1246,8 +1246,6 @@ type NodeServiceClient interface {
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
 	// Secret returns the CA key or the gossip key to a member that is entitled to it.
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
-	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
-	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 	// ImportRead reads from this node's files of a VM that runs on another node during its import.
 	ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error)
 }
@@ -1431,12 +1429,6 @@ func NewNodeServiceClient(httpClient connect.HTTPClient, baseURL string, opts ..
 			connect.WithSchema(nodeServiceMethods.ByName("Secret")),
 			connect.WithClientOptions(opts...),
 		),
-		backupUnlock: connect.NewClient[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse](
-			httpClient,
-			baseURL+NodeServiceBackupUnlockProcedure,
-			connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
-			connect.WithClientOptions(opts...),
-		),
 		importRead: connect.NewClient[apipb.ImportReadRequest, apipb.ImportReadResponse](
 			httpClient,
 			baseURL+NodeServiceImportReadProcedure,
@@ -1476,7 +1468,6 @@ type nodeServiceClient struct {
 	backupReach     *connect.Client[apipb.BackupReachRequest, apipb.BackupReachResponse]
 	certify         *connect.Client[apipb.CertifyRequest, apipb.CertifyResponse]
 	secret          *connect.Client[apipb.SecretRequest, apipb.SecretResponse]
-	backupUnlock    *connect.Client[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse]
 	importRead      *connect.Client[apipb.ImportReadRequest, apipb.ImportReadResponse]
 }
 
@@ -1620,11 +1611,6 @@ func (c *nodeServiceClient) Secret(ctx context.Context, req *connect.Request[api
 	return c.secret.CallUnary(ctx, req)
 }
 
-// BackupUnlock calls quorate.api.v1.NodeService.BackupUnlock.
-func (c *nodeServiceClient) BackupUnlock(ctx context.Context, req *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
-	return c.backupUnlock.CallUnary(ctx, req)
-}
-
 // ImportRead calls quorate.api.v1.NodeService.ImportRead.
 func (c *nodeServiceClient) ImportRead(ctx context.Context, req *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error) {
 	return c.importRead.CallUnary(ctx, req)
@@ -1691,8 +1677,6 @@ type NodeServiceHandler interface {
 	Certify(context.Context, *connect.Request[apipb.CertifyRequest]) (*connect.Response[apipb.CertifyResponse], error)
 	// Secret returns the CA key or the gossip key to a member that is entitled to it.
 	Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error)
-	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
-	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 	// ImportRead reads from this node's files of a VM that runs on another node during its import.
 	ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error)
 }
@@ -1872,12 +1856,6 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 		connect.WithSchema(nodeServiceMethods.ByName("Secret")),
 		connect.WithHandlerOptions(opts...),
 	)
-	nodeServiceBackupUnlockHandler := connect.NewUnaryHandler(
-		NodeServiceBackupUnlockProcedure,
-		svc.BackupUnlock,
-		connect.WithSchema(nodeServiceMethods.ByName("BackupUnlock")),
-		connect.WithHandlerOptions(opts...),
-	)
 	nodeServiceImportReadHandler := connect.NewUnaryHandler(
 		NodeServiceImportReadProcedure,
 		svc.ImportRead,
@@ -1942,8 +1920,6 @@ func NewNodeServiceHandler(svc NodeServiceHandler, opts ...connect.HandlerOption
 			nodeServiceCertifyHandler.ServeHTTP(w, r)
 		case NodeServiceSecretProcedure:
 			nodeServiceSecretHandler.ServeHTTP(w, r)
-		case NodeServiceBackupUnlockProcedure:
-			nodeServiceBackupUnlockHandler.ServeHTTP(w, r)
 		case NodeServiceImportReadProcedure:
 			nodeServiceImportReadHandler.ServeHTTP(w, r)
 		default:
@@ -2065,10 +2041,6 @@ func (UnimplementedNodeServiceHandler) Certify(context.Context, *connect.Request
 
 func (UnimplementedNodeServiceHandler) Secret(context.Context, *connect.Request[apipb.SecretRequest]) (*connect.Response[apipb.SecretResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.Secret is not implemented"))
-}
-
-func (UnimplementedNodeServiceHandler) BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
-	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.NodeService.BackupUnlock is not implemented"))
 }
 
 func (UnimplementedNodeServiceHandler) ImportRead(context.Context, *connect.Request[apipb.ImportReadRequest]) (*connect.Response[apipb.ImportReadResponse], error) {
@@ -2351,6 +2323,8 @@ type ClusterServiceClient interface {
 	// BackupRestore restores a VM from a restore point on this node, and makes it highly available. If the
 	// caller disconnects, it stops and cleans up.
 	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest]) (*connect.ServerStreamForClient[apipb.BackupUpdate], error)
+	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
+	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 	// BackupAttach gives a running VM disks of a restore point. What the guest writes to them is discarded. Cancel the task to
 	// detach them.
 	BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error)
@@ -3190,6 +3164,12 @@ func NewClusterServiceClient(httpClient connect.HTTPClient, baseURL string, opts
 			connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
 			connect.WithClientOptions(opts...),
 		),
+		backupUnlock: connect.NewClient[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse](
+			httpClient,
+			baseURL+ClusterServiceBackupUnlockProcedure,
+			connect.WithSchema(clusterServiceMethods.ByName("BackupUnlock")),
+			connect.WithClientOptions(opts...),
+		),
 		backupAttach: connect.NewClient[apipb.BackupAttachRequest, apipb.BackupAttachResponse](
 			httpClient,
 			baseURL+ClusterServiceBackupAttachProcedure,
@@ -3479,6 +3459,7 @@ type clusterServiceClient struct {
 	backupRemove          *connect.Client[apipb.BackupRemoveRequest, apipb.BackupPointInfo]
 	backupVerify          *connect.Client[apipb.BackupVerifyRequest, apipb.BackupUpdate]
 	backupRestore         *connect.Client[apipb.BackupRestoreRequest, apipb.BackupUpdate]
+	backupUnlock          *connect.Client[apipb.BackupUnlockRequest, apipb.BackupUnlockResponse]
 	backupAttach          *connect.Client[apipb.BackupAttachRequest, apipb.BackupAttachResponse]
 	backupReport          *connect.Client[apipb.BackupReportRequest, apipb.BackupReportResponse]
 	backupReportSet       *connect.Client[apipb.BackupReportSetRequest, apipb.BackupReportResponse]
@@ -4147,6 +4128,11 @@ func (c *clusterServiceClient) BackupRestore(ctx context.Context, req *connect.R
 	return c.backupRestore.CallServerStream(ctx, req)
 }
 
+// BackupUnlock calls quorate.api.v1.ClusterService.BackupUnlock.
+func (c *clusterServiceClient) BackupUnlock(ctx context.Context, req *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
+	return c.backupUnlock.CallUnary(ctx, req)
+}
+
 // BackupAttach calls quorate.api.v1.ClusterService.BackupAttach.
 func (c *clusterServiceClient) BackupAttach(ctx context.Context, req *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error) {
 	return c.backupAttach.CallUnary(ctx, req)
@@ -4553,6 +4539,8 @@ type ClusterServiceHandler interface {
 	// BackupRestore restores a VM from a restore point on this node, and makes it highly available. If the
 	// caller disconnects, it stops and cleans up.
 	BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error
+	// BackupUnlock gives the owner of a VM the key of the encrypted restore point from which its disks are being copied.
+	BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error)
 	// BackupAttach gives a running VM disks of a restore point. What the guest writes to them is discarded. Cancel the task to
 	// detach them.
 	BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error)
@@ -5388,6 +5376,12 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 		connect.WithSchema(clusterServiceMethods.ByName("BackupRestore")),
 		connect.WithHandlerOptions(opts...),
 	)
+	clusterServiceBackupUnlockHandler := connect.NewUnaryHandler(
+		ClusterServiceBackupUnlockProcedure,
+		svc.BackupUnlock,
+		connect.WithSchema(clusterServiceMethods.ByName("BackupUnlock")),
+		connect.WithHandlerOptions(opts...),
+	)
 	clusterServiceBackupAttachHandler := connect.NewUnaryHandler(
 		ClusterServiceBackupAttachProcedure,
 		svc.BackupAttach,
@@ -5802,6 +5796,8 @@ func NewClusterServiceHandler(svc ClusterServiceHandler, opts ...connect.Handler
 			clusterServiceBackupVerifyHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupRestoreProcedure:
 			clusterServiceBackupRestoreHandler.ServeHTTP(w, r)
+		case ClusterServiceBackupUnlockProcedure:
+			clusterServiceBackupUnlockHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupAttachProcedure:
 			clusterServiceBackupAttachHandler.ServeHTTP(w, r)
 		case ClusterServiceBackupReportProcedure:
@@ -6373,6 +6369,10 @@ func (UnimplementedClusterServiceHandler) BackupVerify(context.Context, *connect
 
 func (UnimplementedClusterServiceHandler) BackupRestore(context.Context, *connect.Request[apipb.BackupRestoreRequest], *connect.ServerStream[apipb.BackupUpdate]) error {
 	return connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupRestore is not implemented"))
+}
+
+func (UnimplementedClusterServiceHandler) BackupUnlock(context.Context, *connect.Request[apipb.BackupUnlockRequest]) (*connect.Response[apipb.BackupUnlockResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.ClusterService.BackupUnlock is not implemented"))
 }
 
 func (UnimplementedClusterServiceHandler) BackupAttach(context.Context, *connect.Request[apipb.BackupAttachRequest]) (*connect.Response[apipb.BackupAttachResponse], error) {
