@@ -160,6 +160,8 @@ bench: lab-deps build ## benchmarks against the alternatives
 	GOGC=400 $(GO) test -run '^$$' -bench Commit -benchtime 2s ./cluster/consensus
 	$(GO) run ./test/bench/planner
 	$(GO) run ./test/bench/backup
+	$(GO) build -o $(BIN)/bench-restore ./test/bench/restore
+	$(BIN)/bench-restore
 	$(GO) test -run '^$$' -bench Balance ./cluster
 
 .PHONY: bench-failover

@@ -138,6 +138,7 @@ var players = map[pb.Operation]player{
 	opDelete:          claimer(opDelete, false, true),
 	opSettingsChange:  claimer(opSettingsChange, true, true),
 	opDiskChange:      claimer(opDiskChange, true, true),
+	opAttach:          claimer(opAttach, true, false),
 	opRestart:         {running: true, ask: asks(control(opRestart)), begin: func(*db) {}, begins: is[StopMachine]},
 	opReset:           {running: true, ask: asks(control(opReset)), begin: func(*db) {}, begins: is[ControlMachine]},
 	opPause:           {running: true, ask: asks(control(opPause)), begin: func(*db) {}, begins: is[ControlMachine]},
@@ -276,6 +277,8 @@ func checkOrder(t *testing.T, d *db, first, second pb.Operation, runs bool) {
 		interrupted = g.Backups.Attempt.Interrupted != "" || slices.ContainsFunc(acts, yields)
 	case opMerge:
 		interrupted = MergeYields(d.s, g, runs)
+	case opAttach:
+		interrupted = InterruptsAttachment(d.s, "sql") != ""
 	case opSave:
 		interrupted = g.Saving == nil
 	case opRestart, opReset, opPause, opResume:

@@ -33,6 +33,9 @@ var fixedResponses = map[protoreflect.Name]string{
 		schedules {name: "databases" target: "nas" every: "1h" window: "always" time_zone: "UTC" keep: "24h" next_ms: WHEN
 			machines: "vWS08-SQL01" tags: TEXT}`,
 	"BackupScheduleSet": "", "BackupScheduleRemove": "", "BackupTargetSet": "", "BackupTargetRemove": "", "BackupRemove": "",
+	"BackupAttach": "", "BackupUnlock": "", "BackupReportSet": "",
+	"BackupReport": `summary: "backups of the last day: 2 made, 1 verified, 0 failed, 1 VMs without a recent restore point" troubled: true
+		daily: "07:00" time_zone: "UTC" recipients: "ops"`,
 	"BackupRun": `jobs {id: 9}`, "BackupFetch": `archived: ["p1", "p2"]`,
 	"ReplicaPoints": `points {id: "r1" at_ms: 1795516381000 consistency: "frozen" stored: 12884901888}
 		points {id: "r2" at_ms: WHEN consistency: "crash" stored: 8388608}`,

@@ -89,6 +89,7 @@ func (*fake) BackupShow(_ context.Context, r *connect.Request[apipb.BackupShowRe
 	p := r.Msg.Point
 	return connect.NewResponse(&apipb.BackupPointInfo{
 		Machine: p.Machine, Id: p.Point, Target: p.Target, AtMs: pointMs, Size: 40 << 30, Encrypted: p.Point == "p1",
+		Disks: []*apipb.BackupDiskInfo{{Name: "disk0.raw"}},
 	}), nil
 }
 

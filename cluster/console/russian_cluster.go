@@ -826,4 +826,72 @@ var russianCluster = map[string]string{
 	"you have cancelled it": "вы её отменили",
 	"A volume does not respond, so no images are offered. Reload the page to try again.": "" +
 		"Том не отвечает, поэтому образы не предлагаются. Обновите страницу, чтобы повторить.",
+
+	"Get files from a restore point": "Получить файлы из точки восстановления",
+	"A running VM gets the disks of the restore point, and its guest mounts them. What it writes to them is discarded.": "" +
+		"Работающая машина получает диски точки восстановления, и гостевая система их подключает. Всё, что она на них запишет, " +
+		"отбрасывается.",
+	"If you select none, all are attached.":  "Если ничего не выбрать, подключаются все.",
+	"Detach them after":                      "Отключить их через",
+	"Empty: 8 hours.":                        "Пусто: 8 часов.",
+	"USB for Windows, otherwise SCSI":        "USB для Windows, иначе SCSI",
+	"Attach the disks of this backup to %s?": "Подключить диски этой резервной копии к машине %s?",
+	"%s has the disks. When you have the files, cancel the task to detach them.": "" +
+		"Диски подключены к машине %s. Когда скопируете файлы, отмените задачу, чтобы отключить их.",
+	"Restore one disk": "Восстановить один диск",
+	"The VM must be off. Its other disks and its settings stay as they are.": "" +
+		"Машина должна быть выключена. Остальные её диски и настройки не меняются.",
+	"Replace its disk with that name": "Заменить её диск с этим именем",
+	"Otherwise the disk is added.":    "Иначе диск будет добавлен.",
+	"choose a disk":                   "выберите диск",
+	"All data that %s wrote to this disk since the restore point will be lost.": "" +
+		"Все данные, которые машина %s записала на этот диск после точки восстановления, будут потеряны.",
+	"Restore the disk %s to %s?":      "Восстановить диск %s для машины %s?",
+	"The disk %s of %s was restored.": "Диск %s машины %s восстановлен.",
+	"Give the key again":              "Передать ключ повторно",
+	"The VM runs from an encrypted restore point, and its new node does not have the key.": "" +
+		"Машина работает с зашифрованной точки восстановления, а у её нового узла нет ключа.",
+	"Give the key to the node of %s?": "Передать ключ узлу машины %s?",
+	"The node of %s has the key. If it is the right one, the copy continues.": "" +
+		"Узел машины %s получил ключ. Если он верный, копирование продолжится.",
+	"Daily report": "Ежедневный отчёт",
+	"Nobody gets it: add an e-mail address under Notifications.": "" +
+		"Его никто не получает: добавьте адрес почты в разделе «Уведомления».",
+	"Last 24 hours": "Последние 24 часа",
+	"Sent at":       "Время отправки",
+	"All e-mail recipients get one message a day: what was backed up, what was verified, and what has no recent restore point.": "" +
+		"Все получатели почты раз в день получают письмо: что скопировано, что проверено и у чего нет свежей точки " +
+		"восстановления.",
+	"As in 07:00. Empty: never.":       "Например, 07:00. Пусто: никогда.",
+	"As in Europe/Berlin. Empty: UTC.": "Например, Europe/Berlin. Пусто: UTC.",
+	"Change the daily report?":         "Изменить ежедневный отчёт?",
+	"The daily report was changed.":    "Ежедневный отчёт изменён.",
+	"Fail several VMs over":            "Переключить несколько машин",
+	"The VMs start in the order in which you name them. None waits for the copy of another one's disks.": "" +
+		"Машины запускаются в указанном порядке. Ни одна не ждёт копирования дисков другой.",
+	"test: copies start without networks":       "проверка: копии запускаются без сетей",
+	"A test does not need that.":                "Для проверки это не нужно.",
+	"%s is named twice":                         "машина %s указана дважды",
+	"Start a test of these VMs?":                "Запустить проверку этих машин?",
+	"Fail these VMs over to %s?":                "Переключить эти машины на %s?",
+	"They will be shut down at the other site.": "На другой площадке они будут выключены.",
+	"What they wrote after their restore points will be lost. Make sure that they do not run at the other site.": "" +
+		"Всё, что они записали после точек восстановления, будет потеряно. Убедитесь, что они не работают на другой площадке.",
+	"%d of %d VMs were not started: %s":   "не запущено машин: %d из %d: %s",
+	"VMs started: %d.":                    "Запущено машин: %d.",
+	"Bandwidth of the copy while it runs": "Скорость копирования во время её работы",
+	"Not backed up, and so empty":         "Не копировались и будут пустыми",
+	"Verify every":                        "Проверять каждые",
+	"The time between two restore points of a VM that are read back, as in 7d. Empty: never.": "" +
+		"Время между двумя проверяемыми точками восстановления машины, например 7d. Пусто: никогда.",
+	"say how often the restore points are verified, as in 7d": "" +
+		"укажите, как часто проверять точки восстановления, например 7d",
+	"Compress new restore points":            "Сжимать новые точки восстановления",
+	"Not for storage that deduplicates.":     "Не для хранилищ с дедупликацией.",
+	"Include it in backups and replicas":     "Включать в резервные копии и реплики",
+	"Otherwise a restored VM gets it empty.": "Иначе восстановленная машина получит его пустым.",
+	"not backed up":                          "без резервных копий",
+	"verified every %s":                      "проверка каждые %s",
+	"Get files":                              "Получить файлы",
+	"Attached disks of a restore point":      "Подключённые диски точки восстановления",
 }

@@ -172,3 +172,15 @@ func TestEveryEventArrivesWhateverCrashes(t *testing.T) {
 		}
 	})
 }
+
+func TestMailGetsTheDailyReportWhateverItsSeverity(t *testing.T) {
+	report := &pb.Event{Level: cluster.Info, Kind: cluster.ReportKind, Text: "1 made", Details: "Backed up (1):\n  sql\x1b[2J\n"}
+	hook, mail, narrow := target(cluster.Error), target(cluster.Error), target(cluster.Error, "node-*")
+	mail.Mail, narrow.Mail = &pb.Mail{}, &pb.Mail{}
+	if Wants(hook, report) || Wants(narrow, report) {
+		t.Error("a webhook for errors, or an address for other kinds, gets the report")
+	}
+	if m := Next(state(mail, report), mail, 0).Message; m == nil || !strings.HasPrefix(m.Body, "1 made\n\nBacked up (1):\n  sql [2J\n\n") {
+		t.Errorf("the message = %+v, want the summary and the lines of the report", m)
+	}
+}

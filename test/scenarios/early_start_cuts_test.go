@@ -101,7 +101,9 @@ func (e earlyStart) cut(node string) {
 }
 
 func (e earlyStart) cutEachPhase(system string) {
-	e.Follow(e.vm)
+	if e.vm != stage.Machine {
+		e.Follow(e.vm)
+	}
 	staged := e.hold(e.operation)
 	ended := e.inBackground()
 	staged()

@@ -121,3 +121,30 @@ func lateKVM(t *testing.T, b *bed) {
 	b.s1.run(t, "clusterctl live-migrate app --to s2")
 	app.check(t, b.s1, 1)
 }
+
+// earlyStart runs a restored and an imported VM before their disks are copied, and attaches a restore point.
+func earlyStart(t *testing.T, b *bed) {
+	app := b.needApp(t, b.s1)
+	target := fmt.Sprintf("%s/early-%d", sharePath, time.Now().Unix())
+	b.s1.run(t, "mkdir "+target+" && clusterctl backup target add "+target+" --name early")
+	t.Cleanup(func() { b.s1.run(t, "clusterctl backup target remove early") })
+	app.awaitWrites(t)
+	before := app.history()
+	b.s1.run(t, "clusterctl backup run app")
+	b.s2.run(t, "clusterctl backup attach app && clusterctl backup attach app --controller usb && clusterctl live-migrate app --to s2")
+	app.check(t, b.s1, 1)
+
+	b.s1.run(t, "qemu-img convert -O vmdk "+target+"/app/*/disk0.qcow2 /var/tmp/early.vmdk")
+	for name, command := range map[string]string{
+		"restored": "backup restore app --as restored",
+		"imported": "vm import /var/tmp/early.vmdk --name imported --memory 128MiB --cpus 1 --disk-bus virtio",
+	} {
+		b.s1.run(t, "clusterctl "+command+" --start --no-wait --bandwidth 256KiB")
+		b.deleteAfterwards(t, name)
+		b.s1.await(t, "clusterctl vm show "+name+" --log | grep booted")
+		t.Logf("%s has booted with these tasks:\n%s", name, b.s1.run(t, "clusterctl task list --running"))
+		b.s1.await(t, "test \"$(ls /ClusterStorage/*/"+name+"/checkpoints)\" = index.json")
+		b.s1.run(t, "clusterctl vm stop --hard "+name)
+		checkDisk(t, b.s2, name, before)
+	}
+}

@@ -25,6 +25,7 @@ var parts = []struct {
 	{"restart-units", restartUnits},
 	{"vlan", vlanOverBond},
 	{"backup", backupAndRestore},
+	{"early-start", earlyStart},
 	{"tpm", moveWithTPM},
 	{"late-kvm", lateKVM},
 	{"reboot", reboots},

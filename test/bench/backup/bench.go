@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,6 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"quorate/protection"
 	"quorate/resources/vm"
 	"quorate/test/lab/minivm"
 
@@ -31,6 +29,7 @@ type bench struct {
 	rounds  int
 	phase   time.Duration
 	dir     string
+	files   string
 	volume  string
 
 	work     string // a private directory in dir
@@ -100,22 +99,32 @@ func (b *bench) start(ctx context.Context) (err error) {
 	return nil
 }
 
+// fill writes the files below a directory of the host to the disk, each beginning at a page as in a file system.
 func (b *bench) fill() error {
+	const page = 4096
 	f, err := os.OpenFile(b.disk(), os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	data := make([]byte, 1<<20)
-	for range b.dataMiB {
-		for block := range slices.Chunk(data, protection.BlockSize) {
-			_, _ = rand.Read(block[:len(block)/2]) // never fails
-		}
-		if _, err := f.Write(data); err != nil {
+	at, end := int64(0), b.dataMiB<<20
+	err = filepath.WalkDir(b.files, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
 			return err
 		}
+		content, err := os.ReadFile(path)
+		if err == nil {
+			_, err = f.WriteAt(content[:min(int64(len(content)), end-at)], at)
+		}
+		if at += (int64(len(content)) + page - 1) / page * page; at >= end && err == nil {
+			return fs.SkipAll
+		}
+		return err
+	})
+	if err == nil && at < end {
+		err = fmt.Errorf("%s has only %d MiB of files: lower -data, or name another directory with -files", b.files, at>>20)
 	}
-	return f.Sync()
+	return errors.Join(err, f.Sync())
 }
 
 func (b *bench) end() (err error) {

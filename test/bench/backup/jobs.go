@@ -103,16 +103,51 @@ func (b *bench) others(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	backup, err := b.restic(ctx)
+	if backup == nil {
+		return err
+	}
+	return b.steps(ctx, b.path("restic"), step{"restic, full", backup}, step{"restic, increment", backup})
+}
+
+// restic returns a backup to a new repository, or nil if restic is not installed.
+func (b *bench) restic(ctx context.Context) (backup func() error, _ error) {
 	if _, err := exec.LookPath("restic"); err != nil {
 		fmt.Println("restic is not measured: install the Debian package restic")
-		return nil
+		return nil, nil //nolint:nilerr // the other rows are still useful
 	}
 	restic := func(words ...string) func() error {
 		return commands(ctx, append([]string{"restic", "--no-cache", "--repo", b.path("restic")}, words...))
 	}
 	if err := restic("init")(); err != nil {
+		return nil, err
+	}
+	return restic("backup", b.disk()), nil
+}
+
+// guestAtRest measures full backups of a paused VM, to which Quorate has no reason to yield.
+func (b *bench) guestAtRest(ctx context.Context) error {
+	q, err := b.machine.Monitor(ctx)
+	if err != nil {
 		return err
 	}
-	return b.steps(ctx, b.path("restic"), step{"restic, full", restic("backup", b.disk())},
-		step{"restic, increment", restic("backup", b.disk())})
+	paused := func(do func() error) func() error {
+		return func() error { return errors.Join(q.Stop(ctx), do(), q.Cont(ctx)) }
+	}
+	target := store.New(store.Options{Dir: b.path("target")})
+	err = b.steps(ctx, b.path("target"), step{"Quorate, full, guest at rest", paused(func() error {
+		if err := target.Init(ctx); err != nil {
+			return err
+		}
+		_, err := target.Write(ctx, store.Request{Machine: "m", ID: "1", Compress: true}, b.source())
+		return err
+	})})
+	if err != nil {
+		return err
+	}
+	backup, err := b.restic(ctx)
+	if backup == nil {
+		return err
+	}
+	return b.steps(ctx, b.path("restic"), step{"restic, full, guest at rest", paused(backup)})
 }

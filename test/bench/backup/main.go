@@ -2,8 +2,8 @@
 // their size, and the guest's write latency meanwhile. It also measures that latency while the target is
 // slow, hung and full. It needs root, QEMU and /dev/fuse.
 //
-// The guest continuously writes 64 KiB blocks at random offsets. All data compresses by 50%. The other
-// programs read the disk file while it changes, so their copies are not consistent. restic is skipped with a
+// The guest continuously writes 64 KiB blocks at random offsets, which compress by 50%. The rest of its disk has files of the host.
+// The other programs read the disk file while it changes, so their copies are not consistent. restic is skipped with a
 // notice if it is not installed.
 package main
 
@@ -20,9 +20,10 @@ import (
 
 func main() {
 	var b bench
-	flag.Int64Var(&b.dataMiB, "data", 2048, "MiB of data on the VM's disk; the disk is twice this size")
+	flag.Int64Var(&b.dataMiB, "data", 1024, "MiB of data on the VM's disk; the disk is twice this size")
 	flag.IntVar(&b.rate, "rate", 50, "guest writes per second")
 	flag.DurationVar(&b.phase, "phase", 20*time.Second, "time between two backups, and duration of each fault of the target")
+	flag.StringVar(&b.files, "files", "/usr", "directory whose files are the data on the disk")
 	flag.StringVar(&b.dir, "dir", "", "working directory for the VM and the backups; needs free space of five times -data")
 	flag.StringVar(&b.volume, "volume", "", "separate directory for the VM, such as a cluster shared volume")
 	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds in which the target is slow, hung and full")
@@ -34,9 +35,9 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	err := b.start(ctx)
-	parts := []func(context.Context) error{b.quorate, b.others, b.sickTarget}
+	parts := []func(context.Context) error{b.quorate, b.others, b.guestAtRest, b.sickTarget}
 	if *onlySick {
-		parts = parts[2:]
+		parts = parts[3:]
 	}
 	for _, part := range parts {
 		if err == nil {
