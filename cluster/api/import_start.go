@@ -106,6 +106,7 @@ func describeImage(ctx context.Context, image vm.Image) (d *pb.ImportImage, stor
 	if err := opened.Check(ctx); err != nil {
 		return nil, 0, fmt.Errorf("image %s: %w", image.Name, err)
 	}
+	d.Thin = opened.Stored() < opened.Size()
 	return d, opened.Stored(), nil
 }
 

@@ -22489,6 +22489,7 @@ type ImportImage struct {
 	Raw           bool                   `protobuf:"varint,4,opt,name=raw,proto3" json:"raw,omitempty"`       // the content does not decide the format
 	Stamp         string                 `protobuf:"bytes,5,opt,name=stamp,proto3" json:"stamp,omitempty"`    // changes with the size or time of any of its files
 	Device        bool                   `protobuf:"varint,6,opt,name=device,proto3" json:"device,omitempty"` // a block device, whose path means another disk on each node
+	Thin          bool                   `protobuf:"varint,7,opt,name=thin,proto3" json:"thin,omitempty"`     // its files are smaller than its disk, so most of its zeros are not stored
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22561,6 +22562,13 @@ func (x *ImportImage) GetStamp() string {
 func (x *ImportImage) GetDevice() bool {
 	if x != nil {
 		return x.Device
+	}
+	return false
+}
+
+func (x *ImportImage) GetThin() bool {
+	if x != nil {
+		return x.Thin
 	}
 	return false
 }
@@ -27090,14 +27098,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06images\x18\x03 \x03(\v2,.quorate.cluster.v1.ImportSource.ImagesEntryR\x06images\x1aZ\n" +
 	"\vImagesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x125\n" +
-	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.ImportImageR\x05value:\x028\x01\"\x91\x01\n" +
+	"\x05value\x18\x02 \x01(\v2\x1f.quorate.cluster.v1.ImportImageR\x05value:\x028\x01\"\xa5\x01\n" +
 	"\vImportImage\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x03 \x01(\x03R\x06length\x12\x10\n" +
 	"\x03raw\x18\x04 \x01(\bR\x03raw\x12\x14\n" +
 	"\x05stamp\x18\x05 \x01(\tR\x05stamp\x12\x16\n" +
-	"\x06device\x18\x06 \x01(\bR\x06device\"\xa0\x01\n" +
+	"\x06device\x18\x06 \x01(\bR\x06device\x12\x12\n" +
+	"\x04thin\x18\a \x01(\bR\x04thin\"\xa0\x01\n" +
 	"\fFillProgress\x12\x1a\n" +
 	"\bposition\x18\x01 \x01(\x03R\bposition\x12\x12\n" +
 	"\x04done\x18\x02 \x01(\x03R\x04done\x12\x14\n" +

@@ -10766,6 +10766,7 @@ type ImportReadResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Content       []byte                 `protobuf:"bytes,1,opt,name=content,proto3" json:"content,omitempty"`
 	Extents       []int64                `protobuf:"varint,2,rep,packed,name=extents,proto3" json:"extents,omitempty"` // offsets and lengths in turn
+	Zeros         bool                   `protobuf:"varint,3,opt,name=zeros,proto3" json:"zeros,omitempty"`            // instead of content
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10812,6 +10813,13 @@ func (x *ImportReadResponse) GetExtents() []int64 {
 		return x.Extents
 	}
 	return nil
+}
+
+func (x *ImportReadResponse) GetZeros() bool {
+	if x != nil {
+		return x.Zeros
+	}
+	return false
 }
 
 // EarlyStart runs a VM at once, and copies its disks from the restore point meanwhile. The copy continues without the caller.
@@ -32986,10 +32994,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\x02 \x01(\tR\x04disk\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x16\n" +
 	"\x06length\x18\x04 \x01(\x03R\x06length\x12\x10\n" +
-	"\x03map\x18\x05 \x01(\bR\x03map\"H\n" +
+	"\x03map\x18\x05 \x01(\bR\x03map\"^\n" +
 	"\x12ImportReadResponse\x12\x18\n" +
 	"\acontent\x18\x01 \x01(\fR\acontent\x12\x18\n" +
-	"\aextents\x18\x02 \x03(\x03R\aextents\"C\n" +
+	"\aextents\x18\x02 \x03(\x03R\aextents\x12\x14\n" +
+	"\x05zeros\x18\x03 \x01(\bR\x05zeros\"C\n" +
 	"\n" +
 	"EarlyStart\x12\x1c\n" +
 	"\tbandwidth\x18\x01 \x01(\x03R\tbandwidth\x12\x17\n" +

@@ -1,6 +1,7 @@
 package fill
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type disk struct {
 	// start is the position of its first byte. Positions count through all disks of the VM.
 	start int64
 	file  *os.File
+	// thin means that reading zeros takes no bandwidth. QEMU cannot map the holes of some formats, such as VHDX.
+	thin bool
 }
 
 // failedRead is a read of the guest that the source could not serve.
@@ -147,12 +150,17 @@ func (c *copier) copyChunk(ctx context.Context, d disk, offset, length int64) er
 	if err != nil {
 		return err
 	}
+	if d.thin && isZero(data) {
+		c.due = time.Time{}
+	}
 	if err := sparse.WriteAt(d.file, data, offset); err != nil {
 		return fmt.Errorf("%w: %w", errVolume, err)
 	}
 	c.position.Store(d.start + offset + length)
 	return nil
 }
+
+func isZero(data []byte) bool { return bytes.Count(data, []byte{0}) == len(data) }
 
 // awaitTurn waits for the bandwidth limit, and then for the guest's reads.
 func (c *copier) awaitTurn(ctx context.Context, length int64) error {

@@ -86,6 +86,8 @@ func (r *remoteFiles) read(ctx context.Context, name string, offset, length int6
 		res, err := r.request(ctx, &apipb.ImportReadRequest{Disk: name, Offset: at, Length: want})
 		if err != nil {
 			return nil, err
+		} else if res.Zeros {
+			res.Content = make([]byte, want)
 		} else if int64(len(res.Content)) != want {
 			return nil, fmt.Errorf("%s has sent %d bytes instead of %d", r.node, len(res.Content), want)
 		}
@@ -137,7 +139,9 @@ func (i *Imports) Read(ctx context.Context, db *replica.Database, node uint64, q
 	served := i.acquire(q.Machine, from)
 	defer i.release(served)
 	if res = new(apipb.ImportReadResponse); !q.Map {
-		res.Content, err = served.read(ctx, q.Disk, q.Offset, q.Length)
+		if res.Content, err = served.read(ctx, q.Disk, q.Offset, q.Length); err == nil && isZero(res.Content) {
+			res.Content, res.Zeros = nil, true
+		}
 		return res, err
 	}
 	list, err := served.mapRange(ctx, q.Disk, q.Offset, q.Length)

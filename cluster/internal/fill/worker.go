@@ -148,7 +148,8 @@ func (w Worker) serveAndCopy(ctx context.Context, c *copier, g *pb.Group, dir st
 	}
 	start := int64(0)
 	for i, d := range cp.Disks {
-		c.disks = append(c.disks, disk{path: d.Path, name: cp.Fill.Names[d.Path], size: d.Size, start: start, file: files[i]})
+		thin := cp.Fill.Source.GetImport().GetImages()[d.Path].GetThin()
+		c.disks = append(c.disks, disk{path: d.Path, name: cp.Fill.Names[d.Path], size: d.Size, start: start, file: files[i], thin: thin})
 		start += d.Size
 	}
 
