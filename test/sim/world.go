@@ -354,7 +354,7 @@ func (w *world) begin() {
 
 // newest reports whether the cluster starts with the newest format, because the run needs its features.
 func (w *world) newest() bool {
-	return w.opt.Theme == "storage" || w.opt.Theme == claimsTheme.name || w.opt.Part != "" || w.hasRoles() || w.isShort() ||
+	return w.opt.Theme == "storage" || w.needsClaims() || w.opt.Part != "" || w.hasRoles() || w.isShort() ||
 		w.opt.script != nil || w.unmaps()
 }
 
