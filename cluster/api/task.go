@@ -141,6 +141,8 @@ func taskInfo(s *pb.State, t *pb.Task) *apipb.TaskInfo {
 	default:
 		if info.State, info.Reason = "running", cluster.TaskWaits(s, t); info.Reason != "" {
 			info.State = "waiting"
+		} else if t.Operation == pb.Operation_OPERATION_DISK_COPY && t.Done > 0 {
+			info.LeftMs = int64(float64(max(0, time.Now().UnixMilli()-t.BegunMs)) * float64(t.Total-t.Done) / float64(t.Done))
 		}
 	}
 	return info

@@ -894,4 +894,6 @@ var russianCluster = map[string]string{
 	"verified every %s":                      "проверка каждые %s",
 	"Get files":                              "Получить файлы",
 	"Attached disks of a restore point":      "Подключённые диски точки восстановления",
+
+	"about %s left": "осталось около %s",
 }

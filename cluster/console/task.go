@@ -46,6 +46,9 @@ func (p page) taskState(t *apipb.TaskInfo) panelCell {
 	if t.State == "running" && t.Total > 0 {
 		c.Text, c.Gauge = percent(float64(t.Percent)), new(int64(t.Percent))
 		c.Detail = unbroken(quantity.Text(t.Done)) + " / " + unbroken(quantity.Text(t.Total))
+		if t.LeftMs >= 1000 {
+			c.Detail += ", " + p.T("about %s left", p.spanText(t.LeftMs/1000*1000))
+		}
 	}
 	if t.CancelledBy != "" {
 		c.Detail = p.T("by %s", t.CancelledBy)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -90,7 +91,7 @@ func (a *app) awaitDiskCopies(ctx context.Context, cl *client.Client, vms []stri
 			return nil
 		}
 		line.update("copies", "copying the disks of "+clean(list(each(copies, func(t *apipb.TaskInfo) string {
-			return fmt.Sprintf("%s (%d %%%s)", t.Machine, t.Percent, colon(t.Reason))
+			return fmt.Sprintf("%s (%s%s)", t.Machine, cmp.Or(taskProgress(t), "0 %"), colon(t.Reason))
 		}))))
 		select {
 		case <-ctx.Done():

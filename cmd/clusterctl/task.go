@@ -66,7 +66,11 @@ func taskProgress(t *apipb.TaskInfo) string {
 	if t.Total == 0 || t.State == "done" {
 		return ""
 	}
-	return fmt.Sprintf("%d %% of %s", t.Percent, formatSize(t.Total))
+	text := fmt.Sprintf("%d %% of %s", t.Percent, formatSize(t.Total))
+	if left := (time.Duration(t.LeftMs) * time.Millisecond).Round(time.Second); left > 0 {
+		text += fmt.Sprintf(", about %v left", left)
+	}
+	return text
 }
 
 func taskOperation(t *apipb.TaskInfo) string { return strings.TrimSpace(t.Operation + " " + t.Detail) }

@@ -47,6 +47,8 @@ var operations = []*operation{
 	{name: "restore-started", weight: 3, needs: "backup unlock", prepare: (*admin).ensurePoint, do: (*admin).restoreStarted},
 	{name: "clone", weight: 2, slow: true, do: (*admin).clone},
 	{name: "import", weight: 1, do: (*admin).importVM},
+	{name: "import-started", weight: 1, needs: "backup attach", do: (*admin).importStarted},
+	{name: "attach", weight: 3, needs: "backup attach", states: "online", prepare: (*admin).ensurePoint, do: (*admin).attach},
 	{name: "rename", weight: 3, states: "offline", do: (*admin).rename},
 	{name: "delete", weight: 1, states: "offline", do: (*admin).delete},
 	{name: "describe", weight: 2, do: (*admin).describe},
@@ -264,9 +266,20 @@ func (a *admin) clone() {
 	}
 }
 
-func (a *admin) importVM() {
+// attach leaves the disks to whatever comes next.
+func (a *admin) attach() {
+	id, _ := a.pickPoint()
+	a.issue(&command{}, "backup", "attach", a.vm.Name+"@"+id, "--for", "6s")
+}
+
+func (a *admin) importVM() { a.importWith() }
+
+func (a *admin) importStarted() { a.importWith("--start", "--no-wait", "--bandwidth", "1MiB") }
+
+func (a *admin) importWith(flags ...string) {
 	if c, volume := a.newVM(&moment{imageVM, 0, never}); c != nil {
-		res := a.issue(c, "vm", "import", a.rig.Domain(), "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0")
+		args := []string{"vm", "import", a.rig.Domain(), "--name", c.vm, "--volume", volume, "--memory", "32MiB", "--network", "br0"}
+		res := a.issue(c, append(args, flags...)...)
 		if res.Status == 0 {
 			a.issue(&command{vm: c.vm}, "vm", "set", c.vm, "--stop-timeout", stopTimeout)
 		}

@@ -197,4 +197,14 @@ func importStarted(s *stage.Stage) {
 	if after, _ := s.Sh("s1", "sha256sum "+store+"/*"); after != before || systemSum(s) != want {
 		s.Fatalf("the files had the checksums %s, and have %s; the VM's system has %s, want %s", before, after, systemSum(s), want)
 	}
+	startUEFIAtOnce(s, store+"/sql.vmdk")
+}
+
+// startUEFIAtOnce imports and restores a VM whose UEFI variables are a disk too.
+func startUEFIAtOnce(s *stage.Stage, image string) {
+	addTarget(s)
+	s.Must("s1", "vm", "import", image, "--name", "uefi", "--memory", "256MiB", "--cpus", "1", "--firmware", "uefi", "--tpm", "--start")
+	s.Must("s1", "backup", "run", "uefi")
+	s.Must("s1", "backup", "restore", "uefi", "--as", "uefi-copy", "--start", "--bandwidth", "4MiB")
+	s.Must("s1", "live-migrate", "uefi-copy")
 }

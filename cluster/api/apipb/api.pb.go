@@ -9215,6 +9215,7 @@ type TaskInfo struct {
 	BegunMs       int64  `protobuf:"varint,12,opt,name=begun_ms,json=begunMs,proto3" json:"begun_ms,omitempty"`
 	EndedMs       int64  `protobuf:"varint,13,opt,name=ended_ms,json=endedMs,proto3" json:"ended_ms,omitempty"` // 0: the task has not ended
 	CancelledBy   string `protobuf:"bytes,14,opt,name=cancelled_by,json=cancelledBy,proto3" json:"cancelled_by,omitempty"`
+	LeftMs        int64  `protobuf:"varint,1900,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"` // of a running disk-copy, at its speed so far; 0: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9345,6 +9346,13 @@ func (x *TaskInfo) GetCancelledBy() string {
 		return x.CancelledBy
 	}
 	return ""
+}
+
+func (x *TaskInfo) GetLeftMs() int64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
 }
 
 type BackupRunRequest struct {
@@ -32872,7 +32880,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x10TaskListResponse\x12.\n" +
 	"\x05tasks\x18\x01 \x03(\v2\x18.quorate.api.v1.TaskInfoR\x05tasks\"\x1d\n" +
 	"\vTaskRequest\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\x04R\x02id\"\xd9\x02\n" +
+	"\x02id\x18\x01 \x01(\x04R\x02id\"\xf3\x02\n" +
 	"\bTaskInfo\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x18\n" +
@@ -32888,7 +32896,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\apercent\x18\v \x01(\rR\apercent\x12\x19\n" +
 	"\bbegun_ms\x18\f \x01(\x03R\abegunMs\x12\x19\n" +
 	"\bended_ms\x18\r \x01(\x03R\aendedMs\x12!\n" +
-	"\fcancelled_by\x18\x0e \x01(\tR\vcancelledBy\"e\n" +
+	"\fcancelled_by\x18\x0e \x01(\tR\vcancelledBy\x12\x18\n" +
+	"\aleft_ms\x18\xec\x0e \x01(\x03R\x06leftMs\"e\n" +
 	"\x10BackupRunRequest\x12 \n" +
 	"\bmachines\x18\x01 \x03(\tB\x04\x80\xb5\x18\x03R\bmachines\x12\x10\n" +
 	"\x03all\x18\x02 \x01(\bR\x03all\x12\x1d\n" +
