@@ -33,6 +33,8 @@ type activity struct {
 	finishing, unshared bool
 	// yields is true for a queued migration or storage move that lets backups and changes go first.
 	yields bool
+	// besideFill is true for the short checkpoint work of a VM whose disks are being copied. It merges nothing.
+	besideFill bool
 	// node is the name of the node that holds the claim, if the activity is a claim.
 	node string
 	// task is the operation's task record; nil if the operation is silent or the database format has no
@@ -46,6 +48,9 @@ func (a activity) overlap(next pb.Operation) Overlap {
 		return Beside
 	}
 	if a.finishing && next == opSettingsChange || a.unshared && (next == opBackup || next == opReplication) {
+		return Waits
+	}
+	if a.besideFill && next == opDelete {
 		return Waits
 	}
 	return OverlapOf(a.op, next)
@@ -122,7 +127,7 @@ func addCheckpointWork(g *pb.Group, add func(activity)) {
 	}
 	_, merges := NextMerge(cp)
 	if works := cp.Work != 0 && cp.Request == nil; works || merges {
-		add(activity{op: opMerge, idle: !works, silent: !merges})
+		add(activity{op: opMerge, idle: !works, silent: !merges, besideFill: cp.Fill != nil})
 	}
 }
 
