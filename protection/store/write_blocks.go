@@ -164,9 +164,9 @@ func (c *copier) put(block int64, s sum, data []byte) error {
 // maxWorkers is how many CPUs one job uses for checksums and compression.
 const maxWorkers = 4
 
-// inParallel calls do for each index below n. It leaves half of the CPUs to the VMs.
+// inParallel calls do for each index below n. On a server, it leaves at least half of the CPUs to the VMs.
 func inParallel(n int, do func(i int)) {
-	workers := max(1, min(maxWorkers, runtime.GOMAXPROCS(0)/2))
+	workers := max(2, min(maxWorkers, runtime.GOMAXPROCS(0)/2))
 	share := func(first int) {
 		for i := first; i < n; i += workers {
 			do(i)

@@ -39,10 +39,11 @@ func (e Entry) length() int64 {
 // maxCoders limits the memory of the process's encoders and decoders, which is about 2 MiB for each.
 const maxCoders = 8
 
-// The options are constant and valid, so neither constructor fails. The store has its own checksums.
+// The options are constant and valid, so neither constructor fails. The store has its own checksums. On the files of
+// a Linux system, the default level takes 1.4 times as long, for images that are 5 % smaller.
 var (
 	encoder = sync.OnceValue(func() *zstd.Encoder {
-		e, _ := zstd.NewWriter(nil, zstd.WithEncoderCRC(false), zstd.WithWindowSize(Cluster),
+		e, _ := zstd.NewWriter(nil, zstd.WithEncoderCRC(false), zstd.WithWindowSize(Cluster), zstd.WithEncoderLevel(zstd.SpeedFastest),
 			zstd.WithEncoderConcurrency(min(maxCoders, runtime.GOMAXPROCS(0))))
 		return e
 	})

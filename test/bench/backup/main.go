@@ -26,11 +26,11 @@ func main() {
 	flag.StringVar(&b.files, "files", "/usr", "directory whose files are the data on the disk")
 	flag.StringVar(&b.dir, "dir", "", "working directory for the VM and the backups; needs free space of five times -data")
 	flag.StringVar(&b.volume, "volume", "", "separate directory for the VM, such as a cluster shared volume")
-	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds in which the target is slow, hung and full")
+	flag.IntVar(&b.rounds, "rounds", 5, "number of rounds in which the target is slow, hung and full; may be 0")
 	onlySick := flag.Bool("only-sick", false, "measure only the rounds with a slow, hung and full target")
 	flag.Parse()
-	if b.dataMiB < 64 || b.rate < 1 || b.rounds < 1 || b.phase < time.Second {
-		fmt.Fprintln(os.Stderr, "backup: -data must be at least 64, -rate and -rounds at least 1, and -phase at least 1s")
+	if b.dataMiB < 64 || b.rate < 1 || b.rounds < 0 || b.phase < time.Second {
+		fmt.Fprintln(os.Stderr, "backup: -data must be at least 64, -rate at least 1, -rounds at least 0, and -phase at least 1s")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
