@@ -3,6 +3,7 @@ package cluster
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/mutant"
@@ -17,7 +18,7 @@ import (
 type ReleaseClaim struct{ Task, Token uint64 }
 
 // Lane implements Action.
-func (a ReleaseClaim) Lane() string { return "claims" }
+func (a ReleaseClaim) Lane() string { return "claim/" + strconv.FormatUint(a.Task, 10) }
 
 // abandonedClaims returns the actions that release a node's claims that no request on that node holds.
 func abandonedClaims(s *pb.State, l Local) (out []Action) {

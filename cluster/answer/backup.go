@@ -36,7 +36,8 @@ func BackupSchedule(b *pb.BackupSchedule, now time.Time) *apipb.BackupScheduleIn
 		Tags: slices.Clone(b.Tags),
 	}
 	if v := b.Verification; v != nil {
-		info.VerifyEvery, info.VerifyBoot, info.VerifyExpect = schedule.EveryText(time.Duration(v.EveryMs)*time.Millisecond), v.Boot, v.ConsoleText
+		info.VerifyEvery = schedule.EveryText(time.Duration(v.EveryMs) * time.Millisecond)
+		info.VerifyBoot, info.VerifyExpect = v.Boot, v.ConsoleText
 	}
 	return info
 }

@@ -48,8 +48,9 @@ var setBackupReport = wizard{
 			return plan{}, fault("%q is not a time zone: write it as in Europe/Berlin or UTC", r.TimeZone)
 		}
 		return plan{
-			Title: a.T("Change the daily report?"), Command: clusterctl("backup report").with("--daily", r.Daily).with("--time-zone", r.TimeZone).String(),
-			run: calling(service.BackupReportSet, r, say("The daily report was changed.")),
+			Title:   a.T("Change the daily report?"),
+			Command: clusterctl("backup report").with("--daily", r.Daily).with("--time-zone", r.TimeZone).String(),
+			run:     calling(service.BackupReportSet, r, say("The daily report was changed.")),
 		}, nil
 	},
 }

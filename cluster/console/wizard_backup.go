@@ -136,7 +136,9 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 	}
 	early, flags := in.earlyStart()
 	request := func() *apipb.BackupRestoreRequest {
-		return &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume"), Start: early}
+		return &apipb.BackupRestoreRequest{
+			Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume"), Start: early,
+		}
 	}
 	to, err := checkRestore(a, point, request())
 	if err != nil {

@@ -64,7 +64,8 @@ func startingInOrder(order []string, kind string) work {
 			var stream *connect.ServerStreamForClient[apipb.ReplicaUpdate]
 			var err error
 			if how := (&apipb.EarlyStart{NoWait: true}); kind == "planned" || kind == "forced" {
-				stream, err = api.ReplicaFailover(ctx, connect.NewRequest(&apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced", Start: how}))
+				r := &apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced", Start: how}
+				stream, err = api.ReplicaFailover(ctx, connect.NewRequest(r))
 			} else {
 				stream, err = api.ReplicaTest(ctx, connect.NewRequest(&apipb.ReplicaTestRequest{Machine: name, Start: how}))
 			}

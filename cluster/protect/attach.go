@@ -96,7 +96,8 @@ func (r reading) attach(ctx context.Context, name string, req *apipb.BackupAttac
 	if err != nil {
 		return nil, err
 	}
-	a := attachment{reading: r, res: &apipb.BackupAttachResponse{Point: r.info(), Machine: name, Bus: strings.ToLower(strings.TrimSpace(req.Bus))}}
+	a := attachment{reading: r, res: &apipb.BackupAttachResponse{Point: r.info(), Machine: name}}
+	a.res.Bus = strings.ToLower(strings.TrimSpace(req.Bus))
 	for _, d := range disks {
 		stored, _ := r.Disk(d.Path)
 		a.disks, a.res.Disks = append(a.disks, stored), append(a.res.Disks, d.Path)

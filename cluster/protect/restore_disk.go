@@ -46,7 +46,8 @@ func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreReques
 }
 
 func (r reading) planDisk(ctx context.Context, name string, d vm.Disk, req *apipb.BackupRestoreRequest) (*apipb.BackupUpdate, error) {
-	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: name, Disk: d.Path, TrashKeepMs: r.m.TrashKeep().Milliseconds()}
+	to := &apipb.BackupUpdate{Phase: "done", Done: true, Point: r.info(), Name: name, Disk: d.Path}
+	to.TrashKeepMs = r.m.TrashKeep().Milliseconds()
 	s := r.m.DB.Clone()
 	g := s.Groups[name]
 	if g.GetType() != cluster.TypeVM {

@@ -4,7 +4,8 @@ import "testing"
 
 func TestTimesOfDayAsPeopleTypeThem(t *testing.T) {
 	for text, want := range map[string]string{
-		"07:00": "07:00", "7": "07:00", " 7 AM ": "07:00", "7.30pm": "19:30", "12am": "00:00", "24:00": "00:00", "0730": "07:30", "в 7:05": "07:05",
+		"07:00": "07:00", "7": "07:00", " 7 AM ": "07:00", "7.30pm": "19:30", "12am": "00:00", "24:00": "00:00",
+		"0730": "07:30", "в 7:05": "07:05",
 		"25:00": "", "7:60": "", "": "", "7-8": "", "13pm": "",
 	} {
 		if minute, err := ParseTimeOfDay(text); (err != nil) != (want == "") || err == nil && TimeOfDayText(minute) != want {

@@ -59,9 +59,11 @@ func (s Settings) AttachBus(wanted string) (string, error) {
 		"or run `clusterctl vm set NAME --upgrade-devices`, and stop and start it")
 }
 
-// Attach hot-plugs disks under an ID. reset is closed when the guest reboots or QEMU's monitor is lost. Detach must follow, also
-// after an error.
-func (m *Machine) Attach(ctx context.Context, id uint64, bus string, disks []AttachedDisk) (reset <-chan qmp.Event, done func(), err error) {
+// Attach hot-plugs disks under an ID. reset has an event when the guest reboots, and is closed with QEMU's monitor or by done.
+// Detach must follow, also after an error.
+func (m *Machine) Attach(ctx context.Context, id uint64, bus string, disks []AttachedDisk) (
+	reset <-chan qmp.Event, done func(), err error,
+) {
 	done = func() {}
 	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
 		resets := q.Subscribe("RESET")

@@ -109,7 +109,8 @@ func (a *admin) restoreAndStart(c *clusterd, client int, name string) {
 		d.source, d.layers = maps.Clone(d.want), map[uint64]blocks{0: {}, id: {}}
 		d.index = &pb.Checkpoints{
 			List: []*pb.Checkpoint{{Id: id, Complete: true, Deleted: true}}, Current: id, Top: id, Next: id, Revision: revision,
-			Fill: &pb.Fill{Id: id, Source: &pb.FillSource{Target: "nas"}}, Disks: []*pb.CheckpointDisk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}},
+			Fill:  &pb.Fill{Id: id, Source: &pb.FillSource{Target: "nas"}},
+			Disks: []*pb.CheckpointDisk{{Path: "disk0.raw", Format: "raw", Size: 1 << 20}},
 		}
 		a.w.moment(whenLayersChange, c.n, 5*time.Millisecond)
 		a.w.e.sleep(10 * time.Millisecond)

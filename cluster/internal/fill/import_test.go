@@ -50,10 +50,11 @@ func TestImagesOfEachFormatAreServedAndCopied(t *testing.T) {
 		r := newRig(t)
 		c := r.importer(t, importOf(t, r, format))
 		last := make([]byte, 4096)
-		if _, err := c.images(t.Context())[0].Content.ReadAt(last, 5*chunkSize); err != nil || !bytes.HasPrefix(last, r.content[0][5*chunkSize:]) {
+		_, err := c.images(t.Context())[0].Content.ReadAt(last, 5*chunkSize)
+		if err != nil || !bytes.HasPrefix(last, r.content[0][5*chunkSize:]) {
 			t.Errorf("%s: the guest's read of the last block fails (%v), or has other data", format, err)
 		}
-		err := c.run(t.Context())
+		err = c.run(t.Context())
 		if got, _ := os.ReadFile(r.disks[0].file.Name()); err != nil || !bytes.HasPrefix(got, r.content[0]) || !r.progress.GetComplete() {
 			t.Errorf("%s: the copy returns %v with the progress %v, or differs from the image", format, err, r.progress)
 		}

@@ -141,7 +141,8 @@ func (b bench) measureMemory(ctx context.Context, data int64) error {
 		if i == 0 {
 			first = peak
 		}
-		fmt.Printf("clusterd's peak memory for %5d MiB: %d MiB, %.2f of the first\n", data>>20*int64(1+9*i), peak>>10, float64(peak)/float64(first))
+		fmt.Printf("clusterd's peak memory for %5d MiB: %d MiB, %.2f of the first\n",
+			data>>20*int64(1+9*i), peak>>10, float64(peak)/float64(first))
 	}
 	return nil
 }
