@@ -45,6 +45,9 @@ func VerifyOnSchedule(ctx context.Context, m *member.Member) {
 		if unrecorded.GetMachine() != v.Machine || unrecorded.Target != v.Target || unrecorded.Check.Point != v.Point.Id {
 			unrecorded = &pb.BackupChecked{Machine: v.Machine, Target: v.Target, Check: check(ctx, m, v)}
 		}
+		if ctx.Err() != nil { // an interrupted verification has not failed
+			return
+		}
 		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupChecked{BackupChecked: proto.CloneOf(unrecorded)}}); err == nil {
 			unrecorded = nil
 		}

@@ -20,8 +20,10 @@ const (
 	maxShare = 0.9
 	// memory is the weight of earlier turns after each new one. It averages about two seconds.
 	memory = 0.95
-	// idleRequests is the number of requests in a turn below which a guest counts as idle.
-	idleRequests = 0.5
+	// idleSeconds is the remembered latency below which a guest counts as idle: it waits for its disks 2 % of the time.
+	idleSeconds = 0.04
+	// fewestRequests is the remembered number of requests below which their mean latency is unknown.
+	fewestRequests = 0.5
 	// statsTimeout limits the wait for QEMU's counters.
 	statsTimeout = time.Second
 )
@@ -45,9 +47,9 @@ func (l load) with(before, after load) load {
 // readingShare returns the part of the time in which a backup may read, given the guest's load while it read and while it paused.
 func readingShare(reading, paused load) float64 {
 	switch {
-	case reading.requests < idleRequests && paused.requests < idleRequests:
+	case reading.seconds+paused.seconds < idleSeconds:
 		return 1
-	case reading.requests < idleRequests || paused.requests < idleRequests || paused.seconds == 0:
+	case reading.requests < fewestRequests || paused.requests < fewestRequests || paused.seconds == 0:
 		return minShare
 	}
 	excess := reading.seconds/reading.requests/(paused.seconds/paused.requests) - 1

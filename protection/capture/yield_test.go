@@ -10,7 +10,7 @@ func TestBackupPausesOnlyWhereThatHelpsTheGuest(t *testing.T) {
 		reading, paused load
 		want            float64
 	}{
-		"an idle guest":                    {load{0.1, 1}, load{0.1, 0.001}, 1},
+		"an idle guest":                    {load{4, 0.02}, load{}, 1},
 		"a busy guest before any pause":    {load{50, 0.1}, load{}, minShare},
 		"a guest that reading blocks":      {load{}, load{50, 0.1}, minShare},
 		"a guest that is slow either way":  {load{100, 3}, load{10, 0.3}, maxShare},

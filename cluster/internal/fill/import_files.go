@@ -106,7 +106,7 @@ func (d *importedDisk) serve(ctx, serving context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
+	defer os.RemoveAll(dir) //nolint:errcheck // at most a socket stays in the directory for temporary files
 	path := filepath.Join(dir, "socket")
 	listener, err := socket.Listen(path)
 	if err != nil {
