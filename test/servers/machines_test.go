@@ -136,13 +136,13 @@ func earlyStart(t *testing.T, b *bed) {
 
 	b.s1.run(t, "qemu-img convert -O vmdk "+target+"/app/*/disk0.qcow2 /var/tmp/early.vmdk")
 	for name, command := range map[string]string{
-		"restored": "backup restore app --as restored",
-		"imported": "vm import /var/tmp/early.vmdk --name imported --memory 128MiB --cpus 1 --disk-bus virtio",
+		"restored": "backup restore app --as restored --bandwidth 4KiB",
+		"imported": "vm import /var/tmp/early.vmdk --name imported --memory 128MiB --cpus 1 --disk-bus virtio --bandwidth 48KiB",
 	} {
-		b.s1.run(t, "clusterctl "+command+" --start --no-wait --bandwidth 256KiB")
+		b.s1.run(t, "clusterctl "+command+" --start --no-wait")
 		b.deleteAfterwards(t, name)
 		b.s1.await(t, "clusterctl vm show "+name+" --log | grep booted")
-		t.Logf("%s has booted with these tasks:\n%s", name, b.s1.run(t, "clusterctl task list --running"))
+		b.s1.run(t, "clusterctl task list --running | grep disk-copy") // the guest has booted from its source
 		b.s1.await(t, "test \"$(ls /ClusterStorage/*/"+name+"/checkpoints)\" = index.json")
 		b.s1.run(t, "clusterctl vm stop --hard "+name)
 		checkDisk(t, b.s2, name, before)
