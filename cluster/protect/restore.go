@@ -313,8 +313,8 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 			}
 			return commit()
 		}
-	} else if p, err = fill.Stage(ctx, r.m.DB, p, r.fillSource(), req.Msg.Start.Bandwidth, commit); err != nil {
-		return nil, withRPCCode(err)
+	} else {
+		p = fill.Stage(ctx, r.m.DB, p, r.fillSource(), req.Msg.Start.Bandwidth, commit)
 	}
 	old := member.PlaceOf(p.Folder)
 	if _, err := p.Make(); err != nil {

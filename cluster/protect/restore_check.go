@@ -22,7 +22,7 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if _, stored := p.Sizes[name]; !stored {
-			to.EmptyDisks = append(to.EmptyDisks, files[name])
+			to.EmptyDisks = append(to.EmptyDisks, filepath.Base(files[name]))
 		}
 	}
 	if to.Replaces {

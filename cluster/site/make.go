@@ -156,9 +156,7 @@ func (k *vmBuilder) stageMachine(ctx context.Context, p vm.FromPoint, point prot
 			quantity.Text(need), volume, quantity.Text(free))
 	}
 	source := &pb.FillSource{Peer: k.peer.Name, Directory: point.Machine, Point: point.ID}
-	if p, err = fill.Stage(ctx, k.m.DB, p, source, k.early.Bandwidth, commit); err != nil {
-		return err
-	}
+	p = fill.Stage(ctx, k.m.DB, p, source, k.early.Bandwidth, commit)
 	if _, err = p.Make(); err == nil && k.m.Known(name) { // under the claim, so that no other operation takes the disks for complete
 		_, err = k.m.Checkpoints.Adopt(context.WithoutCancel(ctx), name, p.Folder)
 	}

@@ -152,8 +152,9 @@ type FromPoint struct {
 	Sizes map[string]int64
 	// Write writes disks to new raw files: paths has a file for each path in the settings.
 	Write func(paths map[string]string) error
-	// Finish, if not nil, is called with the new directory before that gets its name.
-	Finish func(folder string) error
+	// Finish, if not nil, is called with the new directory before that gets its name. s and names are as from Settings, which
+	// chooses other annexes each time.
+	Finish func(folder string, s Settings, names map[string]string) error
 	// Keeps reports whether a disk that was on another volume than its VM can be restored to that volume. Otherwise, or if Keeps is nil,
 	// it is restored to Folder.
 	Keeps func(volume string) bool
@@ -351,7 +352,7 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 		return err
 	}
 	if p.Finish != nil {
-		if err := p.Finish(tmp); err != nil {
+		if err := p.Finish(tmp, s, names); err != nil {
 			return err
 		}
 	}

@@ -35,7 +35,7 @@ func diskFile(vm, disk string) string { return "/ClusterStorage/" + volume + "/"
 
 // writeLabel writes a word of five letters to the beginning of a disk.
 func writeLabel(s *stage.Stage, vm, disk, word string) {
-	if out, code := s.Sh("s1", "printf "+word+" | dd conv=notrunc,fsync of="+diskFile(vm, disk)); code != 0 {
+	if out, code := s.Sh("s1", "printf "+word+" | dd conv=notrunc,fsync of=$(ls "+diskFile(vm, disk)+")"); code != 0 {
 		s.Fatalf("write to %s: %s", disk, out)
 	}
 }
@@ -54,6 +54,9 @@ func backupSingleDisk(s *stage.Stage) {
 	s.Must("s1", "vm", "stop", vm)
 	s.Must("s1", "vm", "disk", "add", vm, "--size", "16MiB")
 	s.Must("s1", "vm", "disk", "add", vm, "--size", "16MiB")
+	s.Must("s1", "csv", "add")
+	s.Must("s1", "vm", "disk", "add", vm, "--size", "16MiB", "--volume", "Volume2")
+	writeLabel(s, "../Volume2/*", "disk3.raw", "annex")
 	s.Must("s1", "vm", "disk", "set", vm, "DISK2", "--backup=false")
 	writeLabel(s, vm, "disk1.raw", "first")
 	writeLabel(s, vm, "disk2.raw", "swap1")
@@ -81,9 +84,13 @@ func backupSingleDisk(s *stage.Stage) {
 	}
 	s.Must("s1", "vm", "stop", "copy", "--hard")
 	s.Must("s1", "backup", "restore", vm, "--disk", "disk1", "--as", "copy")
-	for disk, want := range map[string]string{"disk1.raw": "first", "disk2.raw": "-----", "disk3.raw": "first"} {
+	for disk, want := range map[string]string{"disk1.raw": "first", "disk2.raw": "-----", "disk4.raw": "first"} {
 		wantLabel(s, "copy", disk, want)
 	}
+	wantLabel(s, "../Volume2/copy@*", "disk3.raw", "annex")
+	writeLabel(s, "../Volume2/"+vm+"@*", "disk3.raw", "later")
+	s.Must("s1", "backup", "restore", vm, "--disk", "disk3", "--replace", "--yes")
+	wantLabel(s, "../Volume2/"+vm+"@*", "disk3.raw", "annex")
 	s.Must("s1", "vm", "delete", "copy", "--yes")
 	s.Must("s1", "vm", "start", vm)
 	s.Healthy()

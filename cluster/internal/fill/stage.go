@@ -37,19 +37,8 @@ func Check(db *replica.Database, bandwidth int64) (err error) {
 }
 
 // Stage changes p so that it creates empty disks with an overlay on each. commit is called before the VM appears.
-func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb.FillSource, bandwidth int64, commit func() error) (
-	vm.FromPoint, error,
-) {
-	settings, _, files, err := p.Settings()
-	if err != nil {
-		return p, err
-	}
-	names := map[string]string{}
-	for name, file := range files {
-		if _, stored := p.Sizes[name]; stored {
-			names[file] = name
-		}
-	}
+func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb.FillSource, bandwidth int64, commit func() error,
+) vm.FromPoint {
 	p.Write = func(paths map[string]string) error {
 		for name, path := range paths {
 			if err := createSparse(path, p.Sizes[name]); err != nil {
@@ -58,13 +47,19 @@ func Stage(ctx context.Context, db *replica.Database, p vm.FromPoint, source *pb
 		}
 		return nil
 	}
-	p.Finish = func(folder string) error {
+	p.Finish = func(folder string, settings vm.Settings, files map[string]string) error {
+		names := map[string]string{}
+		for name, file := range files {
+			if _, stored := p.Sizes[name]; stored {
+				names[file] = name
+			}
+		}
 		if err := Begin(ctx, db, folder, settings, &pb.Fill{Source: source, Bandwidth: bandwidth, Names: names}); err != nil {
 			return err
 		}
 		return commit()
 	}
-	return p, nil
+	return p
 }
 
 // Begin puts an overlay on each disk of a new VM, and records in its directory that the disks are incomplete.
