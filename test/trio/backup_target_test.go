@@ -1,11 +1,11 @@
 package trio
 
 import (
+	"crypto/rand"
 	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -66,13 +66,16 @@ func TestScheduleRemovesExpiredPointsFromAFullTarget(t *testing.T) {
 	t.Cleanup(func() { unix.Unmount(b.target, unix.MNT_DETACH) })
 	b.must(nil, os.WriteFile(filepath.Join(b.target, "quorate-backups.json"), marker, 0o600))
 	b.create("m", "one.")
-	overwrite := func(content string) {
-		b.must(nil, os.WriteFile(b.disk("m"), []byte(strings.Repeat(content, 1<<18)), 0o600))
+	overwrite := func() { // with data that does not compress
+		data := make([]byte, 1<<20)
+		rand.Read(data)
+		b.must(nil, os.WriteFile(b.disk("m"), data, 0o600))
 	}
+	overwrite()
 	b.night("m")
-	overwrite("two.")
+	overwrite()
 	second := b.night("m")
-	overwrite("end.")
+	overwrite()
 	b.must(b.api.BackupScheduleSet(t.Context(), connect.NewRequest(&apipb.BackupScheduleSetRequest{Every: new("1h"), Keep: new("1")})))
 	b.awaitPoints("m", second)
 }
