@@ -107,7 +107,7 @@ var kept = []struct {
 func holding(t *testing.T) (*testNode, *rig) {
 	t.Helper()
 	r := newRig(t)
-	r.leader.lease = 5000
+	r.leader.lease.Store(5000)
 	n := r.start(1, 1)
 	n.holdAll(t)
 	return n, r

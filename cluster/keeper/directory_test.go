@@ -16,7 +16,7 @@ import (
 // marker, is reported lost while the marker is missing, and is unmounted on detach and on a lost lease.
 func TestDirectoryIsAttachedAndWatched(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000 // so that the lease is lost only when the test intends it
+	r.leader.lease.Store(5000) // so that the lease is lost only when the test intends it
 	a := r.start(1, 1)
 	dir := t.TempDir()
 	d := directory.New(dir)

@@ -308,7 +308,7 @@ func TestDiskOutlivesNoded(t *testing.T) {
 // lease, and that the next noded removes it.
 func TestDiskAfterLongNodedOutage(t *testing.T) {
 	p := newProcess(t)
-	p.r.leader.lease = 3000
+	p.r.leader.lease.Store(3000)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })

@@ -61,7 +61,7 @@ func TestGuest(t *testing.T) {
 		t.Skip(err)
 	}
 	r, _ := newTarget(t)
-	r.leader.lease = 5000 // the guest competes for the CPUs
+	r.leader.lease.Store(5000) // the guest competes for the CPUs
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	r.attach(a, 0x101, a, 1)

@@ -19,7 +19,7 @@ import (
 func TestLargeVolumesWaitForTheDatabase(t *testing.T) {
 	const lunSize, fileSize = 17 << 40, 62 << 40
 	r := newRig(t)
-	r.leader.lease = 30_000 // long enough for a busy test host
+	r.leader.lease.Store(30_000) // long enough for a busy test host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa, pb := r.attach(a, 0x101, a, 1), r.attach(b, 0x102, a, 1)
@@ -41,7 +41,7 @@ func TestLargeVolumesWaitForTheDatabase(t *testing.T) {
 	}
 
 	_, err = a.api.Configure(background, connect.NewRequest(&keeperpb.ConfigureRequest{
-		ClusterId: "cluster1", NodeId: 1, NodeName: "s1", NodeEpoch: 1, LeasePeers: []string{r.peer}, LeaseMs: r.leader.lease,
+		ClusterId: "cluster1", NodeId: 1, NodeName: "s1", NodeEpoch: 1, LeasePeers: []string{r.peer}, LeaseMs: r.leader.lease.Load(),
 		HeartbeatMs: heartbeatMs, LargeVolumes: true,
 	}))
 	must(t, err)

@@ -17,7 +17,7 @@ import (
 // change of the timings, and reports the span of an older, longer lease.
 func TestLeaseIsCappedByConfiguration(t *testing.T) {
 	r := newRig(t)
-	r.leader.lease = 5000
+	r.leader.lease.Store(5000)
 	n := r.start(1, 1)
 	if st := n.fetchStatus(); st.LeaseMs != 5000 || st.Lease.SpanMs != 5000 {
 		t.Fatalf("status = %v, want a lease and a span of 5000 ms", st)
@@ -72,7 +72,7 @@ func TestNextEpochWaitsForTheMountsOfTheLast(t *testing.T) {
 	r.leader.set(r.leader.silent, 1, true)
 	<-killing
 	r.leader.set(r.leader.silent, 1, false)
-	r.leader.lease = 60_000
+	r.leader.lease.Store(60_000)
 	n.configure(r, 2)
 	wait.For(t, "the next epoch has a lease", func() bool { return n.fetchStatus().State == string(active) })
 	attached := make(chan error, 1)

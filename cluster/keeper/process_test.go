@@ -33,7 +33,7 @@ func newProcess(t *testing.T) *process {
 	t.Helper()
 	r := newRig(t)
 	r.identity(1)
-	r.leader.lease = 8000 // a busy test host may start noded slowly
+	r.leader.lease.Store(8000) // a busy test host may start noded slowly
 	self, err := os.Executable()
 	must(t, err)
 	p := &process{r: r, bin: filepath.Join(r.base, "noded"), dir: filepath.Join(r.base, "1"), self: self}
@@ -205,7 +205,7 @@ func (p *process) checkVolume() {
 // lease expires, and that the next noded starts from scratch.
 func TestNodedIsAway(t *testing.T) {
 	p := newProcess(t)
-	p.r.leader.lease = 3000
+	p.r.leader.lease.Store(3000)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })
@@ -236,7 +236,7 @@ func TestNodedIsAway(t *testing.T) {
 // starts from scratch.
 func TestNodedHangs(t *testing.T) {
 	p := newProcess(t)
-	p.r.leader.lease = 3000
+	p.r.leader.lease.Store(3000)
 	p.start()
 	p.configure(p.r, 1)
 	wait.For(t, "active", func() bool { return p.fetchStatus().State == string(active) })

@@ -26,7 +26,7 @@ func newTarget(t *testing.T) (*rig, tgttest.Target) {
 	t.Helper()
 	r := newRig(t)
 	if tgttest.LIO() {
-		r.leader.lease = 5000 // the target's VM can starve a short lease
+		r.leader.lease.Store(5000) // the target's VM can starve a short lease
 	}
 	tg, portal := tgttest.Start(t, tgt.Options{
 		IQN:  target,
@@ -109,7 +109,7 @@ func TestQEMU(t *testing.T) {
 		}
 	}
 	r, _ := newTarget(t)
-	r.leader.lease = time.Minute.Milliseconds() // this much I/O can starve a short lease on a small host
+	r.leader.lease.Store(time.Minute.Milliseconds()) // this much I/O can starve a short lease on a small host
 	a, b := r.start(1, 1), r.start(2, 1)
 	r.format(a)
 	pa := r.attach(a, 0x101, a, 1)
