@@ -28,39 +28,48 @@ func TestWebConsoleForms(t *testing.T) {
 	second, _ := s.Beside(1)
 	s.Create()
 	s.Furnish()
-	c := consoleOfS1(t, s)
+	c := consoleOf(t, s, "s1")
 	c.submit(settingsForms...)
 	c.submit(serviceForms...)
 	c.deletedVMComesBack(t.TempDir())
 	second.Create("--name", "site-b")
-	c.replicaGoesThereAndBack(consoleOfS1(t, second))
+	c.replicaGoesThereAndBack(consoleOf(t, second, "s1"))
 	s.GrowLUN("V", 1<<30)
 	c.submit(volumeForms...)
 	c.pagesWithANodeDown(t.TempDir())
 	c.eventsAreRussian()
 }
 
-func consoleOfS1(t *testing.T, s *stage.Stage) webConsole {
-	b := browser.Start(t, browser.Options{Hosts: []string{s1Address}, Dial: s.Lab.Dial})
-	signIn(s, b, "s1", nil, "https://"+s1Address+":7443/")
+func consoleOf(t *testing.T, s *stage.Stage, node string) webConsole {
+	address := "192.168.100.1" + strings.TrimPrefix(node, "s")
+	b := browser.Start(t, browser.Options{Hosts: []string{address}, Dial: s.Lab.Dial})
+	signIn(s, b, node, nil, "https://"+address+":7443/")
 	return webConsole{s, b}
+}
+
+// fill enters pairs of a label and a value.
+func (c webConsole) fill(pairs []string) {
+	for i := 0; i < len(pairs); i += 2 {
+		c.b.Fill(pairs[i], pairs[i+1])
+	}
 }
 
 // submit completes each form, after checking the commands that it shows.
 func (c webConsole) submit(forms ...consoleForm) {
 	for _, f := range forms {
 		if f.link != "" {
-			c.b.Open("https://" + s1Address + ":7443/wizard?do=" + f.link)
+			c.openPath("/wizard?do=" + f.link)
 		}
-		for i := 0; i < len(f.fill); i += 2 {
-			c.b.Fill(f.fill[i], f.fill[i+1])
-		}
+		c.fill(f.fill)
+		shot := "form-" + c.b.Run(`document.querySelector("[name=do]")?.value ?? ""`)
 		if check := c.b.Run(`document.querySelector("button[value=check]")?.textContent ?? ""`); check != "" {
+			c.b.Shots(shot + "-1")
 			c.b.Press(check)
 		}
 		if c.b.Run(`String(!document.querySelector("pre"))`) == "true" {
 			c.s.Fatalf("the form %q has no plan:\n%s", f.link, c.b.Text())
 		}
+		c.b.Shots(shot + "-2")
 		c.commandsWork(f.link)
 		c.b.Press("Do it")
 		c.b.Sees(f.says)
@@ -135,12 +144,17 @@ func (c webConsole) deletedVMComesBack(target string) {
 	c.submit(consoleForm{says: "The restore point was deleted."}, consoleForm{"target-remove&target=nas", nil, "nas was removed."})
 }
 
-// replicaGoesThereAndBack replicates the VM that was restored, tests the replica, and fails it over and back.
-func (c webConsole) replicaGoesThereAndBack(second webConsole) {
+// pairWith gives a second cluster a volume, and makes it a peer.
+func (c webConsole) pairWith(second webConsole) {
 	second.s.Must("s1", "csv", "enable")
 	second.s.Must("s1", "csv", "add")
 	line := strings.TrimSpace(second.s.Must("s1", "replica", "peer", "enroll", "--address", second.s.AddressesAcross()))
 	c.s.Must("s1", "replica", "peer", "add", line, "--address", c.s.AddressesAcross())
+}
+
+// replicaGoesThereAndBack replicates the VM that was restored, tests the replica, and fails it over and back.
+func (c webConsole) replicaGoesThereAndBack(second webConsole) {
+	c.pairWith(second)
 	c.submit(
 		consoleForm{"peer&peer=site-b", []string{"Bandwidth", "500 Mbit/s"}, "site-b was changed."},
 		consoleForm{"replicate", []string{"VM", "old"}, "old is replicated to site-b."},

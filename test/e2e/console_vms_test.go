@@ -65,6 +65,8 @@ func (c webConsole) vmForm(query, answers, result string) {
 			c.b.Fill(label, value)
 		}
 	}
+	name, _, _ := strings.Cut(query, "&")
+	c.b.Shots("form-" + name + "-1")
 	c.b.Run(`document.querySelector("button[value=check]")?.click(); ""`)
 	c.b.Until("see the plan of "+query, `document.querySelector("pre") || document.querySelector(".fault")`)
 	if fault := c.b.Run(`document.querySelector(".fault")?.textContent ?? ""`); fault != "" {

@@ -136,15 +136,24 @@ func earlyStart(t *testing.T, b *bed) {
 
 	b.s1.run(t, "qemu-img convert -O vmdk "+target+"/app/*/disk0.qcow2 /var/tmp/early.vmdk")
 	for name, command := range map[string]string{
-		"restored": "backup restore app --as restored --bandwidth 4KiB",
+		"restored": "backup restore app --as restored --bandwidth " + slowCopy,
 		"imported": "vm import /var/tmp/early.vmdk --name imported --memory 128MiB --cpus 1 --disk-bus virtio --bandwidth 48KiB",
 	} {
 		b.s1.run(t, "clusterctl "+command+" --start --no-wait")
 		b.deleteAfterwards(t, name)
-		b.s1.await(t, "clusterctl vm show "+name+" --log | grep booted")
-		b.s1.run(t, "clusterctl task list --running | grep disk-copy") // the guest has booted from its source
-		b.s1.await(t, "test \"$(ls /ClusterStorage/*/"+name+"/checkpoints)\" = index.json")
+		b.s1.awaitBootDuringCopy(t, name)
 		b.s1.run(t, "clusterctl vm stop --hard "+name)
 		checkDisk(t, b.s2, name, before)
 	}
+}
+
+// slowCopy is the bandwidth at which the copy of a restore point outlasts the guest's boot.
+const slowCopy = "4KiB"
+
+// awaitBootDuringCopy checks that a guest boots from the source of its disk, and waits until it has a plain disk.
+func (s *server) awaitBootDuringCopy(t *testing.T, vm string) {
+	t.Helper()
+	s.await(t, "clusterctl vm show "+vm+" --log | grep booted")
+	s.run(t, "clusterctl task list --running | grep disk-copy | grep -w "+vm)
+	s.await(t, "test \"$(ls /ClusterStorage/*/"+vm+"/checkpoints)\" = index.json")
 }

@@ -34,6 +34,7 @@ var parts = []struct {
 	{"system-disk", systemDisk},
 	{"multipath", multipath},
 	{"removal", removal},
+	{"second-site", secondSite},
 	{"upgrade", upgrade},
 }
 

@@ -19,7 +19,7 @@ import (
 	"github.com/emersion/go-smtp"
 )
 
-// Server is a mail server on a port of its own on the loopback interface.
+// Server is a mail server.
 type Server struct {
 	// User and Password are the required credentials. If User is empty, no authentication is required.
 	User, Password string
@@ -29,13 +29,19 @@ type Server struct {
 	Got chan string
 }
 
-// Start begins to serve, until the test ends.
+// Start serves on a free port of the loopback interface, until the test ends.
 func (s *Server) Start(t testing.TB) (address string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.StartOn(t, l)
+	return l.Addr().String()
+}
+
+// StartOn serves on a listener, until the test ends.
+func (s *Server) StartOn(t testing.TB, l net.Listener) {
 	s.Got = make(chan string, 1000)
 	srv := smtp.NewServer(smtp.BackendFunc(func(*smtp.Conn) (smtp.Session, error) { return &session{s: s, in: s.User == ""}, nil }))
 	srv.TLSConfig, srv.Domain = s.TLS, "localhost"
@@ -45,7 +51,6 @@ func (s *Server) Start(t testing.TB) (address string) {
 		_ = srv.Close()
 		work.Wait()
 	})
-	return l.Addr().String()
 }
 
 // SelfSigned is a certificate for the loopback address that nobody trusts.
