@@ -27,6 +27,19 @@ import (
 // down for that long registers an outage, and checks with this cluster before it starts the VM.
 const silenceWaited = cluster.OutageAfter + 5*time.Second
 
+// lostPeerTimeout is how long a forced failover waits for a peer that the leader's polls have not reached for silenceWaited.
+// Each VM asks twice, and a lost site drops packets, so askTimeout would delay every further VM by 10 s or more. If the peer
+// is back but slower than this, the next poll makes it stop the VM, as after a cut link.
+const lostPeerTimeout = time.Second
+
+// responseLimit returns how long a failover waits for the peer's status.
+func responseLimit(peer *pb.Peer, forced bool, now time.Time) time.Duration {
+	if forced && peer.Silent != "" && now.Sub(time.UnixMilli(peer.SilentMs)) >= silenceWaited {
+		return lostPeerTimeout
+	}
+	return askTimeout
+}
+
 // failover is a site failover in progress.
 type failover struct {
 	*vmBuilder
@@ -52,7 +65,7 @@ func (h *Sites) ReplicaFailover(
 	}
 	f := &failover{vmBuilder: k, req: r.Msg, name: name, volume: k.peer.Volume}
 	began := time.Now()
-	all, silent := exchange(ctx, k.m, k.peer.Name)
+	all, silent := exchangeWithin(ctx, k.m, k.peer.Name, responseLimit(k.peer, r.Msg.Force, began))
 	if k.replica, k.peer, err = replicaOf(k.m, name); err != nil { // reload, to include the peer's response
 		return err
 	}
@@ -283,7 +296,11 @@ func (f *failover) takeOver(ctx context.Context, take *pb.ReplicaTake) error {
 	}
 	for said := false; take.Forced; said = true {
 		asked := time.Now()
-		all, err := exchange(ctx, f.m, f.peer.Name)
+		limit := askTimeout
+		if peer, err := peerNamed(f.m, f.peer.Name); err == nil && !f.silentSince.IsZero() { // it may have come back during the copy
+			limit = responseLimit(peer, true, asked)
+		}
+		all, err := exchangeWithin(ctx, f.m, f.peer.Name, limit)
 		theirs := standingIn(all, f.name)
 		if err == nil {
 			f.silentSince = time.Time{}

@@ -62,6 +62,11 @@ func Watch(ctx context.Context, m *member.Member, leads func() bool) {
 
 // exchange sends this cluster's replication status to a peer, and records and returns the peer's.
 func exchange(ctx context.Context, m *member.Member, name string) ([]*pb.ReplicaStanding, error) {
+	return exchangeWithin(ctx, m, name, askTimeout)
+}
+
+// exchangeWithin is exchange with a limit for the peer's response.
+func exchangeWithin(ctx context.Context, m *member.Member, name string, limit time.Duration) ([]*pb.ReplicaStanding, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if err := m.Barrier(ctx); err != nil {
@@ -71,7 +76,9 @@ func exchange(ctx context.Context, m *member.Member, name string) ([]*pb.Replica
 	if err != nil {
 		return nil, err
 	}
-	a, err := sitelink.Ask(ctx, p,
+	asking, stop := context.WithTimeout(ctx, limit)
+	defer stop()
+	a, err := sitelink.Ask(asking, p,
 		&sitepb.Request{Subject: &sitepb.Request_Standings{Standings: &sitepb.Standings{Machines: standings(m, name)}}})
 	if err != nil {
 		return nil, err

@@ -1,6 +1,9 @@
 package servers
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // secondSite makes each server a cluster with a SAN of its own. Two VMs are tested at the second site, move there as
 // planned, and come back when that site has lost its power.
@@ -39,7 +42,11 @@ func secondSite(t *testing.T, b *bed) {
 	replicated = app.history()
 	b.s2.run(t, "clusterctl replica sync db && clusterctl replica sync app")
 	b.s2.cutPower(t)
-	b.s1.run(t, "clusterctl replica failover db app --force --yes --no-wait --bandwidth "+slowCopy)
+	b.s1.await(t, "clusterctl events | grep 'site-s2 cannot be reached'")
+	b.s1.run(t, "clusterctl replica failover db --force --yes")
+	if out := b.s1.run(t, "clusterctl replica failover app --force --yes --no-wait --bandwidth "+slowCopy); strings.Contains(out, "Waiting") {
+		t.Error("the second VM has waited for the lost site again")
+	}
 	lost := len(app.history())
 	b.s1.awaitBootDuringCopy(t, "app")
 	if last := app.awaitWrites(t); last.Errors != 0 {
