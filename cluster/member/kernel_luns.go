@@ -41,7 +41,7 @@ func (m *Member) newDisks(ctx context.Context, r *apipb.CreateRequest, tell Tell
 			skipped = slices.DeleteFunc(skipped, func(s string) bool { return strings.HasPrefix(s, d.Url+" ") })
 		}
 	}
-	tell.Say("disks", "%d disks that every node sees", len(added))
+	tell.Say("disks", "disks that every node sees: %d", len(added))
 	for _, s := range skipped {
 		tell.Warn("disks", "%s", s)
 	}

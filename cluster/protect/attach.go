@@ -159,7 +159,7 @@ func (a attachment) run(ctx context.Context, limit time.Duration, attached chan<
 		return errors.Join(err, detachErr)
 	}
 	record(ctx, a.m, note("backup-detached", name, "%s no longer has the disks of the restore point %s: %s", name, a.ID, why))
-	return nil
+	return ctx.Err() // so that a cancelled task does not count as one that had finished before
 }
 
 // await returns why the disks must be detached.
