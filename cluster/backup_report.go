@@ -96,7 +96,7 @@ func ReportOnBackups(s *pb.State, now time.Time, zones Zones) *pb.BackupReport {
 	}
 	return &pb.BackupReport{
 		AfterMs: s.BackupReporting.GetLastMs(), Troubled: len(late.lines)+len(failed.lines)+len(unverified.lines) > 0,
-		Summary: fmt.Sprintf("backups of the last day: %d made, %d verified, %d failed, %d VMs without a recent restore point",
+		Summary: fmt.Sprintf("backups of the last day: %d made, %d verified, %d failed; VMs without a recent restore point: %d",
 			len(done.lines), len(verified.lines), len(failed.lines)+len(unverified.lines), len(late.lines)),
 		Details: strings.TrimSuffix(late.String()+failed.String()+unverified.String()+unscheduled.String()+done.String()+verified.String(), "\n"),
 	}

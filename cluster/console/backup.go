@@ -31,11 +31,11 @@ type backupsView struct {
 	All     int                      // total number of restore points
 	Targets int
 	Faults  []string
-	Reading bool   // a target has not responded yet
-	Was     string // see act.Was
-	// Decrypt is the command that restores an encrypted restore point, or empty if none is listed.
-	Decrypt string
+	Reading bool           // a target has not responded yet
+	Actions []pointActions // one for each of Points
 }
+
+type pointActions struct{ Buttons, Menu []form }
 
 type backupJob struct {
 	*apipb.BackupJobInfo
@@ -47,7 +47,7 @@ const maxPoints = 10
 
 // backupsOf builds a VM's backups section. It never fails: read errors are shown in the section.
 func backupsOf(a viewRequest, g *apipb.GroupInfo) *backupsView {
-	v := &backupsView{Was: groupState(g)}
+	v := &backupsView{}
 	if jobs, err := a.backupJobs(g.Name); err != nil {
 		v.Faults = append(v.Faults, a.T("The backup jobs cannot be read: %s", err))
 	} else if len(jobs) > 0 {
@@ -127,8 +127,9 @@ func (v *backupsView) readPoints(a viewRequest, machine string, targets []*apipb
 	if v.All = len(v.Points); a.q.Get("points") != "all" {
 		v.Points = v.Points[:min(maxPoints, v.All)]
 	}
-	if i := slices.IndexFunc(v.Points, func(p *apipb.BackupPointInfo) bool { return p.Encrypted }); i >= 0 {
-		v.Decrypt = pointCommand("restore", v.Points[i], "--as NAME")
+	for _, p := range v.Points {
+		buttons, menu := a.pointButtons(p)
+		v.Actions = append(v.Actions, pointActions{buttons, menu})
 	}
 }
 

@@ -28,8 +28,10 @@ func backupsPage(a viewRequest) error {
 		}
 	}
 	a.Health = a.worst(a.T("%d of %d VMs have a backup.", len(all)-without, len(all)), "backup")
-	if without > 0 && a.Health.Sign == "well" {
+	if a.Health.Sign == "well" && without > 0 {
 		a.Health.Sign = "risk"
+	} else if a.Health.Sign == "well" && len(all) > 0 {
+		a.Health.Title = a.T("Every VM has a backup.")
 	}
 	targets, count := a.targetsPanel()
 	if count > 0 {
@@ -212,6 +214,9 @@ func pointsPage(a viewRequest) error {
 		a.showBackedUpVMs(p, found.Points)
 	} else {
 		a.Health = health{Sign: "well", Title: a.T("Restore points of %s: %d", name, len(found.Points))}
+		if slices.ContainsFunc(found.Points, func(p *apipb.BackupPointInfo) bool { return p.Damage != "" }) {
+			a.Health.Sign = "risk"
+		}
 		if groupNamed(a.Status, name) == nil {
 			a.Health.Texts = []string{a.T("The cluster has no VM with this name.")}
 		} else if len(targets) > 0 {
@@ -287,25 +292,40 @@ func (a viewRequest) pointRow(p *apipb.BackupPointInfo) panelRow {
 	row := panelRow{ID: p.Target + "/" + p.Id, Cells: []panelCell{
 		{AtMs: p.AtMs}, textCell(strings.Join(kind, ", ")), {Text: p.Target, Detail: p.Schedule}, state,
 	}}
-	open := func(wizard, label string) {
-		row.Buttons = append(row.Buttons, a.opener(wizard, label, pointQuery(p)...))
+	if p.Namesake {
+		row.Cells[0].Detail = a.T("another VM with this name")
+	}
+	row.Buttons, row.Menu = a.pointButtons(p)
+	return row
+}
+
+// pointButtons returns what the user may do with a restore point: the common actions, and those for its menu.
+func (a viewRequest) pointButtons(p *apipb.BackupPointInfo) (buttons, menu []form) {
+	var all []form
+	offer := func(wizard, label string) {
+		if f := a.opener(wizard, label, pointQuery(p)...); f.Path != "" {
+			all = append(all, f)
+		}
 	}
 	switch {
 	case p.Damage != "":
 	case groupNamed(a.Status, p.Machine) == nil:
-		open("restore-deleted", a.T("Restore"))
+		offer("restore-deleted", a.T("Restore"))
 	case p.Namesake:
-		row.Cells[0].Detail = a.T("another VM with this name")
-		open("restore-copy", a.T("Restore as new"))
+		offer("restore-copy", a.T("Restore as new"))
 	default:
-		open("restore", a.T("Restore in place"))
-		open("restore-copy", a.T("Restore as new"))
-		open("restore-disk", a.T("Restore one disk"))
+		offer("restore", a.T("Restore in place"))
+		offer("restore-copy", a.T("Restore as new"))
+		offer("restore-disk", a.T("Restore one disk"))
 	}
 	if p.Damage == "" {
-		open("attach", a.T("Get files"))
+		offer("attach", a.T("Get files"))
 	}
-	open("verify", a.T("Verify"))
-	open("point-remove", a.T("Delete"))
-	return row
+	offer("verify", a.T("Verify"))
+	offer("point-remove", a.T("Delete"))
+	const besideMenu = 2
+	if len(all) <= besideMenu+1 {
+		return all, nil
+	}
+	return all[:besideMenu], all[besideMenu:]
 }

@@ -21,12 +21,12 @@ func (a viewRequest) reportPanel() panel {
 		today.Sign = "risk"
 	}
 	if r.Daily != "" {
-		sent = panelCell{Text: r.Daily + " " + r.TimeZone, Detail: strings.Join(r.Recipients, ", ")}
+		sent = panelCell{Text: r.Daily + " " + r.TimeZone, Detail: a.T("to %s", strings.Join(r.Recipients, ", "))}
 		if len(r.Recipients) == 0 {
 			sent.Sign, sent.Detail = "risk", a.T("Nobody gets it: add an e-mail address under Notifications.")
 		}
 	}
-	p.Facts = []panelFact{{a.T("Last 24 hours"), today}, {a.T("Sent at"), sent}}
+	p.Facts = []panelFact{{a.T("Summary"), today}, {a.T("Sent at"), sent}}
 	return p
 }
 

@@ -44,7 +44,7 @@ func checkpointsOf(a viewRequest, g *apipb.GroupInfo) *checkpointsView {
 			return b
 		}
 		v.Rows = append(v.Rows, checkpointRow{
-			c, button("revert", a.T("Go back"), a.revertQuestion(g, c)),
+			c, button("revert", a.T("Revert"), a.revertQuestion(g, c)),
 			button("delete", a.T("Delete"),
 				a.T("Delete the checkpoint “%s”? %s keeps its current data, and can no longer be reverted to this checkpoint.", c.Name, g.Name)),
 		})

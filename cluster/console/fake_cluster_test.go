@@ -34,7 +34,7 @@ var fixedResponses = map[protoreflect.Name]string{
 			machines: "vWS08-SQL01" tags: TEXT}`,
 	"BackupScheduleSet": "", "BackupScheduleRemove": "", "BackupTargetSet": "", "BackupTargetRemove": "", "BackupRemove": "",
 	"BackupAttach": "", "BackupUnlock": "", "BackupReportSet": "",
-	"BackupReport": `summary: "backups of the last day: 2 made, 1 verified, 0 failed, 1 VMs without a recent restore point" troubled: true
+	"BackupReport": `summary: "backups of the last day: 2 made, 1 verified, 0 failed; VMs without a recent restore point: 1" troubled: true
 		daily: "07:00" time_zone: "UTC" recipients: "ops"`,
 	"BackupRun": `jobs {id: 9}`, "BackupFetch": `archived: ["p1", "p2"]`,
 	"ReplicaPoints": `points {id: "r1" at_ms: 1795516381000 consistency: "frozen" stored: 12884901888}

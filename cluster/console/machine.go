@@ -103,6 +103,7 @@ type machineView struct {
 	Operates, Administers bool
 	Acts, MoreActs        []act
 	Forms                 []form // in the menu, after MoreActs
+	copiesDisks           bool   // the VM started before its disks were copied, and cannot be moved yet
 
 	// The overview.
 	Move       *moveView
@@ -145,6 +146,7 @@ func machine(a viewRequest) error {
 		a.Health = machineHealth(a.page, g, v.Why)
 		a.explain(g.Name, "machine")
 		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
+		v.showDiskCopy(a)
 	case m.Template:
 		a.Health = health{Sign: "well", Title: a.T("%s is a template.", m.Name)}
 	default:
@@ -164,6 +166,21 @@ func machine(a viewRequest) error {
 		v.Backups = backupsOf(a, g)
 	}
 	return err
+}
+
+// showDiskCopy says that the VM still depends on the source of its disks.
+func (v *machineView) showDiskCopy(a viewRequest) {
+	tasks := a.console.openTasksOf(a.User).value.tasks
+	i := slices.IndexFunc(tasks, func(t *apipb.TaskInfo) bool { return t.Machine == v.Name && t.Operation == "disk-copy" })
+	if v.copiesDisks = i >= 0 && !a.Status.Stale; !v.copiesDisks {
+		return
+	}
+	if a.Health.Sign == "well" {
+		a.Health.Sign = "busy"
+	}
+	a.Health.Texts = append(a.Health.Texts, a.T("Its disks are still being copied. Until that ends, it cannot be migrated or backed up."))
+	a.offerButtons(a.unlockButton(tasks[i]))
+	v.Acts = slices.DeleteFunc(v.Acts, func(button act) bool { return button.Name == "migrate" })
 }
 
 func (v *machineView) chooseTab(a viewRequest) {
@@ -229,9 +246,9 @@ func (v *machineView) fillMenu(a viewRequest) {
 		discard.Loses = a.T("%s boots at its next start, as after a power failure. Data that is only in its saved memory is lost.", g.Name)
 		v.MoreActs = append(v.MoreActs, discard)
 	}
-	offer(online && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with a check"))
+	offer(online && !v.copiesDisks && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with options"))
 	offer(settled && isOff(g) && len(a.Status.Nodes) > 1, "vm-owner", a.T("Change the owner"))
-	offer(settled && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
+	offer(settled && !v.copiesDisks && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
 	offer(admin && a.Administers() && g != nil && len(a.Status.Peers) > 0 && !slices.ContainsFunc(a.Status.Replicas, v.isReplica),
 		"replicate", a.T("Replicate"))
 	offer(online, "vm-keys", a.T("Send keys"))

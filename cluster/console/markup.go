@@ -14,6 +14,16 @@ func whole(text string) template.HTML {
 	return marked(text, hyphenated, escaped, func(word string) template.HTML { return `<span class="word">` + escaped(word) + `</span>` })
 }
 
+// factValue is like whole, and lets browsers break an absolute path after a slash.
+func factValue(text string) template.HTML {
+	if !strings.HasPrefix(text, "/") {
+		return whole(text)
+	}
+	return "/" + marked(text[1:], slash, whole, func(string) template.HTML { return "/<wbr>" })
+}
+
+var slash = regexp.MustCompile(`/`)
+
 // commands matches text in backquotes, or the command at the end of a remedy.
 var commands = regexp.MustCompile("`[^`]+`" + `|clusterctl(?: [^\s,;]*[^\s,;:.])+$`)
 

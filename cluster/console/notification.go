@@ -34,7 +34,7 @@ func notificationsPage(a viewRequest) error {
 			Buttons: []form{a.opener("notify-test", a.T("Test"), "name", t.Name), a.opener("notify-remove", a.T("Remove"), "name", t.Name)},
 		})
 	}
-	a.offerButtons(a.opener("notify-mail", a.T("Send e-mail")), a.opener("notify-webhook", a.T("Call a webhook")))
+	a.offerButtons(a.opener("notify-mail", a.T("Add e-mail recipients")), a.opener("notify-webhook", a.T("Add a webhook")))
 	a.showPanels(p)
 	return nil
 }
@@ -71,7 +71,7 @@ func notificationPlan(a viewRequest, in input, r *apipb.NotifyAddRequest, flags 
 }
 
 var notifyByMail = wizard{
-	title: "Send e-mail", intro: "Every node must reach the mail server.", atOnce: true, back: backTo("/notifications"),
+	title: "Add e-mail recipients", intro: "Every node must reach the mail server.", atOnce: true, back: backTo("/notifications"),
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		return notificationFields(a, "mail",
 			field{Name: "mail", Label: "Recipients", Hint: "E-mail addresses, separated by commas.", Kind: "text", Must: true},
@@ -93,7 +93,7 @@ var notifyByMail = wizard{
 }
 
 var notifyByWebhook = wizard{
-	title: "Call a webhook", intro: "Each event is sent as JSON. Every node must reach the server.",
+	title: "Add a webhook", intro: "Each event is sent as JSON. Every node must reach the server.",
 	atOnce: true, back: backTo("/notifications"),
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		return notificationFields(a, "webhook",

@@ -193,10 +193,11 @@ var functions = template.FuncMap{
 		}
 		return min(100, part*100/whole)
 	},
-	"join":     strings.Join,
-	"sentence": sentence,
-	"whole":    whole,
-	"prose":    prose,
+	"join":      strings.Join,
+	"sentence":  sentence,
+	"whole":     whole,
+	"factValue": factValue,
+	"prose":     prose,
 	"dict": func(pairs ...any) map[string]any {
 		out := map[string]any{}
 		for i := 0; i+1 < len(pairs); i += 2 {

@@ -44,6 +44,7 @@ type panelRow struct {
 	ID      string // identifies the row while the page is updated
 	Cells   []panelCell
 	Buttons []form
+	Menu    []form // further buttons
 	Acts    []act
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"html"
 	"net/http"
 	"net/url"
 	"slices"
@@ -151,7 +152,7 @@ func TestProtectionIsShownByRole(t *testing.T) {
 		s.Replicas = []*apipb.ReplicaInfo{{Machine: protected, Peer: "site-b", Role: "primary", State: "current", Point: "r1", LagMs: 42_000}}
 	})
 	c, s := serve(t, f)
-	buttons := []string{"Make a checkpoint", "Delete…", "Cancel the backup", "Verify…", "Go back…", "Restore in place…", "Restore as new…"}
+	buttons := []string{"Make a checkpoint", "Delete…", "Cancel the backup", "Verify…", "Revert…", "Restore in place…", "Restore as new…"}
 	for name, allowed := range map[string]int{"rita": 0, "oleg": 4, "anna": len(buttons)} {
 		b := browser(t, c, s, name)
 		page := pageWith(t, b, s.URL+vmPath(protected, "backups"), "not verified") +
@@ -196,9 +197,9 @@ func TestButtonsOfCheckpointsAndJobs(t *testing.T) {
 	f := &fake{}
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
-	page := pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "Go back…")
+	page := pageWith(t, b, s.URL+vmPath(protected, "checkpoints"), "Revert…")
 	send(t, b, s.URL+"/do", formOf(t, pageWith(t, b, s.URL+vmPath(protected, "backups"), "Cancel the backup"), "Cancel the backup"))
-	back := formOf(t, page, "Go back…")
+	back := formOf(t, page, "Revert…")
 	send(t, b, s.URL+"/do", back)
 	back.Set("to", "1")
 	hasAll(t, send(t, b, s.URL+"/do", back), "deleted meanwhile")
@@ -214,9 +215,10 @@ func TestRestoreInPlace(t *testing.T) {
 	c, s := serve(t, f)
 	b := browser(t, c, s, "anna")
 	ask := func(machine string) string {
-		click := formOf(t, pageWith(t, b, s.URL+vmPath(machine, "backups"), "Restore in place"), "Restore in place")
-		click.Set("do", "restore")
-		return send(t, b, s.URL+"/wizard", click)
+		link := "restore&name=" + machine + "&point=p3&target=nas"
+		pageWith(t, b, s.URL+vmPath(machine, "backups"), html.EscapeString(link))
+		form, _ := fillIn(t, b, s.URL, link, "", "check")
+		return send(t, b, s.URL+"/wizard", form)
 	}
 	confirm := func(question string) url.Values {
 		form := formOf(t, question, "Do it")

@@ -69,7 +69,7 @@ func eachCall(t *testing.T, dir string, visit func(path string, call *ast.CallEx
 // assembledEvents has an example for each kind of event whose text is not written beside its kind in the code.
 var assembledEvents = map[string]string{
 	"address-taken":      "something other than the cluster removed the address 10.0.0.9 from s1; it was restored",
-	"backup-report":      "backups of the last day: 2 made, 1 verified, 0 failed, 1 VMs without a recent restore point",
+	"backup-report":      "backups of the last day: 2 made, 1 verified, 0 failed; VMs without a recent restore point: 1",
 	"fence-agent-failed": "s1 could not be switched off: timeout",
 	"group-moved":        "db moved from s1 to s2: s2 was chosen because it has the fewest VMs",
 	"migration-path":     "lan cannot be used: timeout",

@@ -104,14 +104,13 @@ var russianCommon = map[string]string{
 	"All data of the restore point is read and verified against its checksums. The VM is not affected.": "Все данные копии будут прочитаны " +
 		"и сверены с контрольными суммами. Машину это не затрагивает.",
 
-	"All volumes are healthy.": "Все тома в порядке.",
-	"Also found:":              "Также найдены:",
-	"Restore an encrypted restore point on the command line, with its key:": "Зашифрованную копию восстанавливают командой, с её ключом:",
-	"An English keyboard has no key for: ":                                  "На английской клавиатуре нет клавиш для: ",
-	"an hour ago":                                                           "час назад",
-	"and %d more":                                                           "и ещё %d",
-	"Announce":                                                              "Объявление",
-	"another one":                                                           "другая",
+	"All volumes are healthy.":             "Все тома в порядке.",
+	"Also found:":                          "Также найдены:",
+	"An English keyboard has no key for: ": "На английской клавиатуре нет клавиш для: ",
+	"an hour ago":                          "час назад",
+	"and %d more":                          "и ещё %d",
+	"Announce":                             "Объявление",
+	"another one":                          "другая",
 	"Another program has this console open. You will be connected when that program closes it.": "Эта консоль открыта в другой программе. " +
 		"Она станет доступна, когда та её закроет.",
 	"Any %d of them may still fail.": "Можно потерять ещё голосов: %d.",
@@ -194,7 +193,6 @@ var russianCommon = map[string]string{
 	"From":                             "Откуда",
 	"full":                             "полная",
 	"Full screen":                      "Во весь экран",
-	"Go back":                          "Вернуться",
 	"has its latest backup from":       "— последняя копия:",
 	"has no backup":                    "— копий нет",
 	"History":                          "История",
@@ -523,9 +521,7 @@ var russianCommon = map[string]string{
 	"What if this node failed?":                      "Что, если этот узел откажет?",
 	"What is lost":                                   "Что будет потеряно",
 	"What it means":                                  "Что это значит",
-	"What the cluster itself reports, such as events, is in English.": "То, что сообщает сам кластер, например события, " +
-		"выводится по-английски.",
-	"What was found": "Что найдено",
+	"What was found":                                 "Что найдено",
 	"when your certificate expires or is revoked": "когда истечёт или будет отозван ваш сертификат",
 
 	"Where it can run": "Где она может работать",

@@ -208,9 +208,7 @@ var russianCluster = map[string]string{
 	"Text that shows a successful boot": "Текст, означающий успешную загрузку",
 	"The VM comes back with its name, UUID and MAC addresses. It is highly available.": "" +
 		"Машина вернётся с прежними именем, UUID и MAC-адресами. Она будет высокодоступной.",
-	"Start it at once": "Сразу запустить её",
-	"Its disks are copied while it runs. Until then it cannot be migrated or backed up.": "" +
-		"Её диски копируются во время работы. До конца копирования перенос и резервное копирование невозможны.",
+	"Start it at once":                         "Сразу запустить её",
 	"%s runs, and its disks are being copied.": "%s работает, её диски копируются.",
 	"The VMs no longer wait for %s.":           "Машины больше не ждут %s.",
 	"The cluster backs up the VMs regularly, and deletes the restore points that are no longer kept.": "" +
@@ -413,7 +411,6 @@ var russianCluster = map[string]string{
 	"CPU model of VMs":               "Модель процессора машин",
 	"CPU":                            "Процессор",
 	"CPUs for VMs":                   "Процессоры для машин",
-	"Call a webhook":                 "Вызывать веб-хук",
 	"Call the shutdown off?":         "Отменить выключение?",
 	"Cancel the update":              "Отменить обновление",
 	"Cancel the update?":             "Отменить обновление?",
@@ -631,7 +628,6 @@ var russianCluster = map[string]string{
 	"See where everything would run. Nothing is changed.": "Посмотрите, где что стало бы работать. Ничего не меняется.",
 	"Send a test message to %s?":                          "Отправить пробное сообщение получателю %s?",
 	"Send a test message":                                 "Пробное сообщение",
-	"Send e-mail":                                         "Отправлять почту",
 	"Sender":                                              "Отправитель",
 	"Sensitivity":                                         "Чувствительность",
 	"Sent to":                                             "Куда",
@@ -836,9 +832,7 @@ var russianCluster = map[string]string{
 	"Empty: 8 hours.":                        "Пусто: 8 часов.",
 	"USB for Windows, otherwise SCSI":        "USB для Windows, иначе SCSI",
 	"Attach the disks of this backup to %s?": "Подключить диски этой резервной копии к машине %s?",
-	"%s has the disks. When you have the files, cancel the task to detach them.": "" +
-		"Диски подключены к машине %s. Когда скопируете файлы, отмените задачу, чтобы отключить их.",
-	"Restore one disk": "Восстановить один диск",
+	"Restore one disk":                       "Восстановить один диск",
 	"The VM must be off. Its other disks and its settings stay as they are.": "" +
 		"Машина должна быть выключена. Остальные её диски и настройки не меняются.",
 	"Replace its disk with that name": "Заменить её диск с этим именем",
@@ -857,8 +851,7 @@ var russianCluster = map[string]string{
 	"Daily report": "Ежедневный отчёт",
 	"Nobody gets it: add an e-mail address under Notifications.": "" +
 		"Его никто не получает: добавьте адрес почты в разделе «Уведомления».",
-	"Last 24 hours": "Последние 24 часа",
-	"Sent at":       "Время отправки",
+	"Sent at": "Время отправки",
 	"All e-mail recipients get one message a day: what was backed up, what was verified, and what has no recent restore point.": "" +
 		"Все получатели почты раз в день получают письмо: что скопировано, что проверено и у чего нет свежей точки " +
 		"восстановления.",
@@ -882,8 +875,6 @@ var russianCluster = map[string]string{
 	"Bandwidth of the copy while it runs": "Скорость копирования во время её работы",
 	"Not backed up, and so empty":         "Не копировались и будут пустыми",
 	"Verify every":                        "Проверять каждые",
-	"The time between two restore points of a VM that are read back, as in 7d. Empty: never.": "" +
-		"Время между двумя проверяемыми точками восстановления машины, например 7d. Пусто: никогда.",
 	"say how often the restore points are verified, as in 7d": "" +
 		"укажите, как часто проверять точки восстановления, например 7d",
 	"Compress new restore points":            "Сжимать новые точки восстановления",
@@ -896,4 +887,28 @@ var russianCluster = map[string]string{
 	"Attached disks of a restore point":      "Подключённые диски точки восстановления",
 
 	"about %s left": "осталось около %s",
+
+	"to %s": "получатели: %s",
+	"Messages of QEMU and the operating system, and most refusals, stay in English.": "" +
+		"Сообщения QEMU и операционной системы и большинство отказов остаются на английском.",
+	"Add e-mail recipients":      "Добавить получателей почты",
+	"Add a webhook":              "Добавить веб-хук",
+	"Replace your second factor": "Заменить второй фактор",
+	"Migrate with options":       "Перенести с параметрами",
+	"Revert":                     "Вернуться",
+	"How often a restore point of each VM is read back and checked, as in 7d. Empty: never.": "" +
+		"Как часто точка восстановления каждой машины читается и проверяется, например 7d. Пусто: никогда.",
+	"Has a vote":                          "Имеет голос",
+	"Disk bus":                            "Шина дисков",
+	"Every VM has a backup.":              "У каждой машины есть резервная копия.",
+	"More":                                "Ещё",
+	"at once, while its disks are copied": "сразу, пока копируются её диски",
+	"Its disks are copied while it runs. Until that ends, it cannot be migrated or backed up.": "" +
+		"Её диски копируются во время работы. Пока копирование не закончится, машину нельзя перенести или сохранить в резервную " +
+		"копию.",
+	"Detach": "Отключить",
+	"%s has the disks. When you have the files, detach the disks under Tasks.": "" +
+		"Диски подключены к %s. Когда получите файлы, отключите диски в разделе «Задачи».",
+	"Its disks are still being copied. Until that ends, it cannot be migrated or backed up.": "" +
+		"Её диски ещё копируются. Пока копирование не закончится, машину нельзя перенести или сохранить в резервную копию.",
 }

@@ -151,7 +151,6 @@ var russianVM = map[string]string{
 	"Method":                                     "Способ",
 	"Migrate":                                    "Перенести",
 	"Migrate VMs":                                "Перенести машины",
-	"Migrate with a check":                       "Перенести с проверкой",
 	"Missing certificates":                       "Недостающие сертификаты",
 	"Missing devices":                            "Недостающие устройства",
 	"More actions":                               "Другие действия",

@@ -56,14 +56,26 @@ func (p page) taskState(t *apipb.TaskInfo) panelCell {
 	return c
 }
 
-// cancelButton returns the button that cancels a task, if the user may do that. The API checks the tags of the VM.
+// cancelButton returns the button that cancels a task, if the user may do that. The API checks the tags of the VM. The copy of
+// a VM's disks cannot be cancelled.
 func (p page) cancelButton(t *apipb.TaskInfo, tags []string) []act {
-	if hasEnded(t) || t.State == "cancelling" || !p.OperatesVM(tags) ||
+	if hasEnded(t) || t.State == "cancelling" || t.Operation == "disk-copy" || !p.OperatesVM(tags) ||
 		slices.Contains(administratorsCancel, t.Operation) && !p.AdministersVM(tags) {
 		return nil
 	}
-	id := strconv.FormatUint(t.Id, 10)
-	return []act{{Name: "task-cancel", On: t.Machine, To: id, Says: p.T("Cancel"), Same: command("task cancel", id)}}
+	id, says := strconv.FormatUint(t.Id, 10), p.T("Cancel")
+	if t.Operation == "attach" {
+		says = p.T("Detach")
+	}
+	return []act{{Name: "task-cancel", On: t.Machine, To: id, Says: says, Same: command("task cancel", id)}}
+}
+
+// unlockButton returns the button that gives a task the key for which it waits, or an empty one.
+func (a viewRequest) unlockButton(t *apipb.TaskInfo) form {
+	if hasEnded(t) || !strings.Contains(t.Reason, "clusterctl backup unlock") {
+		return form{}
+	}
+	return a.opener("unlock", a.T("Give the key again"), "name", t.Machine)
 }
 
 func cancelTask(ctx context.Context, api service, _, number string) error {
@@ -88,12 +100,8 @@ func tasksPage(a viewRequest) error {
 		if t.EndedMs > 0 {
 			began.Detail = a.T("took %s", a.spanText(max(0, t.EndedMs-t.BegunMs)))
 		}
-		var buttons []form
-		if !hasEnded(t) && strings.Contains(t.Reason, "clusterctl backup unlock") {
-			buttons = append(buttons, a.opener("unlock", a.T("Give the key again"), "name", t.Machine))
-		}
 		return panelRow{
-			Buttons: buttons,
+			Buttons: []form{a.unlockButton(t)},
 			ID:      strconv.FormatUint(t.Id, 10), Acts: a.cancelButton(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
 				{Text: a.operationTitle(t), Reason: t.Detail},
 				a.nameCell(t.Machine), a.taskState(t), began,
@@ -203,14 +211,16 @@ func readOpenTasks(ctx context.Context, api service, u user) (openTasks, error) 
 	return open, err
 }
 
+func (c *Console) openTasksOf(u user) reading[openTasks] {
+	return c.tasks.get(u.rightsKey(), func(ctx context.Context) (openTasks, error) { return readOpenTasks(ctx, c.client(u), u) })
+}
+
 // taskBarOf returns the bar for a page, or nil if nothing is in progress or the tasks cannot be read.
 func (c *Console) taskBarOf(p page) *taskBar {
 	if path, _, _ := strings.Cut(p.Path, "?"); p.User.name == "" || path == "/tasks" {
 		return nil
 	}
-	found := c.tasks.get(p.User.rightsKey(), func(ctx context.Context) (openTasks, error) {
-		return readOpenTasks(ctx, c.client(p.User), p.User)
-	})
+	found := c.openTasksOf(p.User)
 	bar := &taskBar{}
 	var preview []string
 	if !found.late && !p.Status.GetStale() { // without quorum the last result would stay for a minute

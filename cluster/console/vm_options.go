@@ -19,6 +19,14 @@ func (p page) systemOptions() []option {
 	return []option{{Value: "linux", Text: "Linux"}, {Value: "windows", Text: "Windows"}, {Value: "other", Text: p.T("another one")}}
 }
 
+// SystemName returns the name of a guest's operating system, or "" if that is not set.
+func (p page) SystemName(os string) string {
+	if os == "" {
+		return ""
+	}
+	return optionText(p.systemOptions(), os)
+}
+
 func (p page) booleanOptions() []option {
 	return []option{{Value: "false", Text: p.T("no")}, {Value: "true", Text: p.T("yes")}}
 }

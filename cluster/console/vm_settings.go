@@ -121,7 +121,7 @@ func (p page) vmHardwareSections(m *vmDetails) []vmSection {
 	}
 	general := section("vm-notes", p.T("General"), vmFact{Name: p.T("Name"), Text: m.Name},
 		vmFact{Name: p.T("Description"), Text: c.Description}, vmFact{Name: p.T("Tags"), Text: strings.Join(m.Tags, ", ")},
-		vmFact{Name: p.T("System"), Text: c.OS}, vmFact{Name: p.T("Directory"), Text: m.Folder})
+		vmFact{Name: p.T("System"), Text: p.SystemName(c.OS)}, vmFact{Name: p.T("Directory"), Text: m.Folder})
 	if m.isStopped() {
 		general.Links = append(general.Links, link{m.Wizard("vm-rename"), p.T("Rename")})
 	}

@@ -28,7 +28,9 @@ type wizard struct {
 	// cancelled through their tasks in the cluster.
 	cancellable bool
 	// back returns the page to which Cancel leads, and which shows the result of a quick job. It is optional.
-	back   func(in input) string
+	back func(in input) string
+	// from is the page to which Cancel leads if there is no back.
+	from   string
 	fields func(a viewRequest, in input) ([]field, error)
 	// check returns the plan, or the reason why it is not possible. It changes nothing.
 	check func(a viewRequest, in input) (plan, error)
@@ -88,6 +90,7 @@ type wizardView struct {
 	// OnlyPlan means that the wizard has no questions.
 	OnlyPlan bool
 	Back     string
+	Cancel   string
 	Given    []given // for the next step
 }
 
@@ -117,10 +120,11 @@ func (c *Console) wizardPage(w http.ResponseWriter, r *http.Request, u user) {
 	v := &wizardView{
 		Name: name, Form: cmp.Or(in.get("form"), rand.Text()), Intro: z.intro, OnlyRoot: z.do == nil && z.prepare == nil, AtOnce: z.atOnce,
 	}
-	if p.View = v; z.back != nil {
+	if p.View, v.Cancel = v, z.from; z.back != nil {
 		v.Back = z.back(in)
-		p.section = v.Back
+		v.Cancel = v.Back
 	}
+	p.section = v.Cancel
 	step := in.get("step")
 	confirmed := r.Method == http.MethodPost && step == "do" && !v.OnlyRoot
 	j := c.jobs.of(u, v.Form)

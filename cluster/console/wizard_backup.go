@@ -87,9 +87,6 @@ func copyName(s *apipb.StatusResponse, machine string) string {
 	return name
 }
 
-// CopyName is copyName for templates.
-func (p page) CopyName(machine string) string { return copyName(p.Status, machine) }
-
 var restoreCopy = wizard{
 	title: "Restore as a new VM", intro: "The new VM gets its own UUID and MAC addresses.",
 	byTag: true, back: backToNamed("/points"), prepare: prepareRestore,
@@ -103,7 +100,7 @@ var restoreCopy = wizard{
 
 var startAtOnce = field{
 	Name: "start", Label: "Start it at once", Kind: "tick",
-	Hint: "Its disks are copied while it runs. Until then it cannot be migrated or backed up.",
+	Hint: "Its disks are copied while it runs. Until that ends, it cannot be migrated or backed up.",
 }
 
 var copyBandwidth = rateField(field{Name: "bandwidth", Label: "Bandwidth of the copy while it runs", Advanced: true}, 0)
@@ -118,6 +115,14 @@ func (in input) earlyStart() (how *apipb.EarlyStart, flags string) {
 		flags += " --bandwidth " + rateValue(uint64(how.Bandwidth))
 	}
 	return how, flags
+}
+
+// earlyStartFact is empty, and so is not shown, if the VM does not start at once.
+func (p page) earlyStartFact(how *apipb.EarlyStart) fact {
+	if how == nil {
+		return fact{}
+	}
+	return fact{p.T("Startup"), p.T("at once, while its disks are copied")}
 }
 
 var restoreDeleted = wizard{
@@ -150,7 +155,7 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
 	}
 	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...) + flags
-	p.Facts = append(p.Facts, emptyDisksFact(a, to)...)
+	p.Facts = append(append(p.Facts, a.earlyStartFact(early)), emptyDisksFact(a, to)...)
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		to, err := restore(ctx, api, request(), tell)
 		return restored(to), err
@@ -217,7 +222,7 @@ func checkReplace(a viewRequest, in input) (plan, error) {
 	}
 	check := &apipb.BackupRestoreRequest{Point: in.point(), Key: in.secret("key"), Replace: true, AfterStop: !isOff(g), Start: early}
 	to, err := checkRestore(a, point, check)
-	p.Facts = append(p.Facts, emptyDisksFact(a, to)...)
+	p.Facts = append(append(p.Facts, a.earlyStartFact(early)), emptyDisksFact(a, to)...)
 	if disks := to.GetDroppedDisks(); len(disks) > 0 {
 		p.Facts = append(p.Facts, fact{a.T("What is lost"), strings.Join(disks, ", ")})
 	}

@@ -12,6 +12,7 @@ import (
 
 var deleteMachine = wizard{
 	title: "Delete a VM", intro: "The VM's disks are deleted too. The VM must be off.", byTag: true,
+	from: "/machines",
 	fields: func(_ viewRequest, in input) ([]field, error) {
 		return []field{
 			{Name: "name", Label: "VM", Kind: "text", Must: true, Value: in.get("name")},

@@ -14,6 +14,7 @@ import (
 
 var drainNode = wizard{
 	title: "Drain a node for maintenance", intro: "Running VMs are live-migrated to the other nodes.", operators: true,
+	from: "/nodes",
 	fields: func(a viewRequest, in input) ([]field, error) {
 		up := upNodesExcept(a.Status, "")
 		if len(up) == 0 {

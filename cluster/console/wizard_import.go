@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,6 +19,7 @@ import (
 var importMachine = wizard{
 	title: "Import a VM",
 	intro: "From VMware, Hyper-V, VirtualBox or KVM: an OVA, or the disks. First upload the files under Media.",
+	from:  "/machines",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		library, err := a.mediaLibrary()
 		files := libraryOptions(library, isImportable)
@@ -30,13 +32,16 @@ var importMachine = wizard{
 		return append([]field{
 			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
-		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{})), startAtOnce, copyBandwidth)...), err
+		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{Hardware: &apipb.VmHardware{}})), startAtOnce, copyBandwidth)...), err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
-		r := &apipb.VmImportRequest{Name: in.get("name"), Files: in.all("files")}
+		r := &apipb.VmImportRequest{Name: in.get("name"), Files: in.all("files"), Hardware: &apipb.VmHardware{}}
 		flags, _, err := readSettings(a.page, importSettings(a, r), in, nil)
 		if err != nil {
 			return plan{}, err
+		}
+		if proto.Size(r.Hardware) == 0 {
+			r.Hardware = nil // a cluster in an earlier format refuses even an empty one
 		}
 		early, earlyFlags := in.earlyStart()
 		r.Start = early
@@ -55,13 +60,7 @@ var importMachine = wizard{
 		}
 		return plan{
 			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line,
-			Facts: []fact{
-				{a.T("Memory"), quantity.Text(m.MemoryMib << 20)},
-				{a.T("CPUs"), strconv.Itoa(int(m.Cpus))},
-				{a.T("System"), m.Os},
-				{a.T("Firmware"), m.Firmware},
-				{a.T("Directory"), m.Folder},
-			},
+			Facts: append(a.importFacts(m), a.earlyStartFact(early)),
 			run: func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 				tell(say("The disks are being copied."))
 				stop := reportCopy(ctx, api, m.Name, tell)
@@ -77,9 +76,33 @@ var importMachine = wizard{
 	},
 }
 
+// importFacts describes the VM that an import would create.
+func (p page) importFacts(m *apipb.VmImportResponse) []fact {
+	var disks, nics []string
+	for _, d := range m.Disks {
+		disks = append(disks, quantity.Text(d.Size)+", "+d.Bus)
+	}
+	for _, c := range m.Cards {
+		nics = append(nics, c.Network+", "+c.Model)
+	}
+	return []fact{
+		{p.T("Memory"), quantity.Text(m.MemoryMib << 20)},
+		{p.T("CPUs"), strconv.Itoa(int(m.Cpus))},
+		{p.T("System"), p.SystemName(m.Os)},
+		{p.T("Firmware"), strings.ToUpper(m.Firmware)},
+		{p.T("Disks"), strings.Join(disks, "; ")},
+		{p.T("NICs"), cmp.Or(strings.Join(nics, "; "), p.T("none"))},
+		{p.T("Directory"), m.Folder},
+	}
+}
+
 // importSettings returns the settings of an import, which write to r.
 func importSettings(a viewRequest, r *apipb.VmImportRequest) []vmSetting {
-	unchanged := a.T("as the files say")
+	h, unchanged := r.Hardware, a.T("as the files say")
+	advanced := func(f field, options ...option) field {
+		f.Advanced = true
+		return choose(f, orDefault(unchanged, options...)...)
+	}
 	return []vmSetting{
 		textSetting(choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), storeIn(&r.Volume)),
 		memorySetting(field{Name: "memory", Label: "Memory", Hint: "Empty: as in the files."}, storeIn(&r.MemoryMib)),
@@ -88,6 +111,10 @@ func importSettings(a viewRequest, r *apipb.VmImportRequest) []vmSetting {
 			func(network string) { r.Networks = []*apipb.ImportNetwork{{Network: network}} }),
 		textSetting(choose(field{Name: "os", Label: "System"}, orDefault(unchanged, a.systemOptions()...)...), storeIn(&r.Os)),
 		textSetting(choose(field{Name: "firmware", Label: "Firmware"}, orDefault(unchanged, firmwareOptions...)...), storeIn(&r.Firmware)),
+		booleanSetting(advanced(field{Name: "secure-boot", Label: "Secure Boot"}, a.booleanOptions()...), into(&h.SecureBoot)),
+		booleanSetting(advanced(field{Name: "tpm", Label: "TPM"}, a.booleanOptions()...), into(&h.Tpm)),
+		textSetting(advanced(field{Name: "disk-bus", Label: "Disk bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
+		textSetting(advanced(field{Name: "card", Label: "NIC model"}, nicModelOptions...), storeIn(&h.CardModel)),
 		textSetting(field{Name: "vm", Label: "VM of the appliance", Hint: "Needed if the appliance has several.", Advanced: true},
 			storeIn(&r.Vm)),
 		textSetting(field{Name: "boot-disk", Label: "File of the boot disk", Hint: "Empty: as in the files.", Advanced: true},

@@ -16,6 +16,7 @@ import (
 
 var newMachine = wizard{
 	title: "New VM", intro: "The VM gets a disk on a shared volume. If it is highly available, the cluster keeps it running.", byTag: true,
+	from: "/machines",
 	fields: func(a viewRequest, in input) ([]field, error) {
 		basic, advanced, err := newMachineSettings(a, &apipb.VmCreateRequest{Hardware: &apipb.VmHardware{}})
 		fields := slices.Concat([]field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic), protectFields(true))
@@ -86,7 +87,7 @@ func newMachineSettings(a viewRequest, r *apipb.VmCreateRequest) (basic, advance
 		textSetting(choice(field{Name: "firmware", Label: "Firmware"}, firmwareOptions...), storeIn(&h.Firmware)),
 		booleanSetting(choice(field{Name: "secure-boot", Label: "Secure Boot"}, a.booleanOptions()...), into(&h.SecureBoot)),
 		booleanSetting(choice(field{Name: "tpm", Label: "TPM"}, a.booleanOptions()...), into(&h.Tpm)),
-		textSetting(choice(field{Name: "disk-bus", Label: "Bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
+		textSetting(choice(field{Name: "disk-bus", Label: "Disk bus"}, diskBusOptions...), storeIn(&h.DiskBus)),
 		textSetting(choice(field{Name: "card", Label: "NIC model"}, nicModelOptions...), storeIn(&h.CardModel)),
 		textSetting(choice(field{Name: "boot", Label: "Boot from"}, a.bootOptions()...), storeIn(&h.Boot)),
 		memorySetting(field{Name: "max-memory", Label: "Maximum memory", Hint: "Empty: none can be added while the VM runs."},

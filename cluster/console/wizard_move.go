@@ -12,6 +12,7 @@ import (
 
 var moveStorage = wizard{
 	title: "Move a VM to another volume", intro: "The VM keeps running meanwhile.", operators: true, byTag: true,
+	from: "/machines",
 	fields: func(a viewRequest, in input) ([]field, error) {
 		var volumes []option
 		for _, v := range volumesOf(a) {

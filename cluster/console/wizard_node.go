@@ -10,6 +10,7 @@ import (
 
 var addNode = wizard{
 	title: "Add a node", intro: "Install Quorate on the new server, and run `clusterctl node enroll` there. It prints a line.",
+	from: "/nodes",
 	fields: func(viewRequest, input) ([]field, error) {
 		return []field{
 			{

@@ -47,7 +47,7 @@ var attachPoint = wizard{
 		}
 		p.Title, p.Command = a.T("Attach the disks of this backup to %s?", r.Machine), pointCommand("attach", point, flags...)
 		p.run = reporting(service.BackupAttach, r, func(res *apipb.BackupAttachResponse) outcome {
-			return outcome{Text: say("%s has the disks. When you have the files, cancel the task to detach them.", r.Machine)}
+			return outcome{Text: say("%s has the disks. When you have the files, detach the disks under Tasks.", r.Machine)}
 		})
 		return p, nil
 	},

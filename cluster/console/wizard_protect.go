@@ -42,6 +42,7 @@ func protectCommands(name, volume string, start bool) string {
 
 var protectMachine = wizard{
 	title: "Make a VM highly available", intro: "For a VM whose directory is on a shared volume, and that the cluster does not manage yet.",
+	from:  "/machines",
 	byTag: true,
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		volumes := append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)

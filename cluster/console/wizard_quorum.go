@@ -21,6 +21,7 @@ var quorumTexts = map[quorum.Mode]string{
 
 var setQuorum = wizard{
 	title: "Configure the quorum", intro: "More than half of the votes must be present, or the cluster stops.",
+	from: "/settings",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		var modes []option
 		for _, m := range quorum.Modes() {

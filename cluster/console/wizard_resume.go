@@ -12,6 +12,7 @@ import (
 
 var resumeNode = wizard{
 	title: "Resume a node", intro: "The node will accept VMs again.", operators: true,
+	from: "/nodes",
 	fields: func(a viewRequest, in input) ([]field, error) {
 		var drained []string
 		for _, n := range a.Status.Nodes {

@@ -91,7 +91,7 @@ func scheduleFields(a viewRequest, in input) ([]field, error) {
 		{Name: "tags", Label: "VMs with a tag", Kind: "several", Options: names(slices.Sorted(maps.Keys(tags))), Values: s.Tags},
 		{
 			Name: "verify-every", Label: "Verify every", Kind: "text", Value: s.VerifyEvery,
-			Hint: "The time between two restore points of a VM that are read back, as in 7d. Empty: never.",
+			Hint: "How often a restore point of each VM is read back and checked, as in 7d. Empty: never.",
 		},
 		tick(field{Name: "verify-boot", Label: "Also start a copy without networks, to see that it boots"}, s.VerifyBoot),
 		{

@@ -11,6 +11,7 @@ import (
 
 var validateCluster = wizard{
 	title: "Validate the cluster", intro: "Tests networks, servers and storage. Tests that would disturb the running cluster are skipped.",
+	from:      "/maintenance",
 	operators: true, cancellable: true,
 	fields: func(viewRequest, input) ([]field, error) { return nil, nil },
 	check: func(a viewRequest, _ input) (plan, error) {

@@ -14,6 +14,7 @@ import (
 
 var newVolume = wizard{
 	title: "Add a shared volume", intro: "All nodes can read and write a shared volume at the same time. It stores the disks of VMs.",
+	from: "/storage",
 	fields: func(a viewRequest, _ input) ([]field, error) {
 		var disks []option
 		for _, d := range a.Status.Disks {

@@ -52,7 +52,7 @@ func (c webConsole) checkpoints(machine string) {
 	const current = `[...document.querySelectorAll("[data-name=checkpoints] li")].find(e => e.innerText.includes("written ` +
 		`since"))?.querySelector("strong").textContent`
 	b.Until("see the second one as the current one", current+` === "second"`)
-	c.pressBeside("first", "Go back…")
+	c.pressBeside("first", "Revert…")
 	b.Sees("Revert " + machine + " to the checkpoint “first”?")
 	b.Shots("checkpoint-question")
 	b.Press("Do it")
@@ -114,20 +114,22 @@ func (c webConsole) backups(machine, target string) {
 	c.s.Tell("%s was backed up, verified, and restored beside itself and in place", machine)
 }
 
-// confirm presses a button that opens a wizard's confirmation directly, and confirms.
+// confirm opens a form for the newest restore point, keeps its defaults, and confirms.
 func (c webConsole) confirm(button, asks, ends string) {
-	c.b.Press(button)
-	c.b.Sees(asks)
+	c.pressForPoint(button)
 	shot := "wizard-" + c.b.Run(`document.querySelector("[name=do]").value`)
+	c.b.Shots(shot + "-1")
+	c.b.Press("Next")
+	c.b.Sees(asks)
 	c.b.Shots(shot + "-2")
-	if c.b.Number(`document.querySelectorAll("button[value=change]").length`) > 0 { // some wizards have no questions
-		c.b.Press("Back")
-		c.b.Shots(shot + "-1")
-		c.b.Press("Next")
-		c.b.Sees(asks)
-	}
 	c.commandsWork(button)
 	c.b.Press("Do it")
 	c.b.Sees(ends)
 	c.b.Shots(shot + "-3")
+}
+
+// pressForPoint presses a button of the newest restore point on a VM's page, also one in its menu.
+func (c webConsole) pressForPoint(button string) {
+	c.b.Until("open the menu", `(menu => menu && (menu.open = true))(document.querySelector(".points .menu"))`)
+	c.b.Press(button)
 }

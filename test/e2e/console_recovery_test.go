@@ -88,19 +88,22 @@ func (c webConsole) orderDailyReport(t *testing.T) (await func()) {
 
 // openPointForm opens a form for the restore point of the lab's VM.
 func (c webConsole) openPointForm(button string) {
-	c.openPath("/points?name=" + stage.Machine)
-	c.b.Press(button)
+	c.openPath("/machine?tab=backups&name=" + stage.Machine)
+	c.pressForPoint(button)
 }
 
 func (c webConsole) attachAndDetach() {
 	c.openPath("/points?name=" + stage.Machine)
 	c.b.Shots("recovery-points")
+	c.b.Press("More")
+	c.b.Shots("recovery-points-menu")
 	c.b.Press("Get files")
 	c.submit(consoleForm{fill: []string{"Detach them after", "1 h"}, says: stage.Machine + " has the disks."})
 	c.openPath("/tasks")
 	c.b.Sees("1 task in progress")
 	c.b.Shots("recovery-attached")
-	c.b.Press("Cancel")
+	c.b.Press("Detach")
+	c.b.Sees("was told to stop.")
 	c.b.Sees("No operation on a VM is in progress.")
 	c.s.Counts()
 }
@@ -123,8 +126,8 @@ func (c webConsole) restoreAtOnce() {
 
 func (c webConsole) importAtOnce() {
 	c.s.Must("s1", "media", "add", stage.GuestImage())
-	answers := append([]string{filepath.Base(stage.GuestImage()), "yes", "Name", "moved", "Memory", "128 MiB", "CPUs", "1"}, slowStart...)
-	c.submit(consoleForm{"import", answers, "moved runs, and its disks are being copied."})
+	answers := []string{filepath.Base(stage.GuestImage()), "yes", "Name", "moved", "Memory", "128 MiB", "CPUs", "1", "Disk bus", "virtio"}
+	c.submit(consoleForm{"import", append(answers, slowStart...), "moved runs, and its disks are being copied."})
 	c.bootsDuringCopy("s1", "moved")
 }
 
@@ -137,7 +140,7 @@ func (c webConsole) bootsDuringCopy(node, vm string) {
 		return nil
 	})
 	c.openPath("/machine?name=" + vm)
-	c.b.Sees(vm + ": copy of disks")
+	c.b.Sees("Its disks are still being copied.")
 	c.b.Shots("recovery-vm-" + vm)
 	c.openPath("/tasks")
 	c.b.Sees("Copy of disks")

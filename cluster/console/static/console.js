@@ -195,3 +195,16 @@ addEventListener("keydown", event => {
   search.select()
   search.focus()
 })
+
+// A click elsewhere or the Escape key closes a menu of actions.
+addEventListener("click", ({ target }) => {
+  for (const menu of document.querySelectorAll("details.menu[open]")) {
+    if (target instanceof Element && !menu.contains(target)) menu.removeAttribute("open")
+  }
+})
+addEventListener("keydown", ({ key }) => {
+  const summary = document.querySelector("details.menu[open] > summary")
+  if (key !== "Escape" || !(summary instanceof HTMLElement) || document.querySelector(":popover-open")) return
+  summary.click()
+  summary.focus()
+})

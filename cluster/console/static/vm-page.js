@@ -1,4 +1,4 @@
-// Refreshes the thumbnail of a VM's screen, and closes the menu of actions.
+// Refreshes the thumbnail of a VM's screen.
 
 const refreshMs = 4000
 
@@ -11,13 +11,3 @@ function refresh() {
   picture.src = address.href
 }
 setInterval(refresh, refreshMs)
-
-addEventListener("click", ({ target }) => {
-  if (target instanceof Element && !target.closest(".vm-menu")) document.querySelector(".vm-menu")?.removeAttribute("open")
-})
-addEventListener("keydown", ({ key }) => {
-  const summary = document.querySelector(".vm-menu[open] > summary")
-  if (key !== "Escape" || !(summary instanceof HTMLElement) || document.querySelector(":popover-open")) return
-  summary.click()
-  summary.focus()
-})
