@@ -73,6 +73,10 @@ var protectionForms = []formCase{
 	{"backup-report", "daily=7am", "backup report --daily 7am --time-zone UTC", `BackupReportSet daily: "7am" time_zone: "UTC"`},
 	{"site-failover", "order=crm", "replica test crm --no-wait", `ReplicaTest machine: "crm" start {no_wait: true}`},
 	{
+		"site-failover", "order=crm&network=Clients", "replica test crm --network Clients --no-wait",
+		`ReplicaTest machine: "crm" network: "Clients" start {no_wait: true}`,
+	},
+	{
 		"site-failover", "order=crm&kind=forced&confirm=ws08r2-cl01", "replica failover crm --force --no-wait",
 		`ReplicaFailover machine: "crm" force: true start {no_wait: true}`,
 	},

@@ -87,6 +87,19 @@ func TestTaskBar(t *testing.T) {
 	}
 }
 
+// TestVMWhoseDisksAreCopied checks that the console offers only what the cluster allows during the copy.
+func TestVMWhoseDisksAreCopied(t *testing.T) {
+	f := equippedFake()
+	f.moreTasks = ` tasks {id: 9 operation: "disk-copy" machine: "vWS08-DC01" state: "waiting"
+		reason: "give it with clusterctl backup unlock vWS08-DC01"} tasks {id: 10 operation: "attach" machine: "vWS08-FS01" state: "running"}`
+	c, s := serve(t, f)
+	anna := browser(t, c, s, "anna")
+	pageWith(t, anna, s.URL+vmPath("vWS08-DC01", ""), "Its disks are still being copied.")
+	has(t, anna, s.URL+vmPath("vWS08-DC01", ""), "Give the key again", "Shut down", "!Live migrate to", "!do=vm-migrate")
+	has(t, anna, s.URL+vmPath("vWS08-SQL01", ""), "Live migrate to", "!still being copied")
+	has(t, anna, s.URL+"/tasks", "Give the key again", "Detach", "task cancel 10", "!task cancel 9")
+}
+
 // TestOwnJobIsCancelled checks that a verification outlives its page, and that only its user sees and cancels it.
 func TestOwnJobIsCancelled(t *testing.T) {
 	c, s := serve(t, &fake{})

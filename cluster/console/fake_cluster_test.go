@@ -100,6 +100,8 @@ func (f *fake) recordAndRespond(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		if method.Name() == "TaskList" && (!f.hasTasks.Load() || access.CallerOf(ctx).Role == access.TagUser) {
 			text = ""
+		} else if method.Name() == "TaskList" {
+			text += f.moreTasks
 		}
 		text = strings.NewReplacer("TEXT", fmt.Sprintf("%q", f.userText("shop")), "WHEN", fmt.Sprint(pointMs)).Replace(text)
 		response := dynamicpb.NewMessage(method.Output())

@@ -37,13 +37,14 @@ type fake struct {
 	// sockets is the directory with the sockets of a real VM, if any.
 	sockets string
 	// other is the console of another node, which may have made a code.
-	other    *Console
-	statuses atomic.Int64 // number of Status calls
-	busy     atomic.Bool  // another operation blocks a restore
-	plain    bool         // no harmful texts and no faults
-	hasTasks atomic.Bool  // operations are in progress, so every page has the task bar
-	alone    bool         // the node is in no cluster
-	large    int          // number of extra nodes, which run 4,000 VMs
+	other     *Console
+	statuses  atomic.Int64 // number of Status calls
+	busy      atomic.Bool  // another operation blocks a restore
+	plain     bool         // no harmful texts and no faults
+	hasTasks  atomic.Bool  // operations are in progress, so every page has the task bar
+	moreTasks string       // in the text format of protobuf; they follow those of hasTasks
+	alone     bool         // the node is in no cluster
+	large     int          // number of extra nodes, which run 4,000 VMs
 	// changes are made to each status; guarded by mu.
 	changes []func(*apipb.StatusResponse)
 	// hangs blocks the backup target "far" until it is closed. If it is nil, that target does not exist.

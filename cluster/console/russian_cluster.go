@@ -226,11 +226,9 @@ var russianCluster = map[string]string{
 	"The other cluster is gone, and cannot end it first": "" +
 		"Другого кластера больше нет, и он не может завершить её первым",
 	"The other restore points of the VM stay usable.": "Остальные точки восстановления машины останутся пригодными.",
-	"The restore point is encrypted. Paste the content of the key file. The cluster does not store it.": "" +
-		"Точка восстановления зашифрована. Вставьте содержимое файла ключа. Кластер его не сохраняет.",
-	"The restore point was deleted, but: %s": "Точка восстановления удалена, но: %s",
-	"The restore point was deleted.":         "Точка восстановления удалена.",
-	"The restore point was fetched.":         "Точка восстановления получена.",
+	"The restore point was deleted, but: %s":          "Точка восстановления удалена, но: %s",
+	"The restore point was deleted.":                  "Точка восстановления удалена.",
+	"The restore point was fetched.":                  "Точка восстановления получена.",
 	"The restore points of %s in this cluster will be deleted.": "" +
 		"Точки восстановления %s в этом кластере будут удалены.",
 	"The running and the waiting backups end without a restore point.": "" +
@@ -862,7 +860,6 @@ var russianCluster = map[string]string{
 	"Fail several VMs over":            "Переключить несколько машин",
 	"The VMs start in the order in which you name them. None waits for the copy of another one's disks.": "" +
 		"Машины запускаются в указанном порядке. Ни одна не ждёт копирования дисков другой.",
-	"test: copies start without networks":       "проверка: копии запускаются без сетей",
 	"A test does not need that.":                "Для проверки это не нужно.",
 	"%s is named twice":                         "машина %s указана дважды",
 	"Start a test of these VMs?":                "Запустить проверку этих машин?",
@@ -911,4 +908,13 @@ var russianCluster = map[string]string{
 		"Диски подключены к %s. Когда получите файлы, отключите диски в разделе «Задачи».",
 	"Its disks are still being copied. Until that ends, it cannot be migrated or backed up.": "" +
 		"Её диски ещё копируются. Пока копирование не закончится, машину нельзя перенести или сохранить в резервную копию.",
+
+	"The restore point is encrypted. Paste the content of the key file. It is kept in memory only.": "" +
+		"Точка восстановления зашифрована. Вставьте содержимое файла ключа. Он хранится только в памяти.",
+	"Type the name of this cluster": "Введите имя этого кластера",
+	"test: copies start, and the originals keep running": "" +
+		"тест: запускаются копии, оригиналы продолжают работать",
+	"only a test can use another network: choose none, and the VMs keep theirs": "" +
+		"другую сеть можно выбрать только для теста: выберите «нет», и машины сохранят свои сети",
+	"Network for the test": "Сеть для теста",
 }

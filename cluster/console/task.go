@@ -40,6 +40,10 @@ func hasEnded(t *apipb.TaskInfo) bool {
 	return t.State == "done" || t.State == "failed" || t.State == "cancelled"
 }
 
+func waitsForKey(t *apipb.TaskInfo) bool {
+	return !hasEnded(t) && strings.Contains(t.Reason, "clusterctl backup unlock")
+}
+
 // taskState shows the state of a task, and its progress if that is known.
 func (p page) taskState(t *apipb.TaskInfo) panelCell {
 	c := p.stateCell(t.State, t.Reason)
@@ -72,7 +76,7 @@ func (p page) cancelButton(t *apipb.TaskInfo, tags []string) []act {
 
 // unlockButton returns the button that gives a task the key for which it waits, or an empty one.
 func (a viewRequest) unlockButton(t *apipb.TaskInfo) form {
-	if hasEnded(t) || !strings.Contains(t.Reason, "clusterctl backup unlock") {
+	if !waitsForKey(t) {
 		return form{}
 	}
 	return a.opener("unlock", a.T("Give the key again"), "name", t.Machine)
@@ -98,7 +102,7 @@ func tasksPage(a viewRequest) error {
 	row := func(t *apipb.TaskInfo) panelRow {
 		began := panelCell{AtMs: t.BegunMs}
 		if t.EndedMs > 0 {
-			began.Detail = a.T("took %s", a.spanText(max(0, t.EndedMs-t.BegunMs)))
+			began.Detail = unbroken(a.T("took %s", a.spanText(max(0, t.EndedMs-t.BegunMs))))
 		}
 		return panelRow{
 			Buttons: []form{a.unlockButton(t)},
@@ -123,6 +127,9 @@ func tasksPage(a viewRequest) error {
 	}
 	a.Health = health{
 		Sign: "well", Title: a.T("%d tasks in progress", count), Texts: []string{a.T("Tasks continue when you close the page.")},
+	}
+	if slices.ContainsFunc(all, waitsForKey) {
+		a.Health.Sign = "risk"
 	}
 	a.showPanels(open)
 	if jobs := a.console.jobs.startedBy(a.User); len(jobs) > 0 {

@@ -25,7 +25,7 @@ func pointFields(a viewRequest, in input) []field {
 
 var privateKeyField = field{
 	Name: "key", Label: "Private key", Kind: "secret-lines", Must: true,
-	Hint: "The restore point is encrypted. Paste the content of the key file. The cluster does not store it.",
+	Hint: "The restore point is encrypted. Paste the content of the key file. It is kept in memory only.",
 }
 
 func (in input) point() *apipb.BackupChoice {

@@ -159,21 +159,26 @@ var failOverReplica = wizard{
 	},
 }
 
+func testNetworkField(a viewRequest) field {
+	networks := []option{{Text: a.T("none")}}
+	for _, n := range a.Status.VirtualNetworks {
+		networks = append(networks, option{Value: n.Name, Text: n.Name})
+	}
+	return choose(field{
+		Name: "network", Label: "Network for the test", Hint: "Choose an isolated one: the guest has the addresses of the original.",
+	}, networks...)
+}
+
 var testReplica = wizard{
 	title: "Test a replica", intro: "A new VM starts from a restore point while the replication continues. Delete it after the test.",
 	back: backTo("/replicas"),
 	fields: func(a viewRequest, in input) ([]field, error) {
 		points, err := replicaPointOptions(a, in.get("name"))
-		networks := []option{{Text: a.T("none")}}
-		for _, n := range a.Status.VirtualNetworks {
-			networks = append(networks, option{Value: n.Name, Text: n.Name})
-		}
 		return []field{
 			subjectField(in, "name"),
 			{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: in.get("name") + "-test"},
 			choose(field{Name: "point", Label: "Restore point"}, points...),
-			choose(field{Name: "network", Label: "Network", Hint: "Choose an isolated one: the guest has the addresses of the original."},
-				networks...),
+			testNetworkField(a),
 		}, err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -22,9 +23,10 @@ var failOverSite = wizard{
 		}
 		return []field{
 			{Name: "order", Label: "VMs", Hint: "One on each line.", Kind: "lines", Must: true, Value: strings.Join(received, "\n")},
-			choose(field{Name: "kind", Label: "Kind"}, option{Value: "test", Text: a.T("test: copies start without networks")},
+			choose(field{Name: "kind", Label: "Kind"}, option{Value: "test", Text: a.T("test: copies start, and the originals keep running")},
 				option{Value: "planned", Text: a.T("planned: nothing is lost")}, option{Value: "forced", Text: a.T("forced: the other site is lost")}),
-			{Name: "confirm", Label: "Type the name of the cluster", Hint: "A test does not need that.", Kind: "text"},
+			testNetworkField(a),
+			{Name: "confirm", Label: "Type the name of this cluster", Hint: "A test does not need that.", Kind: "text"},
 		}, nil
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
@@ -38,13 +40,17 @@ var failOverSite = wizard{
 			}
 			order = append(order, r.Machine)
 		}
-		kind := in.get("kind")
+		kind, network := in.get("kind"), in.get("network")
 		p := plan{
 			Title: a.T("Start a test of these VMs?"), Facts: []fact{{a.T("VMs"), strings.Join(order, ", ")}},
-			Command: clusterctl("replica test", order...).when(true, "--no-wait").String(), run: startingInOrder(order, kind),
+			Command: clusterctl("replica test", order...).with("--network", network).when(true, "--no-wait").String(),
+			run:     startingInOrder(order, kind, network),
 		}
 		if kind != "planned" && kind != "forced" {
+			p.Facts = append(p.Facts, fact{a.T("Network"), cmp.Or(network, a.T("none"))})
 			return p, nil
+		} else if network != "" {
+			return p, fault("only a test can use another network: choose none, and the VMs keep theirs")
 		}
 		p.Title, p.Warning = a.T("Fail these VMs over to %s?", a.Status.Cluster.Name), a.T("They will be shut down at the other site.")
 		if kind == "forced" {
@@ -56,7 +62,7 @@ var failOverSite = wizard{
 }
 
 // startingInOrder returns work in which the failure of one VM does not hold up the next.
-func startingInOrder(order []string, kind string) work {
+func startingInOrder(order []string, kind, network string) work {
 	return func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		var failed []string
 		for _, name := range order {
@@ -67,7 +73,7 @@ func startingInOrder(order []string, kind string) work {
 				r := &apipb.ReplicaFailoverRequest{Machine: name, Force: kind == "forced", Start: how}
 				stream, err = api.ReplicaFailover(ctx, connect.NewRequest(r))
 			} else {
-				stream, err = api.ReplicaTest(ctx, connect.NewRequest(&apipb.ReplicaTestRequest{Machine: name, Start: how}))
+				stream, err = api.ReplicaTest(ctx, connect.NewRequest(&apipb.ReplicaTestRequest{Machine: name, Network: network, Start: how}))
 			}
 			if err == nil {
 				_, err = followReplica(stream, func(phrase) {})

@@ -140,6 +140,7 @@ func (c webConsole) deletedVMComesBack(target string) {
 		c.submit(consoleForm{says: from.says})
 	}
 	b.Open("https://" + s1Address + ":7443/points?name=old")
+	b.Press("More")
 	b.Press("Delete…")
 	c.submit(consoleForm{says: "The restore point was deleted."}, consoleForm{"target-remove&target=nas", nil, "nas was removed."})
 }
