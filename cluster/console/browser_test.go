@@ -168,6 +168,7 @@ func TestPictures(t *testing.T) {
 	b.Press("Вернуться…")
 	b.Shots("russian-go-back")
 	b.Open(s.URL + vmPath("vWS08-DC01", "backups"))
+	b.Shots("russian-points")
 	b.Press("Восстановить на месте")
 	b.Shots("russian-restore")
 }

@@ -177,11 +177,15 @@ func TestPicturesOfTheCluster(t *testing.T) {
 		}
 	}
 	shots("cluster", slices.Collect(maps.Keys(clusterPages))...)
-	shots("cluster", "/networks", "/wizard?do=schedule", "/wizard?do=replica-failover&name=crm", "/wizard?do=resource&name=Files&type=disk",
-		"/wizard?do=volume-grow&name=Volume1", "/")
+	for _, f := range slices.Concat(protectionForms, placementForms, clusterForms, storageForms, serviceForms) {
+		b.Open(s.URL + "/wizard?do=" + f.link)
+		name, _, _ := strings.Cut(f.link, "&")
+		b.Shots("form-" + name)
+	}
+	shots("cluster", "/networks", "/")
 	b.Press("2 tasks in progress")
 	b.Shots("cluster-task-bar")
 	b.Press("anna")
 	b.Press("Русский")
-	shots("russian", "/backups", "/placement", "/maintenance", "/")
+	shots("russian", "/backups", "/points?name=vWS08-DC01", "/replicas", "/tasks", "/placement", "/maintenance", "/")
 }

@@ -49,14 +49,16 @@ func (p page) severityText(lowest string) string {
 	return p.T("all events")
 }
 
-// notificationFields returns the fields of a target: its name, those of its kind, and the choice of events.
+// notificationFields returns the fields of a target: its name, the choice of events, and those of its kind.
 func notificationFields(a viewRequest, name string, own ...field) []field {
 	var severities []option
 	for _, level := range []string{"warning", "error", "info"} {
 		severities = append(severities, option{Value: level, Text: a.severityText(level)})
 	}
-	return append(append([]field{{Name: "name", Label: "Name", Kind: "text", Must: true, Value: name}}, own...),
-		choose(field{Name: "severity", Label: "Events"}, severities...),
+	first := []field{
+		{Name: "name", Label: "Name", Kind: "text", Must: true, Value: name}, choose(field{Name: "severity", Label: "Events"}, severities...),
+	}
+	return append(append(first, own...),
 		field{Name: "kinds", Label: "Only these kinds", Hint: "As in node-down, backup-*. Empty: all kinds.", Kind: "text", Advanced: true})
 }
 

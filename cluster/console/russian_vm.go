@@ -73,7 +73,6 @@ var russianVM = map[string]string{
 	"Cut the power at once":                     "Сразу отключить питание",
 	"Delete an image":                           "Удалить образ",
 	"Delete its file too":                       "Удалить и его файл",
-	"Delete several":                            "Удалить несколько",
 	"Description":                               "Описание",
 	"Description and tags":                      "Описание и теги",
 	"Discard":                                   "Отменить",
@@ -267,11 +266,8 @@ var russianVM = map[string]string{
 	"VLAN":                                    "VLAN",
 	"VM of the appliance":                     "Машина из пакета",
 	"VMs that are not off are skipped.":       "Невыключенные машины пропускаются.",
-	"VMs that must run first, with commas.":   "Машины, которые должны запуститься раньше, через запятую.",
 	"Waiting…":                                "Ожидание…",
 	"When the guest shuts down":               "Когда гостевая система выключается",
-	"With commas, the most preferred first.":  "Через запятую, начиная с самого предпочтительного.",
-	"With commas. Empty: all nodes.":          "Через запятую. Пусто: все узлы.",
 	"written %s":                              "запись %s",
 	"%s boots at its next start, as after a power failure. Data that is only in its saved memory is lost.": "" +
 		"При следующем запуске %s загрузится как после сбоя питания. Данные, которые есть только в сохранённой " +

@@ -77,7 +77,7 @@ var setGroupPolicy = wizard{
 				Options: nodeOptions(a.Status), Values: p.GetPossible(),
 			},
 			{
-				Name: "failback", Label: "Failback", Hint: "never, at-once, or two hours of the day (UTC), as in 22-6.", Kind: "text", Must: true,
+				Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Kind: "text", Must: true,
 				Value: p.GetFailback(), Options: names([]string{"never", "at-once"}),
 			},
 			{

@@ -79,7 +79,7 @@ var setRule = wizard{
 			choose(field{Name: "kind", Label: "Kind", Value: old.GetKind()},
 				option{Value: "apart", Text: a.ruleKindText("apart")}, option{Value: "together", Text: a.ruleKindText("together")}),
 			{Name: "groups", Label: "VMs and services", Kind: "several", Options: groupOptions(a.Status, ""), Values: old.GetGroups()},
-			tick(field{Name: "strict", Label: "Strict: a VM rather waits than breaks the rule"}, old.GetStrict()),
+			tick(field{Name: "strict", Label: "Strict: a VM stays off rather than break the rule"}, old.GetStrict()),
 		}, nil
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
@@ -143,7 +143,7 @@ var setBalance = wizard{
 			},
 			{
 				Name: "rules", Label: "Rules", Kind: "lines", Value: strings.Join(info.GetRules(), "\n"),
-				Hint: "One on each line, as in `hot: when sql* processor over 80% for 5m move to big`, where big is a class of nodes.",
+				Hint: "One on each line. In this example, big is a class of nodes: `hot: when sql* processor over 80% for 5m move to big`",
 			},
 			// The API reports the level's default as if it were set, so the current value cannot be the field's default.
 			durationField(field{

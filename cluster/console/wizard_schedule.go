@@ -182,7 +182,7 @@ func targetNamed(a viewRequest, name string) (*apipb.BackupTargetInfo, error) {
 }
 
 var setTarget = wizard{
-	title: "Limit the backups to a target", intro: "The limits protect the network and the target's disks.",
+	title: "Change a backup target", intro: "The limits protect the network and the target's disks.",
 	atOnce: true, back: backTo("/backups"),
 	fields: func(a viewRequest, in input) ([]field, error) {
 		t, err := targetNamed(a, in.get("target"))

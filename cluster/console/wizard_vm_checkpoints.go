@@ -100,7 +100,7 @@ var revertVM = vmForm{
 }.wizard()
 
 var deleteVMCheckpoints = vmForm{
-	title: "Delete several", intro: "The VM keeps its current data, and can no longer be reverted to these checkpoints.",
+	title: "Delete several checkpoints", intro: "The VM keeps its current data, and can no longer be reverted to these checkpoints.",
 	operators: true, tab: "checkpoints",
 	fields: func(a viewRequest, _ input, m *vmDetails) ([]field, error) {
 		list, err := listCheckpoints(a.ctx, a.api, m.Name)

@@ -134,9 +134,9 @@ var setVMFailover = vmForm{
 	return []vmSetting{
 		textSetting(choose(field{Name: "priority", Label: "Priority", Value: cmp.Or(p.GetPriority(), "medium")}, a.vmPriorityOptions()...),
 			into(&r.Priority)),
-		namesSetting(field{Name: "preferred", Label: "Preferred nodes", Hint: "With commas, the most preferred first.", Options: nodes},
+		namesSetting(field{Name: "preferred", Label: "Preferred nodes", Hint: "Separated by commas, the most preferred first.", Options: nodes},
 			p.GetPreferred(), "none", func(all []string) { r.Preferred = &apipb.NodeNames{Names: all} }),
-		namesSetting(field{Name: "possible", Label: "Possible nodes", Hint: "With commas. Empty: all nodes.", Options: nodes},
+		namesSetting(field{Name: "possible", Label: "Possible nodes", Hint: "Separated by commas. Empty: all nodes.", Options: nodes},
 			p.GetPossible(), "any", func(all []string) { r.Possible = &apipb.NodeNames{Names: all} }),
 		textSetting(field{
 			Name: "failback", Label: "Failback", Hint: "`never`, `at-once`, or hours of the day in UTC, as in `22-6`.", Must: true,
@@ -147,7 +147,7 @@ var setVMFailover = vmForm{
 		}, "unlimited", intoNumber(&r.MaxFailovers)),
 		durationSetting(field{Name: "failover-period", Label: "Period of the limit", Value: shortMilliseconds(p.GetFailoverPeriodMs())},
 			into(&r.FailoverPeriodMs)),
-		namesSetting(field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, with commas."},
+		namesSetting(field{Name: "after", Label: "Starts after", Hint: "VMs that must run first, separated by commas."},
 			p.GetAfter(), "none", func(all []string) { r.After = &apipb.GroupNames{Names: all} }),
 		durationSetting(field{
 			Name: "after-delay", Label: "Start delay", Hint: "How long those VMs must have run.", Value: shortMilliseconds(p.GetAfterDelayMs()),
