@@ -25,11 +25,11 @@ type Verification struct {
 // NextVerification returns what a node verifies next: of the VMs that it owns, the one whose last verification is the oldest. The
 // interval is measured between restore points, so a verification follows a backup, in the same quiet hours. It waits for the
 // node's backups. After a failure, the next restore point is verified.
-func NextVerification(s *pb.State, node uint64) (next Verification, is bool) {
+func NextVerification(s *pb.State, node uint64, busyTargets ...string) (next Verification, is bool) {
 	var oldest int64
 	for _, name := range slices.Sorted(maps.Keys(s.BackupSchedules)) {
 		b := s.BackupSchedules[name]
-		if b.Verification == nil {
+		if b.Verification == nil || slices.Contains(busyTargets, b.Target) {
 			continue
 		}
 		for _, g := range s.Groups {

@@ -51,6 +51,19 @@ func TestScheduleVerifiesWeeklyAndAfterAFailure(t *testing.T) {
 	}
 }
 
+func TestBusyTargetDoesNotHoldUpAnother(t *testing.T) {
+	d := withVerification(t)
+	g := d.s.Groups["sql"]
+	d.s.BackupSchedules["offsite"] = &pb.BackupSchedule{Name: "offsite", Target: "far", EveryMs: dayMs, Verification: &pb.BackupVerification{}}
+	setLatest(g, "nas", &pb.BackupPoint{Id: "1"})
+	setLatest(g, "far", &pb.BackupPoint{Id: "2"})
+	for busy, want := range map[string]string{"nas": "far", "far": "nas", "nas far": ""} {
+		if v, _ := NextVerification(d.s, g.Owner, strings.Fields(busy)...); v.Target != want {
+			t.Errorf("while %q is busy, the next verification is on %q, want %q", busy, v.Target, want)
+		}
+	}
+}
+
 func TestReportSaysWhatIsMissing(t *testing.T) {
 	d, now := withVerification(t), time.UnixMilli(10*dayMs+3_600_000)
 	old := &pb.BackupPoint{Id: "p1", AtMs: 2 * dayMs}

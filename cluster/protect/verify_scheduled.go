@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode"
 
@@ -24,32 +25,53 @@ import (
 // verificationPoll is how often a node looks for a restore point that a schedule wants verified.
 const verificationPoll = 2 * time.Second
 
-// VerifyOnSchedule verifies the restore points of this node's VMs, one at a time, until ctx is done.
+// VerifyOnSchedule verifies the restore points of this node's VMs until ctx is done. It reads one at a time from each target, so
+// that a target that hangs holds up only its own restore points.
 func VerifyOnSchedule(ctx context.Context, m *member.Member) {
-	var unrecorded *pb.BackupChecked // without quorum, the verification is not repeated
+	var work sync.WaitGroup
+	defer work.Wait()
+	var busy []string
+	ended := make(chan string)
 	for tick := time.Tick(verificationPoll); ; {
 		select {
 		case <-ctx.Done():
 			return
+		case target := <-ended:
+			busy = slices.DeleteFunc(busy, func(t string) bool { return t == target })
+			continue
 		case <-tick:
 		}
 		var v cluster.Verification
 		due := false
 		m.DB.View(func(s *pb.State) {
-			v, due = cluster.NextVerification(s, m.ID.NodeID)
+			v, due = cluster.NextVerification(s, m.ID.NodeID, busy...)
 			v.Point, v.How = proto.CloneOf(v.Point), proto.CloneOf(v.How)
 		})
 		if !due || m.Barrier(ctx) != nil {
 			continue
 		}
-		if unrecorded.GetMachine() != v.Machine || unrecorded.Target != v.Target || unrecorded.Check.Point != v.Point.Id {
-			unrecorded = &pb.BackupChecked{Machine: v.Machine, Target: v.Target, Check: check(ctx, m, v)}
-		}
-		if ctx.Err() != nil { // an interrupted verification has not failed
+		busy = append(busy, v.Target)
+		work.Go(func() {
+			recordCheck(ctx, m, &pb.BackupChecked{Machine: v.Machine, Target: v.Target, Check: check(ctx, m, v)})
+			select {
+			case ended <- v.Target:
+			case <-ctx.Done():
+			}
+		})
+	}
+}
+
+// recordCheck retries until there is quorum, so that the verification is not repeated. An interrupted one has not failed, and is
+// not recorded.
+func recordCheck(ctx context.Context, m *member.Member, result *pb.BackupChecked) {
+	for tick := time.Tick(verificationPoll); ctx.Err() == nil; {
+		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupChecked{BackupChecked: proto.CloneOf(result)}})
+		if err == nil || connect.CodeOf(err) == connect.CodeNotFound { // the VM or the target was removed
 			return
 		}
-		if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupChecked{BackupChecked: proto.CloneOf(unrecorded)}}); err == nil {
-			unrecorded = nil
+		select {
+		case <-ctx.Done():
+		case <-tick:
 		}
 	}
 }
