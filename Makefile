@@ -191,7 +191,7 @@ test-systemd: lab-deps ## units as resources of groups on a real systemd, in a Q
 	QUORATE_SYSTEMD=1 $(GO) test -count=1 -v -timeout 20m ./test/systemd
 
 .PHONY: test-servers
-test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: 35 minutes
+test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: an hour
 	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 180m ./test/servers -run 'TestServers/($(RUN))'
 
 .PHONY: test-nvme

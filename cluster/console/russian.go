@@ -181,7 +181,7 @@ var russianCommon = map[string]string{
 	"everything else":               "всё остальное",
 	"Files":                         "Файлы",
 	"Finally":                       "Наконец",
-	"Find a VM, service or node":    "Найти машину, службу или узел",
+	"Find a VM, service or node":    "Машина, служба или узел",
 	"First":                         "Сначала",
 	"Fit to the window":             "По размеру окна",
 	"Directory":                     "Папка",

@@ -81,7 +81,6 @@ var russianCluster = map[string]string{
 	"Bandwidth of each node":       "Скорость каждого узла",
 	"Bandwidth":                    "Скорость",
 	"Cancel all backups":           "Отмена всех копирований",
-	"Cancel all backups?":          "Отменить все копирования?",
 	"Cancel all":                   "Отменить все",
 	"Copy of disks":                "Копирование дисков",
 	"Change of disks":              "Изменение дисков",
@@ -255,7 +254,7 @@ var russianCluster = map[string]string{
 	"VM or schedule":          "Машина или расписание",
 	"VM or volume":            "Машина или том",
 	"VM, operation or user":   "Машина, операция или пользователь",
-	"VMs with a tag":          "Машины с меткой",
+	"VMs with a tag":          "Машины с тегом",
 	"Warning":                 "Предупреждение",
 	"What %s wrote after the restore point will be lost. Make sure that it does not run in %s.": "" +
 		"То, что %s записала после точки восстановления, будет потеряно. Убедитесь, что она не работает в %s.",
@@ -288,7 +287,7 @@ var russianCluster = map[string]string{
 	"select at least one VM":                    "выберите хотя бы одну машину",
 	"select either VMs or exceptions, not both": "выберите либо машины, либо исключения",
 	"sent to %s":                                "отправляется в %s",
-	"tag %s":                                    "метка %s",
+	"tag %s":                                    "тег %s",
 	"the VM %q is not replicated":               "машина %q не реплицируется",
 	"the VM before a restore":                   "машина до восстановления",
 	"the VM was off":                            "машина была выключена",
@@ -410,7 +409,6 @@ var russianCluster = map[string]string{
 	"CPUs for VMs":                   "Процессоры для машин",
 	"Call the shutdown off?":         "Отменить выключение?",
 	"Cancel the update":              "Отменить обновление",
-	"Cancel the update?":             "Отменить обновление?",
 	"Capacity":                       "Ёмкость",
 	"Certificate authority":          "Центр сертификации",
 	"Change a node":                  "Изменение узла",
@@ -921,4 +919,7 @@ var russianCluster = map[string]string{
 	"VMs that must run first, separated by commas.": "" +
 		"Машины, которые должны запуститься раньше, через запятую.",
 	"Separated by commas. Empty: all nodes.": "Через запятую. Пусто: все узлы.",
+
+	"Stop all backups?": "Остановить все копирования?",
+	"Stop the update?":  "Остановить обновление?",
 }

@@ -78,7 +78,7 @@ var cancelUpdate = wizard{
 	title: "Cancel the update", intro: "The remaining nodes are not updated.", operators: true, back: backTo("/maintenance"),
 	prepare: func(a viewRequest, _ input) (plan, error) {
 		return plan{
-			Title: a.T("Cancel the update?"), Command: command("update cancel"),
+			Title: a.T("Stop the update?"), Command: command("update cancel"),
 			run: calling(service.UpdateCancel, &apipb.UpdateCancelRequest{}, say("The update was cancelled.")),
 		}, nil
 	},

@@ -258,7 +258,7 @@ var cancelBackups = wizard{
 	operators: true, back: backTo("/backups"),
 	prepare: func(a viewRequest, _ input) (plan, error) {
 		return plan{
-			Title: a.T("Cancel all backups?"), Command: command("backup cancel --all"),
+			Title: a.T("Stop all backups?"), Command: command("backup cancel --all"),
 			run: reporting(service.BackupCancel, &apipb.BackupCancelRequest{All: true}, func(res *apipb.BackupCancelResponse) outcome {
 				return outcome{Text: say("Backups cancelled: %d.", res.Cancelled)}
 			}),

@@ -70,6 +70,12 @@ func TestSigningInWithABrowser(t *testing.T) {
 	b.Open(console + "/users")
 	b.Sees("operator for the tag web")
 	look("users")
+	for _, form := range []string{"Roles", "Password", "Disable", "Remove"} {
+		b.Run(`location.href = [...document.querySelectorAll("a.button")].findLast(a => a.textContent === "` + form + `…").href; ""`)
+		b.Sees("Cancel")
+		look("form-" + strings.ToLower(form))
+		b.Press("Cancel")
+	}
 	b.Press("anna")
 	b.Press("Русский")
 	b.Open(console + "/users")
