@@ -44,7 +44,8 @@ func (p page) leaseText() string {
 func (a viewRequest) quorumPanel() panel {
 	q := a.Status.Quorum
 	p := panel{
-		ID: "quorum", Title: a.T("Quorum"), Buttons: []form{a.opener("quorum", a.T("Change"))}, Columns: a.headings("Name", "Has a vote", "State"),
+		ID: "quorum", Title: a.T("Quorum"), Buttons: []form{a.opener("quorum", a.T("Change"))},
+		Columns: a.headings("Name", "Has a vote", "State"),
 		Facts: []panelFact{
 			{a.T("Mode"), textCell(q.GetMode())},
 			{a.T("Votes"), panelCell{

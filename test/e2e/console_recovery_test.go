@@ -111,7 +111,8 @@ func (c webConsole) attachAndDetach() {
 // restoreAtOnce starts a copy of the lab's VM from its restore point, and gives a stopped VM one disk of that.
 func (c webConsole) restoreAtOnce() {
 	c.openPointForm("Restore as new")
-	c.submit(consoleForm{fill: append([]string{"Name of the new VM", "copy"}, slowStart...), says: "copy runs, and its disks are being copied."})
+	answers := append([]string{"Name of the new VM", "copy"}, slowStart...)
+	c.submit(consoleForm{fill: answers, says: "copy runs, and its disks are being copied."})
 	c.bootsDuringCopy("s1", "copy")
 
 	c.s.Must("s1", "vm", "create", "helper", "--memory", "32MiB", "--disk-size", "16MiB")
