@@ -17,6 +17,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/replica"
 	"quorate/internal/rpcerr"
 	"quorate/protection/schedule"
 	"quorate/protection/store"
@@ -66,7 +67,7 @@ func VerifyOnSchedule(ctx context.Context, m *member.Member) {
 func recordCheck(ctx context.Context, m *member.Member, result *pb.BackupChecked) {
 	for tick := time.Tick(verificationPoll); ctx.Err() == nil; {
 		_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_BackupChecked{BackupChecked: proto.CloneOf(result)}})
-		if err == nil || connect.CodeOf(err) == connect.CodeNotFound { // the VM or the target was removed
+		if _, refused := errors.AsType[*replica.RefusedError](err); err == nil || refused { // the VM or the target was removed
 			return
 		}
 		select {
