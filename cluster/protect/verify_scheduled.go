@@ -27,7 +27,7 @@ import (
 const verificationPoll = 2 * time.Second
 
 // VerifyOnSchedule verifies the restore points of this node's VMs until ctx is done. It reads one at a time from each target, so
-// that a target that hangs holds up only its own restore points.
+// that a slow read does not hold up the other targets. Boot tests still take turns.
 func VerifyOnSchedule(ctx context.Context, m *member.Member) {
 	var work sync.WaitGroup
 	defer work.Wait()
