@@ -1,7 +1,6 @@
 package servers
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -56,24 +55,6 @@ func scopes(t *testing.T, b *bed) {
 	}
 }
 
-func backupAndRestore(t *testing.T, b *bed) {
-	app := b.needApp(t, b.s1)
-	target := fmt.Sprintf("%s/backups-%d", sharePath, time.Now().Unix())
-	b.s1.run(t, "mkdir "+target+" && clusterctl backup target add "+target+" --name share")
-	t.Cleanup(func() { b.s1.run(t, "clusterctl backup target remove share") })
-	b.s1.run(t, "clusterctl backup run app")
-	app.awaitWrites(t)
-	beforeIncrement := app.history()
-	b.s1.run(t, "clusterctl backup run app && clusterctl backup list app")
-	app.check(t, b.s2, 1)
-
-	b.s2.run(t, "clusterctl backup restore app --as restored")
-	b.deleteAfterwards(t, "restored")
-	checkDisk(t, b.s2, "restored", beforeIncrement)
-	b.s2.run(t, "clusterctl vm start restored")
-	b.s2.await(t, "clusterctl vm show restored --log | grep booted")
-}
-
 // moveWithTPM migrates a VM with the hardware of Windows, while AppArmor confines swtpm as on Ubuntu 24.04.
 func moveWithTPM(t *testing.T, b *bed) {
 	b.needCluster(t)
@@ -120,40 +101,4 @@ func lateKVM(t *testing.T, b *bed) {
 	b.s1.awaitStatus(t, "the end of the warning about KVM", func(st status) bool { return !st.hasProblem("KVM") })
 	b.s1.run(t, "clusterctl live-migrate app --to s2")
 	app.check(t, b.s1, 1)
-}
-
-// earlyStart runs a restored and an imported VM before their disks are copied, and attaches a restore point.
-func earlyStart(t *testing.T, b *bed) {
-	app := b.needApp(t, b.s1)
-	target := fmt.Sprintf("%s/early-%d", sharePath, time.Now().Unix())
-	b.s1.run(t, "mkdir "+target+" && clusterctl backup target add "+target+" --name early")
-	t.Cleanup(func() { b.s1.run(t, "clusterctl backup target remove early") })
-	app.awaitWrites(t)
-	before := app.history()
-	b.s1.run(t, "clusterctl backup run app")
-	b.s2.run(t, "clusterctl backup attach app && clusterctl backup attach app --controller usb && clusterctl live-migrate app --to s2")
-	app.check(t, b.s1, 1)
-
-	b.s1.run(t, "qemu-img convert -O vmdk "+target+"/app/*/disk0.qcow2 /var/tmp/early.vmdk")
-	for name, command := range map[string]string{
-		"restored": "backup restore app --as restored --bandwidth " + slowCopy,
-		"imported": "vm import /var/tmp/early.vmdk --name imported --memory 128MiB --cpus 1 --disk-bus virtio --bandwidth 48KiB",
-	} {
-		b.s1.run(t, "clusterctl "+command+" --start --no-wait")
-		b.deleteAfterwards(t, name)
-		b.s1.awaitBootDuringCopy(t, name)
-		b.s1.run(t, "clusterctl vm stop --hard "+name)
-		checkDisk(t, b.s2, name, before)
-	}
-}
-
-// slowCopy is the bandwidth at which the copy of a restore point outlasts the guest's boot.
-const slowCopy = "4KiB"
-
-// awaitBootDuringCopy checks that a guest boots from the source of its disk, and waits until it has a plain disk.
-func (s *server) awaitBootDuringCopy(t *testing.T, vm string) {
-	t.Helper()
-	s.await(t, "clusterctl vm show "+vm+" --log | grep booted")
-	s.run(t, "clusterctl task list --running | grep disk-copy | grep -w "+vm)
-	s.await(t, "test \"$(ls /ClusterStorage/*/"+vm+"/checkpoints)\" = index.json")
 }

@@ -26,6 +26,7 @@ var parts = []struct {
 	{"vlan", vlanOverBond},
 	{"backup", backupAndRestore},
 	{"early-start", earlyStart},
+	{"verification", verification},
 	{"tpm", moveWithTPM},
 	{"late-kvm", lateKVM},
 	{"reboot", reboots},
