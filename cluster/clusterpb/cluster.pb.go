@@ -3536,6 +3536,7 @@ type Peer struct {
 	Unconfirmed   uint64                 `protobuf:"varint,8,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`    // the outage of this cluster since which the peer has not responded; 0: none
 	Silent        string                 `protobuf:"bytes,9,opt,name=silent,proto3" json:"silent,omitempty"`               // why the peer is unreachable; empty if it is reachable
 	SilentMs      int64                  `protobuf:"varint,10,opt,name=silent_ms,json=silentMs,proto3" json:"silent_ms,omitempty"`
+	MachineTypes  []string               `protobuf:"bytes,11,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // the q35 types that all its nodes have and none has deprecated; empty: unknown
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3638,6 +3639,13 @@ func (x *Peer) GetSilentMs() int64 {
 		return x.SilentMs
 	}
 	return 0
+}
+
+func (x *Peer) GetMachineTypes() []string {
+	if x != nil {
+		return x.MachineTypes
+	}
+	return nil
 }
 
 // Invitation lets one cluster become a peer.
@@ -17195,7 +17203,8 @@ type PeerHeard struct {
 	Asked         bool                   `protobuf:"varint,3,opt,name=asked,proto3" json:"asked,omitempty"`   // the status is the peer's response to a request from this cluster
 	Outage        uint64                 `protobuf:"varint,4,opt,name=outage,proto3" json:"outage,omitempty"` // Peer.unconfirmed before that request
 	Silent        string                 `protobuf:"bytes,5,opt,name=silent,proto3" json:"silent,omitempty"`
-	ByPerson      bool                   `protobuf:"varint,6,opt,name=by_person,json=byPerson,proto3" json:"by_person,omitempty"` // the peer did not respond, but an operator confirmed that it runs none of this cluster's VMs
+	ByPerson      bool                   `protobuf:"varint,6,opt,name=by_person,json=byPerson,proto3" json:"by_person,omitempty"`            // the peer did not respond, but an operator confirmed that it runs none of this cluster's VMs
+	MachineTypes  []string               `protobuf:"bytes,7,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // as in Peer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -17270,6 +17279,13 @@ func (x *PeerHeard) GetByPerson() bool {
 		return x.ByPerson
 	}
 	return false
+}
+
+func (x *PeerHeard) GetMachineTypes() []string {
+	if x != nil {
+		return x.MachineTypes
+	}
+	return nil
 }
 
 type SiteAlive struct {
@@ -25472,7 +25488,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x16\n" +
 	"\x06stored\x18\x03 \x01(\x03R\x06stored\x12\x12\n" +
 	"\x04full\x18\x04 \x01(\bR\x04full\x12\x12\n" +
-	"\x04note\x18\x05 \x01(\tR\x04note\"\x80\x02\n" +
+	"\x04note\x18\x05 \x01(\tR\x04note\"\xab\x02\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x17\n" +
@@ -25484,7 +25500,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vunconfirmed\x18\b \x01(\x04R\vunconfirmed\x12\x16\n" +
 	"\x06silent\x18\t \x01(\tR\x06silent\x12\x1b\n" +
 	"\tsilent_ms\x18\n" +
-	" \x01(\x03R\bsilentMs\"m\n" +
+	" \x01(\x03R\bsilentMs\x12)\n" +
+	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"m\n" +
 	"\n" +
 	"Invitation\x12,\n" +
 	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x16\n" +
@@ -26720,14 +26737,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"_bandwidth\" \n" +
 	"\n" +
 	"PeerRemove\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xc3\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xee\x01\n" +
 	"\tPeerHeard\x12\x12\n" +
 	"\x04peer\x18\x01 \x01(\tR\x04peer\x12?\n" +
 	"\bmachines\x18\x02 \x03(\v2#.quorate.cluster.v1.ReplicaStandingR\bmachines\x12\x14\n" +
 	"\x05asked\x18\x03 \x01(\bR\x05asked\x12\x16\n" +
 	"\x06outage\x18\x04 \x01(\x04R\x06outage\x12\x16\n" +
 	"\x06silent\x18\x05 \x01(\tR\x06silent\x12\x1b\n" +
-	"\tby_person\x18\x06 \x01(\bR\bbyPerson\"\v\n" +
+	"\tby_person\x18\x06 \x01(\bR\bbyPerson\x12)\n" +
+	"\rmachine_types\x18\a \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"\v\n" +
 	"\tSiteAlive\"\x91\x01\n" +
 	"\rReplicaEnable\x12\x18\n" +
 	"\amachine\x18\x01 \x01(\tR\amachine\x12\x12\n" +

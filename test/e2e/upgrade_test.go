@@ -17,7 +17,8 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	t.Parallel()
 	for name, commit := range map[string]string{
-		"first release": release.First, "second release": release.Second, "previous commit": "HEAD~1",
+		"first release": release.First, "second release": release.Second, "third release": release.Third,
+		"previous commit": "HEAD~1",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

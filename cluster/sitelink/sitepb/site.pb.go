@@ -219,6 +219,7 @@ func (x *Join) GetAddresses() []string {
 type Standings struct {
 	state         protoimpl.MessageState       `protogen:"open.v1"`
 	Machines      []*clusterpb.ReplicaStanding `protobuf:"bytes,1,rep,name=machines,proto3" json:"machines,omitempty"`
+	MachineTypes  []string                     `protobuf:"bytes,2,rep,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"` // as in quorate.cluster.v1.Peer; earlier versions send none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -256,6 +257,13 @@ func (*Standings) Descriptor() ([]byte, []int) {
 func (x *Standings) GetMachines() []*clusterpb.ReplicaStanding {
 	if x != nil {
 		return x.Machines
+	}
+	return nil
+}
+
+func (x *Standings) GetMachineTypes() []string {
+	if x != nil {
+		return x.MachineTypes
 	}
 	return nil
 }
@@ -801,9 +809,10 @@ const file_cluster_sitelink_sitepb_site_proto_rawDesc = "" +
 	"\x04Join\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1c\n" +
-	"\taddresses\x18\x03 \x03(\tR\taddresses\"L\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"q\n" +
 	"\tStandings\x12?\n" +
-	"\bmachines\x18\x01 \x03(\v2#.quorate.cluster.v1.ReplicaStandingR\bmachines\"\xd2\x01\n" +
+	"\bmachines\x18\x01 \x03(\v2#.quorate.cluster.v1.ReplicaStandingR\bmachines\x12#\n" +
+	"\rmachine_types\x18\x02 \x03(\tR\fmachineTypes\"\xd2\x01\n" +
 	"\x06Answer\x12\x18\n" +
 	"\arefusal\x18\x01 \x01(\tR\arefusal\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x128\n" +

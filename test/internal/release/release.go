@@ -16,6 +16,7 @@ import (
 const (
 	First  = "da88366b1438751d5d24c9c8ba73913a231da009"
 	Second = "31bb8fc56f53d1fc4aa3bea325980374512c6fdf"
+	Third  = "f3139bd1eebac14c54ad451c6b9664f40f94147a"
 )
 
 // Resolve returns the full hash of a commit, or skips the test if this copy of the source has no history.
@@ -52,7 +53,7 @@ func Programs(t *testing.T, commit string) string {
 func Cached(t *testing.T, hash, name string, fill func(dir string)) string {
 	t.Helper()
 	cache, err := os.UserCacheDir()
-	if err != nil || hash != First && hash != Second {
+	if err != nil || hash != First && hash != Second && hash != Third {
 		cache = t.TempDir()
 	}
 	dir := filepath.Join(cache, "quorate-releases", hash, name)
