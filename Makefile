@@ -2,6 +2,7 @@
 GO      ?= go
 BIN     := bin
 OUT     := .
+PREFIX  ?= /usr/local
 PROTOS  := $(shell git ls-files '*.proto')
 # The commit with the tag v0.9.0 is version 0.9.0, if VERSION says so. Every other commit comes before the
 # version in that file, and later ones have higher numbers, so that packages of each replace earlier ones.
@@ -28,6 +29,8 @@ RUNNER  := $(GO) run ./test/runner $(if $(CI),-strict) $(if $(SLOWEST),-slowest 
 
 # The product's packages that start goroutines or use locks, in their code or in their tests.
 CONCURRENT = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^\s*go [a-z]|\.Go\b|sync\.(RW)?Mutex' -- '*.go' ':!test/' ':!*.pb.go'))))
+# The packages with tests that need a server.
+WITH_SERVERS = $(addprefix ./,$(sort $(dir $(shell git grep -lE '^func Test\w+WithServer\b' -- '*_test.go'))))
 RACE_FLAGS ?= -short
 
 # npm is installed from Debian only where there is none: it comes with Node.js, which many have from elsewhere.
@@ -47,6 +50,11 @@ deps:
 lab-deps:
 	@.ci/packages --lab
 
+.PHONY: test-deps
+test-deps:
+	@.ci/packages --tests $(NPM)
+	@cd cluster/console/web && npm ci --ignore-scripts --loglevel=error >/dev/null
+
 .PHONY: build
 build: deps ## build the programs into bin/
 	@mkdir -p $(BIN)
@@ -59,6 +67,12 @@ package: deps ## build the .deb, the .rpm, and the archives with clusterctl for 
 	@cluster/console/web/libraries --required
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/build '$(VERSION)' '$(abspath $(BIN))'
 	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/clients '$(VERSION)' '$(abspath $(BIN))'
+
+.PHONY: install
+install: deps ## build and install what the packages contain, in DESTDIR and PREFIX=/usr/local; the settings go to /etc/quorate
+	@.ci/packages $(NPM)
+	@cluster/console/web/libraries --required
+	@GO='$(GO)' LDFLAGS='$(LDFLAGS)' packaging/install '$(abspath $(BIN))' '$(DESTDIR)' '$(PREFIX)'
 
 .PHONY: sources
 sources: deps ## the archive of sources that must be published beside the packages
@@ -75,15 +89,19 @@ quick: deps ## the tests that need neither root nor QEMU
 	$(GO) run ./test/runner -- -short -vet=off -p=4 $$($(GO) list ./... | grep -Ev '$(NOT_QUICK)')
 
 .PHONY: test
-test: build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
-	@.ci/packages --tests
+test: test-deps build ## the tests of all packages, the simulator, the end-to-end tests and the main scenarios
 	SIM_FRESH=$(SIM_FRESH) SIM_FROM=$(SIM_FROM) $(RUNNER) -retry '^quorate/test/(e2e|scenarios|chaos|lab|trio)$$' -- \
 	  -background -count=1 -vet=off -p=2 -timeout=60m $(COMPUTING) + \
 	  -count=1 -vet=off -p=1 -parallel=3 -timeout=60m $(LAB) + -count=1 -vet=off -p=3 -parallel=4 -timeout=60m $(LONGEST) ./...
 
+.PHONY: test-with-servers
+test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; their packages are installed, and may start these servers
+	@.ci/packages --servers
+	QUORATE_WITH_SERVERS=1 $(GO) test -count=1 -vet=off -run 'WithServer$$' $(WITH_SERVERS)
+
 .PHONY: test-all
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
-	$(MAKE) check
+	$(MAKE) check test-with-servers
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
 	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-nvme test-lio test-package test-servers
 
@@ -111,14 +129,13 @@ race: deps ## the packages with goroutines under the race detector, without the 
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: check
-check: deps ## format, vet, lint, types of scripts, accessibility, import directions, package docs, generated code
-	@.ci/packages --tests $(NPM)
+check: test-deps ## format, vet, lint, types of scripts, accessibility, import directions, package docs, generated code
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet ./...
 	$(GO) test -count=1 ./test
 	@$(MAKE) --no-print-directory fresh
 	$(GO) run $(LINT) run ./...
-	cd cluster/console/web && npm ci --ignore-scripts --silent && npm run --silent check
+	cd cluster/console/web && npm run --silent check
 	QUORATE_ALL=1 $(GO) test -count=1 ./cluster/console -run TestPagesAreAccessible
 
 .PHONY: sim

@@ -19,9 +19,12 @@ var assumed = map[string]bool{
 	"go": true, "git": true, "make": true, "apt-get": true, "apt-cache": true,
 	"fence_strip": true, "fence_none": true,
 	"journalctl": true, // every server has systemd, and the tests bring a journalctl of their own
-	"sshd":       true, // only .ci/run installs it, because its package starts a server
 	"chronyc":    true, // its package starts a server; the test has a script in its place
 }
+
+// ofServers maps the programs that only `make test-with-servers` installs to their packages, or to the package that
+// depends on theirs.
+var ofServers = map[string]string{"samba-tool": "samba-ad-dc"}
 
 // elsewhere lists the packages whose programs run in a QEMU VM with its own packages, and the benchmarks,
 // which install the software that they compare with.
@@ -34,12 +37,14 @@ func TestProgramsComeFromPackages(t *testing.T) {
 	if _, err := exec.LookPath("dpkg-query"); err != nil {
 		t.Skip("the packages are Debian's:", err)
 	}
-	listed, err := exec.Command("../.ci/packages", "--list").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	installs := installed(t, strings.Fields(string(listed)))
+	installs := installed(t, listedPackages(t, "--list"))
 	started := programs(t)
+	for name, pkg := range ofServers {
+		if !slices.Contains(listedPackages(t, "--list-servers"), pkg) {
+			t.Errorf("%s comes from %s, which is not one of the servers in .ci/packages", name, pkg)
+		}
+		delete(started, name)
+	}
 	for _, must := range []string{"mkfs.xfs", "qemu-img", "busybox", "mkfs.ext4"} {
 		if len(started[must]) == 0 {
 			t.Errorf("the scan of the code missed %s, which the code is known to run", must)
@@ -58,6 +63,15 @@ func TestProgramsComeFromPackages(t *testing.T) {
 			t.Errorf("%s runs %s from package %s; add the package to .ci/packages", started[name][0], name, strings.Join(of, ", "))
 		}
 	}
+}
+
+func listedPackages(t *testing.T, flag string) []string {
+	t.Helper()
+	listed, err := exec.Command("../.ci/packages", flag).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.Fields(string(listed))
 }
 
 // installed returns the packages with all their dependencies, plus Debian's essential packages.

@@ -100,7 +100,7 @@ func (a *accountNode) addDomain(dc *directoryServer) {
 	wantError(t, "a role for a distribution group", a.grant("hq", "News", "admin"), "distribution group")
 }
 
-func TestActiveDirectory(t *testing.T) {
+func TestActiveDirectoryWithServer(t *testing.T) {
 	dc := startSamba(t)
 	dc.addDomainUser("reader", "reader", bindPassword)
 	for name, logon := range map[string]string{"Smith, Anna (IT)": "anna", "Борис": "борис", "carl": "carl", "dora": "dora", "emil": "emil"} {
@@ -181,7 +181,7 @@ func (a *accountNode) addExampleDirectory(s *directoryServer, url string) {
 	must(a.t, a.grant("unix", "web", "reader:web"))
 }
 
-func TestOpenLDAP(t *testing.T) {
+func TestOpenLDAPWithServer(t *testing.T) {
 	s, startTLS := startOpenLDAP(t)
 	a := quickRechecks(t, time.Second)
 	_, err := a.addDirectory(&apipb.DirectoryInfo{Name: "unix", Servers: []string{startTLS}, BindUser: inExample("cn=admin")},

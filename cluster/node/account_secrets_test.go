@@ -40,7 +40,7 @@ func (a *accountNode) settingsBackup(passphrase string) []byte {
 	return res.Msg.File
 }
 
-func TestCredentialsAreShownNowhere(t *testing.T) {
+func TestCredentialsAreShownNowhereWithServer(t *testing.T) {
 	core, logged := observer.New(zap.DebugLevel)
 	a := quickRechecks(t, time.Hour, func(o *options.Node) { o.Log = zap.New(core) })
 	s, _ := startOpenLDAP(t)

@@ -49,9 +49,7 @@ func must(t *testing.T, err error) {
 // newDirectoryServer prepares a directory with a self-signed certificate for the server's address.
 func newDirectoryServer(t *testing.T, program string) *directoryServer {
 	skip.IfShort(t)
-	if _, err := os.Stat(program); err != nil {
-		t.Skipf("%s is not here; `.ci/packages --ci` installs it", program)
-	}
+	skip.UnlessServer(t, program)
 	dir, err := os.MkdirTemp("", "ldap") // t.TempDir is too long for the paths of sockets
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })

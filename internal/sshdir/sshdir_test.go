@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"quorate/internal/testkit/skip"
 )
 
 func TestFolderOnAnotherComputer(t *testing.T) {
@@ -24,13 +26,11 @@ func TestFolderOnAnotherComputer(t *testing.T) {
 	}
 }
 
-// TestDirectoryIsMountedOverSSH checks that the remote directory is mounted read-only and unmounted
+// TestDirectoryIsMountedOverSSHWithServer checks that the remote directory is mounted read-only and unmounted
 // afterwards. ssh starts the server as a child process, without a port.
-func TestDirectoryIsMountedOverSSH(t *testing.T) {
-	server, err := exec.LookPath("sshd")
-	if err != nil {
-		t.Skip("sshd is not here; install Debian's openssh-server")
-	}
+func TestDirectoryIsMountedOverSSHWithServer(t *testing.T) {
+	const server = "/usr/sbin/sshd"
+	skip.UnlessServer(t, server)
 	// Debian's sshd needs this directory for privilege separation, and only its service creates it.
 	if err := os.MkdirAll("/run/sshd", 0o755); err != nil {
 		t.Skipf("needs root: %v", err)

@@ -9,11 +9,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quorate/internal/testkit/skip"
 )
 
-// TestPostgreSQLRunsAsDocumented runs the commands from docs/groups.md, with a private directory and port,
+// TestPostgreSQLRunsAsDocumentedWithServer runs the commands from docs/groups.md, with a private directory and port,
 // and checks that the resource starts, works and stops.
-func TestPostgreSQLRunsAsDocumented(t *testing.T) {
+func TestPostgreSQLRunsAsDocumentedWithServer(t *testing.T) {
+	const installed = "/usr/lib/postgresql/15/bin/postgres"
+	skip.UnlessServer(t, installed)
+	if os.Geteuid() != 0 {
+		t.Skip("needs root")
+	}
 	page, err := os.ReadFile("../../docs/groups.md")
 	must(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## PostgreSQL on Debian\n")
@@ -23,10 +30,6 @@ func TestPostgreSQLRunsAsDocumented(t *testing.T) {
 	ctx, cancel := within()
 	defer cancel()
 	a := agentOf(t, h, "heartbeat:pgsql", map[string]string{})
-	const installed = "/usr/lib/postgresql/15/bin/postgres"
-	if _, err := os.Stat(installed); err != nil || os.Geteuid() != 0 {
-		t.Skip("this takes root, and Debian's postgresql-15: ", err)
-	}
 	dir := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(dir), 0o755)) //nolint:gosec // the database's user has to reach what is in it
 	free, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:0")

@@ -84,6 +84,7 @@ func TestPackages(t *testing.T) {
 		}
 	}
 	runsEverywhere(t, unpacked)
+	checkInstall(t, dir, unpacked)
 	version := output(t, "dpkg-deb", "--field", deb, "Version")
 	release, err := os.ReadFile("../../VERSION")
 	if err != nil || !strings.HasPrefix(version, strings.TrimSpace(string(release))) {

@@ -14,7 +14,7 @@ import (
 )
 
 // previousRelease is the commit of the package from which the upgrade starts.
-const previousRelease = "31bb8fc5"
+const previousRelease = "f3139bd1"
 
 // treeScript builds a Debian 13 root file system in $1 from the host's package mirror. It includes the
 // dependencies of Quorate's package, since the servers cannot download anything.

@@ -1,5 +1,5 @@
 // Package skip marks the skips that CI accepts. A plain t.Skip is for a missing program or privilege, and fails
-// in CI, where .ci/run has installed everything (see test/runner).
+// in CI, where the Makefile has installed everything (see test/runner).
 package skip
 
 import (
@@ -11,6 +11,12 @@ import (
 
 // allEnv is set by `make test-all`.
 const allEnv = "QUORATE_ALL"
+
+// serversEnv is set by `make test-with-servers`, which runs the tests whose names end in serverSuffix.
+const (
+	serversEnv   = "QUORATE_WITH_SERVERS"
+	serverSuffix = "WithServer"
+)
 
 const (
 	onRequest     = "on request: "
@@ -45,6 +51,23 @@ func IfShort(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
 		OnRequest(t, "the test is long; run it without -short")
+	}
+}
+
+// UnlessServer skips a test if the program of a server is not installed. `make test` does not install such programs,
+// because their packages start the server. `make test-with-servers` does, and selects the tests by the end of their names.
+func UnlessServer(t testing.TB, program string) {
+	t.Helper()
+	if test, _, _ := strings.Cut(t.Name(), "/"); !strings.HasSuffix(test, serverSuffix) {
+		t.Fatalf("%s needs a server, so its name must end in %s: otherwise CI would never run it", test, serverSuffix)
+	}
+	_, err := os.Stat(program)
+	switch {
+	case err == nil:
+	case os.Getenv(serversEnv) != "":
+		t.Fatalf("add the package of %s to the servers in .ci/packages: %v", program, err)
+	default:
+		OnRequest(t, "%s is not installed; run `make test-with-servers`", program)
 	}
 }
 
