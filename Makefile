@@ -19,6 +19,9 @@ COMPUTING := ./test/sim ./test ./test/installed ./cluster ./csv ./csv/volume ./r
 LONGEST := ./migration/agent ./resources/vm ./cluster/keeper ./test/trio ./cluster/node ./disk/iscsi
 # Packages whose tests need root or QEMU throughout, or mostly wait for real time. `make quick` leaves them out.
 NOT_QUICK := ^quorate/(test/|cluster/(checkpoint|console|keeper|node)$$|csv/mount|disk/iscsi|migration/agent|protection/(capture|store)$$|resources/(vm|service)$$)
+# The packages that build QEMU's command line or send commands to it.
+WITH_QEMU := ./resources/vm/... ./internal/qmp ./internal/qemucaps ./internal/qga ./protection/capture ./migration/agent ./cluster/checkpoint \
+	./cluster/internal/fill ./cluster/survey ./cluster/agent
 # The number of fresh simulator seeds, and the first one. Each commit has its own seeds, so a failure can be reproduced.
 SIM_FRESH ?= 3
 SIM_FROM  ?= $(shell git rev-parse --short=12 HEAD 2>/dev/null || date +%s)
@@ -103,7 +106,7 @@ test-with-servers: ## the tests that need sshd, PostgreSQL, Samba or OpenLDAP; t
 test-all: ## every suite, also the slow tests and those on emulated servers: several hours
 	$(MAKE) check test-with-servers
 	QUORATE_ALL=1 QUORATE_GUEST=1 $(MAKE) test SIM_FRESH=30
-	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-nvme test-lio test-package test-servers
+	$(MAKE) -j1 race RACE_FLAGS= sim-mutants cover scenarios test-pairs chaos test-ansible test-nfs test-systemd test-newer-qemu test-nvme test-lio test-package test-servers
 
 .PHONY: fuzz
 fuzz: deps ## run all fuzzers, for MINUTES=10 together
@@ -210,6 +213,11 @@ test-systemd: lab-deps ## units as resources of groups on a real systemd, in a Q
 .PHONY: test-servers
 test-servers: lab-deps package ## the package on two emulated Debian 13 servers with systemd and KVM; RUN=name for some parts: an hour
 	QUORATE_SERVERS=1 QUORATE_SERVERS_KEEP=$(KEEP) $(GO) test -count=1 -v -timeout 180m ./test/servers -run 'TestServers/($(RUN))'
+
+.PHONY: test-newer-qemu
+test-newer-qemu: lab-deps build ## the tests of VMs with the QEMU of Debian 13's backports, which crashes at deprecated commands: 10 minutes
+	@.ci/packages --tests
+	test/newer-qemu $(GO) test -count=1 -p=2 -timeout 40m $(WITH_QEMU)
 
 .PHONY: test-nvme
 test-nvme: lab-deps ## fences, lost paths, validate and create on Linux's own target for NVMe over TCP, in a QEMU VM: 8 minutes

@@ -152,6 +152,9 @@ func PeerNews(s *pb.State, k *pb.PeerHeard) bool {
 	if p.Silent != "" && k.Asked || p.Unconfirmed != 0 && p.Unconfirmed == k.Outage {
 		return true
 	}
+	if len(k.MachineTypes) > 0 && !slices.Equal(p.MachineTypes, k.MachineTypes) {
+		return true
+	}
 	theirs := byMachine(k.Machines)
 	for name, r := range s.Replicas {
 		if r.Peer == k.Peer && !proto.Equal(r, mergePeerStatus(r, theirs[name])) {
@@ -210,6 +213,9 @@ func (d *Database) peerHeard(c *pb.Command, k *pb.PeerHeard) *pb.Result {
 	case k.Asked && p.Silent != "":
 		p.Silent, p.SilentMs = "", 0
 		d.event(c, Info, "peer-restored", p.Name, "the peer %s can be reached again", p.Name)
+	}
+	if len(k.MachineTypes) > 0 {
+		p.MachineTypes = k.MachineTypes
 	}
 	theirs := byMachine(k.Machines)
 	for _, name := range slices.Sorted(maps.Keys(d.s.Replicas)) {

@@ -15,6 +15,13 @@ import (
 // and in which nodes report their machine types.
 const DevicesFormat = 16
 
+// SerialFormat is the first database format in which disks can have serial numbers, and in which the machine types of peers
+// are recorded.
+const SerialFormat = 17
+
+// q35Prefix begins the names of the machine types that VMs get.
+const q35Prefix = "pc-q35-"
+
 var typeVersion = regexp.MustCompile(`\d+`)
 
 // compareTypes orders machine types by their versions, as in pc-q35-9.2, pc-q35-10.0 and pc-q35-rhel9.6.0.
@@ -69,7 +76,7 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 		}
 		known = slices.Concat(known, types.Current, types.Deprecated)
 	}
-	known = slices.DeleteFunc(known, func(name string) bool { return !strings.HasPrefix(name, "pc-q35-") })
+	known = slices.DeleteFunc(known, func(name string) bool { return !strings.HasPrefix(name, q35Prefix) })
 	common := slices.DeleteFunc(slices.Clone(known), func(name string) bool { _, lacking := nodesAgainst(s, name); return len(lacking) > 0 })
 	if len(common) == 0 {
 		return "", fmt.Errorf("the nodes have no q35 machine type in common, so %q cannot be chosen: install the same QEMU on all", text)
@@ -78,7 +85,7 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 	if name == "latest" || name == "q35" {
 		return latest, nil
 	}
-	name = "pc-q35-" + strings.TrimPrefix(name, "pc-q35-")
+	name = q35Prefix + strings.TrimPrefix(name, q35Prefix)
 	switch {
 	case slices.Contains(common, name):
 		return name, nil
@@ -86,4 +93,43 @@ func ChooseMachineType(s *pb.State, text string) (string, error) {
 		return "", fmt.Errorf("%s, so the VM could not run there: upgrade QEMU first, or choose %s", MachineTypeFault(s, name), latest)
 	}
 	return "", fmt.Errorf("%q is not a q35 machine type of the nodes' QEMU: the latest that all have is %s", text, latest)
+}
+
+// CurrentMachineTypes returns the q35 machine types that all nodes have and none has deprecated, the oldest first. It is empty if
+// a node has not reported its types.
+func CurrentMachineTypes(s *pb.State) (types []string) {
+	for i, id := range slices.Sorted(maps.Keys(s.Nodes)) {
+		current := s.Nodes[id].GetFacts().GetMachineTypes().GetCurrent()
+		if i == 0 {
+			types = slices.Clone(current)
+		}
+		types = slices.DeleteFunc(types, func(name string) bool { return !strings.HasPrefix(name, q35Prefix) || !slices.Contains(current, name) })
+	}
+	slices.SortStableFunc(types, compareTypes)
+	return types
+}
+
+// MachineTypeForNew returns the newest machine type that all nodes and all peers have, which QEMU will support for the longest time.
+// If that is unknown, as with a peer of an earlier version, it returns usual, unless the nodes' QEMU has deprecated or removed that type.
+func MachineTypeForNew(s *pb.State, usual string) string {
+	own := CurrentMachineTypes(s)
+	everywhere := slices.Clone(own)
+	if _, lacking := nodesAgainst(s, usual); len(own) > 0 && len(lacking) == 0 && !slices.Contains(own, usual) {
+		everywhere = slices.Insert(everywhere, 0, usual) // a deprecated type is better than one that a peer lacks
+	}
+	for _, p := range s.Peers {
+		everywhere = slices.DeleteFunc(everywhere, func(name string) bool { return !slices.Contains(p.MachineTypes, name) })
+	}
+	switch {
+	case len(everywhere) > 0:
+		return everywhere[len(everywhere)-1]
+	case MachineTypeFault(s, usual) == "":
+		return usual
+	case len(s.Peers) > 0 && len(own) > 0:
+		return own[0] // the one that a peer's older QEMU most probably has
+	}
+	if latest, err := ChooseMachineType(s, "latest"); err == nil {
+		return latest
+	}
+	return usual
 }

@@ -37,7 +37,7 @@ func hardwareOf(r *apipb.VmHardware, s *pb.State) (vm.Hardware, error) {
 		OS: r.GetOs(), Firmware: r.GetFirmware(), SecureBoot: secureBoot, TPM: tpm, Clock: r.GetClock(), Sockets: int(r.GetSockets()),
 		DiskBus: r.GetDiskBus(), CardModel: r.GetCardModel(), Boot: r.GetBoot(), OnShutdown: r.GetOnShutdown(), Description: r.GetDescription(),
 		Tags: r.GetTags(), MaxMemoryMiB: r.GetMaxMemoryMib(), MaxCPUs: int(r.GetMaxCpus()),
-		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat,
+		NewDevices: cluster.FormatOf(s) >= cluster.DevicesFormat, Serials: cluster.FormatOf(s) >= cluster.SerialFormat,
 	}, nil
 }
 

@@ -15,25 +15,21 @@ import (
 	"quorate/resources/vm/firmware"
 )
 
-// MachineTypeForNew returns the machine type of a new VM: the usual one, unless a node's QEMU has deprecated or removed it.
+// MachineTypeForNew returns the machine type of a new VM.
 func (m *Member) MachineTypeForNew(ctx context.Context) string {
 	name := m.Types.ForNew(ctx, m.Host.Program())
-	m.DB.View(func(s *pb.State) {
-		if cluster.MachineTypeFault(s, name) == "" {
-			return
-		}
-		if latest, err := cluster.ChooseMachineType(s, "latest"); err == nil {
-			name = latest
-		}
-	})
+	m.DB.View(func(s *pb.State) { name = cluster.MachineTypeForNew(s, name) })
 	return name
 }
 
-// WithNewDevices adds the devices of a new VM to its settings, if all nodes know them.
+// WithNewDevices adds the devices and the stop timeout of a new VM to its settings, as far as all nodes know them.
 func (m *Member) WithNewDevices(settings vm.Settings) vm.Settings {
 	m.DB.View(func(s *pb.State) {
 		if cluster.FormatOf(s) >= cluster.DevicesFormat {
-			settings = settings.WithNewDevices()
+			settings = settings.WithNewDevices().WithNewStopTime()
+		}
+		if cluster.FormatOf(s) >= cluster.SerialFormat {
+			settings = settings.WithSerials()
 		}
 	})
 	return settings
@@ -48,6 +44,7 @@ func (m *Member) hardwareChange(r *apipb.VmSetHardware) (c changes.Hardware, err
 		Firmware: r.Firmware, SecureBoot: r.SecureBoot, TPM: r.Tpm, Clock: r.Clock, Freeze: r.Freeze, UpgradeDevices: r.UpgradeDevices,
 		UpdateCertificates: r.UpdateCertificates,
 	}
+	m.DB.View(func(s *pb.State) { c.Serials = r.UpgradeDevices && cluster.FormatOf(s) >= cluster.SerialFormat })
 	if r.FreezeEveryMs != nil {
 		c.FreezeEvery = new(time.Duration(*r.FreezeEveryMs) * time.Millisecond)
 	}

@@ -98,8 +98,9 @@ func (h *Sites) handlePeerRequest(
 	a = &sitepb.Answer{}
 	switch subject := r.Subject.(type) {
 	case *sitepb.Request_Standings:
-		err = record(ctx, m, &pb.PeerHeard{Peer: p.Name, Machines: subject.Standings.GetMachines()})
-		a.Standings = &sitepb.Standings{Machines: standings(m, p.Name)}
+		theirs := subject.Standings
+		err = record(ctx, m, &pb.PeerHeard{Peer: p.Name, Machines: theirs.GetMachines(), MachineTypes: theirs.GetMachineTypes()})
+		a.Standings = statusFor(m, p.Name)
 	case *sitepb.Request_Offer:
 		a.Point, after, err = h.receive(ctx, m, c, p, subject.Offer)
 	case *sitepb.Request_Sync:

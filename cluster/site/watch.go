@@ -78,13 +78,35 @@ func exchangeWithin(ctx context.Context, m *member.Member, name string, limit ti
 	}
 	asking, stop := context.WithTimeout(ctx, limit)
 	defer stop()
-	a, err := sitelink.Ask(asking, p,
-		&sitepb.Request{Subject: &sitepb.Request_Standings{Standings: &sitepb.Standings{Machines: standings(m, name)}}})
+	a, err := sitelink.Ask(asking, p, &sitepb.Request{Subject: &sitepb.Request_Standings{Standings: statusFor(m, name)}})
 	if err != nil {
 		return nil, err
 	}
 	theirs := a.Standings.GetMachines()
-	return theirs, record(ctx, m, &pb.PeerHeard{Peer: name, Machines: theirs, Asked: true, Outage: p.Unconfirmed})
+	heard := &pb.PeerHeard{Peer: name, Machines: theirs, MachineTypes: a.Standings.GetMachineTypes(), Asked: true, Outage: p.Unconfirmed}
+	return theirs, record(ctx, m, heard)
+}
+
+// statusFor returns what this cluster reports to a peer.
+func statusFor(m *member.Member, peer string) *sitepb.Standings {
+	status := &sitepb.Standings{Machines: standings(m, peer)}
+	m.DB.View(func(s *pb.State) { status.MachineTypes = cluster.CurrentMachineTypes(s) })
+	return status
+}
+
+// Limits of the machine types that are recorded for a peer. A QEMU has about ten current ones, with names of up to 20 bytes.
+const (
+	maxPeerTypes = 64
+	maxTypeName  = 64
+)
+
+// recordableTypes returns a peer's machine types, or none if the database cannot hold them.
+func recordableTypes(s *pb.State, types []string) []string {
+	tooLong := func(name string) bool { return len(name) > maxTypeName }
+	if cluster.FormatOf(s) < cluster.SerialFormat || len(types) > maxPeerTypes || slices.ContainsFunc(types, tooLong) {
+		return nil
+	}
+	return types
 }
 
 // record commits a peer's status if it has changed. It keeps only VMs and fields that this cluster knows,
@@ -93,6 +115,7 @@ func record(ctx context.Context, m *member.Member, heard *pb.PeerHeard) error {
 	news, theirs := false, heard.Machines
 	m.DB.View(func(s *pb.State) {
 		heard.Machines = nil
+		heard.MachineTypes = recordableTypes(s, heard.MachineTypes)
 		seen := map[string]bool{}
 		for _, st := range theirs {
 			if s.Replicas[st.Machine].GetPeer() == heard.Peer && !seen[st.Machine] {

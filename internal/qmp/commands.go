@@ -3,6 +3,7 @@ package qmp
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -36,6 +37,7 @@ const (
 	RunStateShutdown      RunState = "shutdown"
 	RunStateIOError       RunState = "io-error"
 	RunStateInternalError RunState = "internal-error"
+	RunStateSuspended     RunState = "suspended"
 )
 
 // Status is the response to query-status.
@@ -58,7 +60,7 @@ func (m *Monitor) QueryVersion(ctx context.Context) (Version, error) {
 	return v, err
 }
 
-// KVM is the response to query-kvm.
+// KVM says whether a VM runs on KVM, and whether its QEMU could.
 type KVM struct {
 	Enabled bool `json:"enabled"`
 	Present bool `json:"present"`
@@ -67,8 +69,16 @@ type KVM struct {
 // QueryKVM reports whether the VM runs on KVM.
 func (m *Monitor) QueryKVM(ctx context.Context) (KVM, error) {
 	var k KVM
-	err := m.Execute(ctx, "query-kvm", nil, &k)
-	return k, err
+	if v := m.Version().QEMU; v.Major < 11 { // query-kvm is deprecated from 11.0 on (qapi/accelerator.json)
+		err := m.Execute(ctx, "query-kvm", nil, &k)
+		return k, err
+	}
+	var accelerators struct {
+		Enabled string   `json:"enabled"`
+		Present []string `json:"present"`
+	}
+	err := m.Execute(ctx, "query-accelerators", nil, &accelerators)
+	return KVM{Enabled: accelerators.Enabled == "kvm", Present: slices.Contains(accelerators.Present, "kvm")}, err
 }
 
 // LosesChanges reports whether this QEMU version can miss memory writes during a live migration, so that the
@@ -109,6 +119,11 @@ func (m *Monitor) Quit(ctx context.Context) error { return m.Execute(ctx, "quit"
 // SystemPowerdown presses the VM's ACPI power button.
 func (m *Monitor) SystemPowerdown(ctx context.Context) error {
 	return m.Execute(ctx, "system_powerdown", nil, nil)
+}
+
+// SystemWakeup wakes a guest from the sleep state S3, in which it ignores Cont and the power button.
+func (m *Monitor) SystemWakeup(ctx context.Context) error {
+	return m.Execute(ctx, "system_wakeup", nil, nil)
 }
 
 // SystemReset resets the VM, like a reset button.

@@ -3,6 +3,8 @@ package qmp
 import (
 	"context"
 	"os"
+	"path"
+	"strings"
 )
 
 // DeviceAdd hot-plugs a device into the VM. The options are those of -device.
@@ -15,16 +17,41 @@ func (m *Monitor) DeviceDel(ctx context.Context, id string) error {
 	return m.Execute(ctx, "device_del", map[string]any{"id": id}, nil)
 }
 
-// QueryDevices returns the IDs of all devices that have one.
-func (m *Monitor) QueryDevices(ctx context.Context) (map[string]bool, error) {
+// The containers of the devices that have an ID, and of those that QEMU has added by itself (qdev_get_peripheral in
+// system/qdev-monitor.c, and device_set_realized in hw/core/qdev.c of QEMU).
+const (
+	NamedDevices     = "/machine/peripheral"
+	AutomaticDevices = "/machine/unattached"
+)
+
+// QueryChildren maps the paths of the objects in a container to their types.
+func (m *Monitor) QueryChildren(ctx context.Context, container string) (map[string]string, error) {
 	var list []struct {
 		Name string `json:"name"`
+		Type string `json:"type"`
 	}
-	// The container of devices with an identifier (qdev_get_peripheral in softmmu/qdev-monitor.c of QEMU).
-	err := m.Execute(ctx, "qom-list", map[string]any{"path": "/machine/peripheral"}, &list)
+	err := m.Execute(ctx, "qom-list", map[string]any{"path": container}, &list)
+	children := map[string]string{}
+	for _, property := range list {
+		if kind, is := strings.CutPrefix(property.Type, "child<"); is {
+			children[container+"/"+property.Name] = strings.TrimSuffix(kind, ">")
+		}
+	}
+	return children, err
+}
+
+// StringProperty returns a property of an object, which is named by its path.
+func (m *Monitor) StringProperty(ctx context.Context, object, property string) (value string, err error) {
+	err = m.Execute(ctx, "qom-get", map[string]any{"path": object, "property": property}, &value)
+	return value, err
+}
+
+// QueryDevices returns the IDs of all devices that have one.
+func (m *Monitor) QueryDevices(ctx context.Context) (map[string]bool, error) {
+	children, err := m.QueryChildren(ctx, NamedDevices)
 	ids := map[string]bool{}
-	for _, d := range list {
-		ids[d.Name] = true
+	for child := range children {
+		ids[path.Base(child)] = true
 	}
 	return ids, err
 }

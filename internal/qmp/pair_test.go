@@ -20,7 +20,7 @@ func attachTo(t *testing.T, args ...string) (*Monitor, error) {
 	}
 	defer pair.Close()
 	cmd := exec.Command(binary, append([]string{
-		"-nodefaults", "-machine", "none", "-display", "none", "-chardev", "socket,id=qmp,fd=3", "-mon", "qmp,mode=control",
+		"-nodefaults", "-machine", "none", "-display", "none", "-chardev", "socket,id=qmp,fd=3", "-qmp", "chardev:qmp",
 	}, args...)...)
 	cmd.ExtraFiles = []*os.File{pair.Child}
 	if err := cmd.Start(); err != nil {

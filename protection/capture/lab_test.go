@@ -107,7 +107,7 @@ func (l *lab) addDisk(file, format, bus string, size int64) {
 }
 
 func (l *lab) start() {
-	m, err := l.host.Start(l.t.Context(), l.settings, l.folder)
+	m, err := l.host.Start(l.t.Context(), l.settings.ForBoot(), l.folder)
 	must(l.t, err)
 	l.m = m
 	l.t.Cleanup(func() { m.Close() })

@@ -178,7 +178,7 @@ func (s *off) start(ctx context.Context) error {
 	lives, s.kill = context.WithCancel(context.Background())
 	cmd := exec.CommandContext(lives, s.program, "-machine", "none", "-nodefaults", "-no-user-config", "-display", "none",
 		"-name", "quorate-backup", "-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
-		"-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control")
+		"-chardev", "socket,id=qmp,fd=3", "-qmp", "chardev:qmp")
 	user, said := firstReader+rand.Uint32N(readerCount), &firstWords{}
 	cmd.Dir, cmd.Env, cmd.ExtraFiles, cmd.Stderr = "/", []string{"LC_ALL=C"}, []*os.File{monitor.Child}, said
 	cmd.SysProcAttr = &syscall.SysProcAttr{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/internal/qemudisk"
 	"quorate/resources/vm/firmware"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/internal/cpumodel"
@@ -45,15 +46,15 @@ func (v invocation) args() ([]string, *passedFiles) {
 	log, a := files.set(v.paths.consoleLog(), v.paths.consoleLog(), unix.O_WRONLY|unix.O_APPEND|unix.O_CREAT)
 	machine, flash := v.firmwareArgs(files)
 	a = append(append(a, flash...),
-		"-name", "guest="+s.Name+",debug-threads=on",
+		"-name", "guest="+s.Name,
 		"-uuid", s.UUID,
 		"-nodefaults", "-no-user-config", "-S", "-msg", "timestamp=on",
-		"-machine", machine, "-accel", v.accelOption(), "-cpu", v.cpu(),
+		"-machine", machine+s.machineOptions(), "-accel", v.accelOption(), "-cpu", v.cpu(),
 		"-m", s.memoryOption(), "-smp", s.processors(),
 		"-rtc", v.clock(), "-boot", "menu=off,strict=on",
 		"-sandbox", "on,obsolete=deny,elevateprivileges=deny,spawn=deny,resourcecontrol=deny",
-		"-chardev", "socket,id=qmp,server=on,wait=off,path="+escape(p.qmp()), "-mon", "chardev=qmp,mode=control",
-		"-chardev", "socket,id=qmp-spare,server=on,wait=off,path="+escape(p.qmpSpare()), "-mon", "chardev=qmp-spare,mode=control",
+		"-chardev", "socket,id=qmp,server=on,wait=off,path="+escape(p.qmp()), "-qmp", "chardev:qmp",
+		"-chardev", "socket,id=qmp-spare,server=on,wait=off,path="+escape(p.qmpSpare()), "-qmp", "chardev:qmp-spare",
 		"-chardev", "socket,id=console,server=on,wait=off,logappend=on,path="+escape(p.console())+",logfile="+log,
 		"-device", "isa-serial,chardev=console",
 		"-display", "none", "-vga", "std", "-vnc", "unix:"+escape(p.vnc()),
@@ -62,6 +63,8 @@ func (v invocation) args() ([]string, *passedFiles) {
 	if v.incoming {
 		a = append(a, "-incoming", "defer")
 	}
+	a = append(a, s.sleepArgs()...)
+	a = append(a, s.ioThreadArgs()...)
 	a = append(a, s.addedArgs(v.accel)...)
 	a = append(a, s.busArgs()...)
 	a = append(a, s.guestDeviceArgs()...)
@@ -129,7 +132,8 @@ func (v invocation) diskArgs(files *passedFiles) []string {
 				a, content = append(a, v.sourceArgs(files, node, d)...), node+sourceSuffix
 			}
 			a = append(append(a, set...),
-				"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,aio=threads,locking=on,cache.direct=on,discard=unmap,filename=%s", node, path),
+				"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,aio=%s,locking=on,cache.direct=on,discard=unmap,filename=%s",
+					node, qemudisk.AIOFor(l.format), path),
 				"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,file=%s,cache.direct=on,discard=unmap%s", l.format, node, content, base))
 			base = ",backing=" + node
 		}
@@ -145,7 +149,7 @@ func layerArgs(files *passedFiles, disk string, all []layer) (a []string, base s
 		id := fmt.Sprintf("%s-b%d", disk, i+1)
 		path, set := files.set(id, l.path, unix.O_RDONLY|unix.O_DIRECT)
 		a = append(append(a, set...),
-			"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,read-only=on,aio=threads,cache.direct=on,filename=%s", id, path),
+			"-blockdev", fmt.Sprintf("driver=file,node-name=%s-file,read-only=on,aio=%s,cache.direct=on,filename=%s", id, qemudisk.AIO, path),
 			"-blockdev", fmt.Sprintf("driver=%s,node-name=%s,read-only=on,file=%s-file,cache.direct=on%s", l.format, id, id, base))
 		base = ",backing=" + id
 	}
@@ -162,10 +166,14 @@ func (v invocation) accelOption() string {
 // clock returns the option for the hardware clock. Local time is that of the node on which the VM starts, and
 // the clock migrates with the VM.
 func (v invocation) clock() string {
+	option := "base=utc"
 	if v.settings.Clock == LocalClock {
-		return "base=localtime"
+		option = "base=localtime"
 	}
-	return "base=utc"
+	if v.settings.hasWindowsTimers() {
+		option += ",driftfix=slew"
+	}
+	return option
 }
 
 // cpu is the value of QEMU's option -cpu.
@@ -173,6 +181,6 @@ func (v invocation) cpu() string {
 	s := v.settings
 	return cpumodel.Guest{
 		Model: s.CPUModel, KVM: v.accel == AccelKVM, HyperV: s.HyperV, MemoryMiB: s.addressedMiB(), Widen: s.VHost,
-		FixedBits: s.FixedAddressBits,
+		FixedBits: s.FixedAddressBits, Tuned: s.tuned(),
 	}.Option()
 }

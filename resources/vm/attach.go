@@ -20,6 +20,9 @@ import (
 // USB is the bus of an attached disk for a guest without virtio drivers.
 const USB = "usb"
 
+// usbDisk is QEMU's driver of such a disk.
+const usbDisk = "usb-storage"
+
 // attachedName matches the block nodes and devices of attached disks. The first number is the ID of their attachment.
 var attachedName = regexp.MustCompile(`^attached(\d+)-\d+(-source|-dev)?$`)
 
@@ -65,7 +68,13 @@ func (m *Machine) Attach(ctx context.Context, id uint64, bus string, disks []Att
 	reset <-chan qmp.Event, done func(), err error,
 ) {
 	done = func() {}
-	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) (err error) {
+		var ports []string
+		if bus == USB {
+			if ports, err = m.Settings().usbPortsFor(ctx, q, len(disks)); err != nil {
+				return err
+			}
+		}
 		resets := q.Subscribe("RESET")
 		reset, done = resets.C(), resets.Cancel
 		for i, d := range disks {
@@ -73,7 +82,12 @@ func (m *Machine) Attach(ctx context.Context, id uint64, bus string, disks []Att
 			if err := openAttached(ctx, q, node, d); err != nil {
 				return err
 			}
-			if err := plugAttached(ctx, q, node, bus); err != nil {
+			if bus == USB {
+				err = plugUSB(ctx, q, node, ports[i])
+			} else {
+				err = plugSCSI(ctx, q, node)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -104,13 +118,32 @@ func openAttached(ctx context.Context, q *qmp.Monitor, node string, d AttachedDi
 	})
 }
 
-func plugAttached(ctx context.Context, q *qmp.Monitor, node, bus string) (err error) {
-	device := map[string]any{"id": node + "-dev", "drive": node, "werror": "report", "rerror": "report"}
-	if bus == USB {
-		device["driver"], device["bus"] = "usb-storage", "usb.0"
-		return q.DeviceAdd(ctx, device)
+// usbPortsFor returns free USB ports for a number of disks.
+func (s Settings) usbPortsFor(ctx context.Context, q *qmp.Monitor, disks int) ([]string, error) {
+	ports, err := s.freeUSBPorts(ctx, q)
+	if err != nil || len(ports) >= disks {
+		return ports, err
 	}
-	device["driver"], device["bus"], device["lun"] = "scsi-hd", "scsi0.0", 0
+	remedy := "attach fewer disks with --disk, or use --controller scsi"
+	if !s.tuned() {
+		remedy += fmt.Sprintf(". After its next start it has %d", manyUSBPorts-tabletPort)
+	}
+	return nil, fmt.Errorf("it has %d free USB ports for %d disks: %s", len(ports), disks, remedy)
+}
+
+func attachedDevice(node, driver, bus string) map[string]any {
+	return map[string]any{"driver": driver, "bus": bus, "id": node + "-dev", "drive": node, "werror": "report", "rerror": "report"}
+}
+
+func plugUSB(ctx context.Context, q *qmp.Monitor, node, port string) error {
+	device := attachedDevice(node, usbDisk, "usb.0")
+	device["port"] = port
+	return q.DeviceAdd(ctx, device)
+}
+
+func plugSCSI(ctx context.Context, q *qmp.Monitor, node string) (err error) {
+	device := attachedDevice(node, "scsi-hd", "scsi0.0")
+	device["lun"] = 0
 	for id := firstAttachedID; id <= lastAttachedID; id++ { // QEMU refuses an ID that is taken
 		device["scsi-id"] = id
 		err = q.DeviceAdd(ctx, device)

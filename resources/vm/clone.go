@@ -112,6 +112,9 @@ func (c Clone) settings() (old Settings, text []byte, err error) {
 		return old, nil, err
 	}
 	renew(doc.Content[0], filepath.Base(c.To))
+	if err := renewSerials(doc.Content[0]); err != nil {
+		return old, nil, err
+	}
 	setField(doc.Content[0], "template", "")
 	if c.Tags != nil {
 		var key, list yaml.Node

@@ -55,7 +55,7 @@ func (s Settings) busArgs() (a []string) {
 	}
 	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
 	// differ.
-	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.bootCPUs(), scsiPlace))
+	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.bootCPUs(), scsiPlace)+s.ioThreadOption())
 }
 
 // diskDevice is the option for a disk's device. The memory of the firmware is part of the VM.
@@ -64,6 +64,9 @@ func (s Settings) diskDevice(i int) []string {
 	rest := fmt.Sprintf(",drive=%s,bootindex=%d,werror=stop,rerror=stop", s.topNode(i), i+1)
 	if d.bus() != SATA { // QEMU refuses the option on this bus
 		rest += fmt.Sprintf(",discard_granularity=%d", granularity)
+	}
+	if d.Serial != "" {
+		rest += ",serial=" + d.Serial
 	}
 	var device string
 	switch d.bus() {
@@ -77,6 +80,7 @@ func (s Settings) diskDevice(i int) []string {
 		if device = "virtio-blk-pci"; d.Slot != 0 {
 			device = fmt.Sprintf("virtio-blk-pci,id=%s-dev,bus=port%d,num-queues=%d", id, d.Slot, s.bootCPUs())
 		}
+		device += s.ioThreadOption()
 	}
 	return []string{"-device", device + rest}
 }
@@ -140,5 +144,5 @@ func (s Settings) cardDevice(i int) string {
 	if n.Model == E1000E {
 		return "e1000e," + options
 	}
-	return "virtio-net-pci," + options + s.featureOptions()
+	return "virtio-net-pci," + options + s.featureOptions() + s.offloadOptions()
 }

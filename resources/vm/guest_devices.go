@@ -7,9 +7,6 @@ import (
 	"github.com/google/uuid"
 )
 
-// usbPlace is the PCI address of the USB controller. It is fixed, so that other devices keep their addresses.
-const usbPlace = "0x1a"
-
 // WithNewDevices returns the settings with the devices that new VMs get from database format 16 on.
 func (s Settings) WithNewDevices() Settings {
 	s.GenerationID, s.Tablet = cmp.Or(s.GenerationID, uuid.NewString()), true
@@ -32,10 +29,7 @@ func (s Settings) guestDeviceArgs() (a []string) {
 	if s.GenerationID != "" {
 		a = append(a, "-device", "vmgenid,guid="+s.GenerationID)
 	}
-	if s.Tablet {
-		a = append(a, "-device", "qemu-xhci,id=usb,addr="+usbPlace, "-device", "usb-tablet,bus=usb.0,port=1")
-	}
-	return a
+	return append(a, s.usbArgs()...)
 }
 
 // The e1000e has an I/O BAR (e1000e_pci_realize in QEMU's hw/net/e1000e.c), and a root port with io-reserve=0 cannot

@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/process"
 )
 
@@ -17,7 +21,7 @@ const starved = 0.8
 var errEnding = fmt.Errorf("%w: it was killed, but has not exited yet", ErrBusy)
 
 // Hangs reports whether QEMU fails to respond before ctx is done although nothing blocks it. If one of its
-// threads is waiting for a disk or starved of CPU, QEMU is considered slow, not hung.
+// threads is waiting for a disk or starved of CPU, or if a disk does not respond, QEMU is considered slow, not hung.
 func (m *Machine) Hangs(ctx context.Context) bool {
 	began, before := time.Now(), m.proc.Threads()
 	if _, err := m.Status(ctx); err == nil {
@@ -29,7 +33,47 @@ func (m *Machine) Hangs(ctx context.Context) bool {
 			return false
 		}
 	}
-	return true
+	return m.disksRespond()
+}
+
+// diskProbeTimeout is how long a read from each of a VM's disks may take altogether.
+const diskProbeTimeout = 2 * time.Second
+
+// disksRespond reads the first block of each disk. No thread of QEMU shows that it waits for an asynchronous request, so
+// the disks are asked instead. An error is a response too.
+func (m *Machine) disksRespond() bool {
+	if !m.probing.CompareAndSwap(false, true) {
+		return false // an earlier read still waits
+	}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer m.probing.Store(false)
+		for _, d := range m.Settings().Disks {
+			readFirstBlock(resolve(m.Folder(), d.Path))
+		}
+	}()
+	select {
+	case <-done:
+		return true
+	case <-time.After(diskProbeTimeout):
+		return false
+	}
+}
+
+func readFirstBlock(path string) {
+	f, err := hostfile.Open(path, unix.O_RDONLY|unix.O_DIRECT)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	// Direct I/O needs aligned memory (open(2)).
+	block, err := unix.Mmap(-1, 0, os.Getpagesize(), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
+	if err != nil {
+		return
+	}
+	_, _ = unix.Pread(int(f.Fd()), block, 0)
+	_ = unix.Munmap(block)
 }
 
 // Ending reports whether a VM's process on this node was killed and still exists. Until the process is gone,

@@ -80,6 +80,8 @@ type Hardware struct {
 	Legacy bool
 	// NewDevices adds the devices of Settings.WithNewDevices.
 	NewDevices bool
+	// Serials gives the disks serial numbers.
+	Serials bool
 }
 
 // applyTo returns the settings of a new VM with this hardware. Windows gets devices for which its installer
@@ -108,8 +110,12 @@ func (h Hardware) applyTo(s Settings) Settings {
 	if h.Legacy {
 		return s
 	}
+	s = s.WithNewStopTime()
 	if h.NewDevices {
 		s = s.WithNewDevices()
+	}
+	if h.Serials {
+		s = s.WithSerials()
 	}
 	for i := range s.Disks {
 		s.Disks[i].Bus = cmp.Or(h.DiskBus, byOS(SATA, VirtIO))
@@ -127,6 +133,7 @@ func (h Hardware) applyTo(s Settings) Settings {
 func (s Settings) ForBoot() Settings {
 	s.GuestAgent, s.CDDrive, s.VHost = true, true, true
 	s.DIMMs, s.AddedCPUs = nil, nil
+	s.Revision = newestRevision
 	s.IOPorts = s.chooseIOPorts()
 	// Red Hat's machine types switch host-phys-bits on.
 	s.FixedAddressBits = strings.Contains(s.MachineType, "-rhel")
@@ -180,6 +187,9 @@ func (s Settings) validateHardware() (faults []error) {
 	}
 	if s.GenerationID != "" && !uuidShape.MatchString(s.GenerationID) {
 		fault("generation_id %q must have the form xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx in hexadecimal", s.GenerationID)
+	}
+	if s.Revision < 0 || s.Revision > newestRevision {
+		fault("revision %d of the hardware is unknown to this version: remove it from the settings", s.Revision)
 	}
 	if s.SecureBoot && s.Firmware != UEFI {
 		fault("secure_boot needs firmware: uefi")

@@ -72,6 +72,7 @@ func newLab(t *testing.T) lab {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.Revision = s.ForBoot().Revision
 	return lab{settings: s, folder: filepath.Join(root, "sql01")}
 }
 

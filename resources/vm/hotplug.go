@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/qemudisk"
 	"quorate/internal/qmp"
 )
 
@@ -94,11 +95,15 @@ func deviceOptions(option string) map[string]any {
 	out := map[string]any{"driver": driver}
 	for part := range strings.SplitSeq(rest, ",") {
 		key, value, _ := strings.Cut(part, "=")
-		if n, err := strconv.ParseInt(value, 10, 64); err == nil {
+		n, err := strconv.ParseInt(value, 10, 64)
+		switch {
+		case key == "serial": // text, even if it has only digits
+			out[key] = value
+		case err == nil:
 			out[key] = n
-		} else if value == "on" || value == "off" {
+		case value == "on" || value == "off":
 			out[key] = value == "on"
-		} else {
+		default:
 			out[key] = value
 		}
 	}
@@ -295,10 +300,12 @@ func (m *Machine) openImage(ctx context.Context, q *qmp.Monitor, node, path, for
 // openLayer is openImage with options for the node of the format.
 func (m *Machine) openLayer(ctx context.Context, q *qmp.Monitor, node, path string, files allowedFiles, options map[string]any) error {
 	direct := map[string]any{"direct": true}
+	format, _ := options["driver"].(string)
 	file, err := m.passFile(ctx, q, node, path, files, diskFlags)
 	if err == nil {
 		err = q.BlockdevAdd(ctx, map[string]any{
-			"driver": "file", "node-name": node + "-file", "aio": "threads", "locking": "on", "cache": direct, "discard": "unmap", "filename": file,
+			"driver": "file", "node-name": node + "-file", "aio": qemudisk.AIOFor(format), "locking": "on", "cache": direct, "discard": "unmap",
+			"filename": file,
 		})
 	}
 	if err == nil {

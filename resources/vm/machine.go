@@ -36,6 +36,8 @@ type Machine struct {
 	changed atomic.Pointer[record]
 	// recording is held while the record is changed: a change of the settings may run beside a merge or a storage move.
 	recording sync.Mutex
+	// probing is set while disksRespond reads the disks.
+	probing atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -194,6 +196,11 @@ func (m *Machine) Cont(ctx context.Context) error {
 		return err
 	}
 	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.Cont(ctx) })
+}
+
+// Wake wakes a guest that has gone to sleep.
+func (m *Machine) Wake(ctx context.Context) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error { return q.SystemWakeup(ctx) })
 }
 
 // Pause stops the VM's vCPUs.

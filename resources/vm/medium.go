@@ -54,6 +54,9 @@ func inFolder(folder, path string) string {
 func (m *Machine) Now(ctx context.Context) (Settings, error) {
 	s := m.Settings()
 	err := m.withMonitor(ctx, func(q *qmp.Monitor) (err error) {
+		if err := s.removeAutomaticHubs(ctx, q); err != nil { // settings cannot describe them
+			return err
+		}
 		if s, err = s.plugged(ctx, q); err != nil {
 			return err
 		}

@@ -34,6 +34,7 @@ func plain(t *testing.T, names ...string) (open string, labs []lab) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		s.Revision = s.ForBoot().Revision
 		labs = append(labs, lab{settings: s, folder: filepath.Join(open, "volume", name)})
 	}
 	return open, labs

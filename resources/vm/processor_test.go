@@ -76,6 +76,7 @@ func TestRedHatsMachineTypesDoNotTakeTheHostsAddressBits(t *testing.T) {
 		{DefaultMachineType, "EPYC", 1024, "EPYC"},
 	} {
 		s := Settings{MachineType: tc.machineType, CPUModel: tc.model, MemoryMiB: tc.memoryMiB}.ForBoot()
+		s.Revision = 0 // its features have a test of their own
 		if got := (invocation{settings: s, accel: AccelKVM}).cpu(); got != tc.want {
 			t.Errorf("%+v: cpu() = %s, want %s", tc, got, tc.want)
 		}

@@ -20,8 +20,8 @@ import (
 
 // Defaults of a new VM.
 const (
-	// DefaultMachineType is stored in the settings, so that a VM keeps its hardware when QEMU
-	// is upgraded.
+	// DefaultMachineType is for a VM whose cluster does not know a newer type that all nodes have. The type is stored in the
+	// settings, so that a VM keeps its hardware when QEMU is upgraded.
 	DefaultMachineType = "pc-q35-7.2"
 	// DefaultCPUModel runs on all CPUs since 2009, with or without KVM, and can migrate between them.
 	DefaultCPUModel = "x86-64-v2"
@@ -70,6 +70,9 @@ type Settings struct {
 	// IOPorts are set in the settings of a running VM: the PCI slots whose root ports have an I/O window. They are never in a
 	// settings file.
 	IOPorts []int `yaml:"io_ports,omitempty,flow" since:"16"`
+	// Revision is set in the settings of a running VM: the revision of the hardware with which it has booted. It is never in a
+	// settings file.
+	Revision int `yaml:"revision,omitempty" since:"17"`
 	// Overlays are set in the settings of a running VM with checkpoints: for the path of each
 	// disk the files above it, the lowest first. They are never in a settings file.
 	Overlays map[string][]string `yaml:"overlays,omitempty" since:"13"`
@@ -127,6 +130,17 @@ type Settings struct {
 // DefaultStopTime is the StopTimeout if the settings have none.
 const DefaultStopTime = time.Minute
 
+// WindowsStopTime is the StopTimeout of a new Windows VM. Windows installs updates while it shuts down.
+const WindowsStopTime = 30 * time.Minute
+
+// WithNewStopTime returns the settings with the StopTimeout of a new VM, unless they have one.
+func (s Settings) WithNewStopTime() Settings {
+	if s.OS == "windows" && s.StopTimeout == 0 {
+		s.StopTimeout = WindowsStopTime
+	}
+	return s
+}
+
 // StopTime is how long the guest may take to shut down until its power is cut.
 func (s Settings) StopTime() time.Duration { return cmp.Or(s.StopTimeout, DefaultStopTime) }
 
@@ -148,6 +162,8 @@ type Disk struct {
 	MaxThroughput int64 `yaml:"max_throughput,omitempty" measure:"rate" since:"16"`
 	// NoBackup leaves the disk's data out of backups and replicas. A VM that is restored from them gets an empty disk instead.
 	NoBackup bool `yaml:"no_backup,omitempty" since:"16"`
+	// Serial is the serial number that the guest sees. Empty: QEMU's default, which is none, or the same in every VM.
+	Serial string `yaml:"serial,omitempty" since:"17"`
 }
 
 // Network is a NIC and its network.

@@ -70,6 +70,7 @@ func (s Settings) Validate() error {
 	faults = append(faults, s.validateHardware()...)
 	faults = append(faults, s.validateCapacity()...)
 	faults = append(faults, s.validateDisks()...)
+	faults = append(faults, s.validateSerials()...)
 	faults = append(faults, s.validateLimits()...)
 	faults = append(faults, s.validateNetworks()...)
 	return errors.Join(faults...)

@@ -23,7 +23,7 @@ var notCompared = map[string]bool{
 	"name": true, "os": true, "stop_timeout": true, "on_shutdown": true, "description": true, "tags": true,
 	"dimms": true, "added_cpus": true,
 	"cpu_from": true, "guest_agent": true, "cd_drive": true, "vhost": true, "overlays": true, "disks": true, "networks": true,
-	"scsi_drive": true, "fixed_address_bits": true, "io_ports": true, "freeze": true, "freeze_every": true,
+	"scsi_drive": true, "fixed_address_bits": true, "io_ports": true, "revision": true, "freeze": true, "freeze_every": true,
 }
 
 // defaults are the default values of empty settings.
@@ -79,6 +79,9 @@ func diskTexts(all ...vm.Settings) (texts []map[string]string, order []string) {
 		by := map[string]string{}
 		for _, d := range s.Disks {
 			by[d.Path] = fmt.Sprintf("%s, %s, %s", sizeText(d.Size), busOf(d), d.Format)
+			if d.Serial != "" {
+				by[d.Path] += ", " + d.Serial
+			}
 			order = append(order, d.Path)
 		}
 		texts = append(texts, by)

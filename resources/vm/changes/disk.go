@@ -30,6 +30,8 @@ type AddDisk struct {
 	Volume string
 	// blank: the file does not exist yet.
 	blank bool
+	// serial is the serial number that the disk had before, if any.
+	serial string
 }
 
 func (c AddDisk) apply(s, running *vm.Settings) error {
@@ -47,7 +49,7 @@ func (c AddDisk) apply(s, running *vm.Settings) error {
 	slot, err := freeSlot(*s, running, bus)
 	s.Disks = append(s.Disks, vm.Disk{
 		Path: c.Path, Format: c.Format, Size: vm.DiskSize(c.Size), Bus: bus, Slot: slot, MaxIOPS: c.MaxIOPS, MaxThroughput: c.MaxThroughput,
-		NoBackup: c.NoBackup,
+		NoBackup: c.NoBackup, Serial: s.SerialForNew(c.Path, c.serial),
 	})
 	return err
 }

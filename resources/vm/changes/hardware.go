@@ -19,6 +19,8 @@ type Hardware struct {
 	FreezeEvery                          *time.Duration
 	// UpgradeDevices adds the devices of a new VM.
 	UpgradeDevices bool
+	// Serials gives each disk a serial number that has none.
+	Serials bool
 	// UpdateCertificates adds the Secure Boot certificates of this node's template.
 	UpdateCertificates bool
 }
@@ -31,6 +33,9 @@ func (c Hardware) apply(s, running *vm.Settings) (err error) {
 	set(&s.FreezeEvery, c.FreezeEvery)
 	if c.UpgradeDevices {
 		*s = s.WithNewDevices()
+	}
+	if c.Serials {
+		*s = s.WithSerials()
 	}
 	if err := cmp.Or(setWord(&s.Clock, "clock", c.Clock, vm.Clocks), setWord(&s.Freeze, "freeze", c.Freeze, vm.FreezeModes)); err != nil {
 		return err

@@ -50,4 +50,5 @@ func readsOrWrites(task string) bool {
 // diskCalls are the system calls with which QEMU reads and writes its disks.
 var diskCalls = []int{
 	unix.SYS_PREAD64, unix.SYS_PWRITE64, unix.SYS_PREADV, unix.SYS_PWRITEV, unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_FALLOCATE,
+	unix.SYS_IO_SUBMIT,
 }

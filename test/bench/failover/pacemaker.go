@@ -138,7 +138,7 @@ func power(nodes []string) string {
 
 func guestXML(name, disk string, memoryMiB, priority int) string {
 	qemu := []string{
-		"-name", name + ",debug-threads=on", "-machine", "q35,accel=tcg", "-cpu", "max", "-m", fmt.Sprint(memoryMiB),
+		"-name", name, "-machine", "q35,accel=tcg", "-cpu", "max", "-m", fmt.Sprint(memoryMiB),
 		"-display", "none", "-nodefaults", "-drive", "if=virtio,format=raw,cache=none,file=" + disk, "-serial", "null",
 	}
 	return fmt.Sprintf(`<primitive id="%[1]s" class="ocf" provider="heartbeat" type="anything"><instance_attributes id="%[1]s-with">

@@ -25,6 +25,11 @@ var ownModels = map[string]string{
 // kernel has (docs/system/i386/hyperv.rst of QEMU). Some exist only with KVM.
 const hyperV = ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer,hv-tlbflush,hv-ipi"
 
+// nestedHyperV are the interfaces without which Hyper-V inside the guest, on which Windows' virtualization-based security
+// rests, has no synthetic timers and must measure its clocks (the same document). hv-evmcs is left out, since it exists only on Intel's CPUs,
+// and hv-reenlightenment, since it prevents most migrations.
+const nestedHyperV = ",hv-stimer-direct,hv-frequencies"
+
 // Guest has the settings on which the vCPUs of a VM depend.
 type Guest struct {
 	// Model is one of QEMU's models or of ours. It may be followed by features that are switched on or off.
@@ -37,6 +42,8 @@ type Guest struct {
 	// FixedBits gives the vCPUs QEMU's usual number of physical address bits even if the machine type asks for the host's. Firmware
 	// places devices at the top of the address space, which a host with fewer bits could not map after a migration.
 	FixedBits bool
+	// Tuned adds the features of tuning.
+	Tuned bool
 }
 
 // Option returns the value of -cpu.
@@ -48,6 +55,9 @@ func (g Guest) Option() string {
 	ofHost := base == "host" || base == "max"
 	if base == "host" && !g.KVM {
 		base = "max" // QEMU supports host only with KVM
+	}
+	if g.Tuned {
+		base += g.tuning() // before the model's own features, which take precedence
 	}
 	if more != "" {
 		base += "," + more
@@ -61,8 +71,24 @@ func (g Guest) Option() string {
 	}
 	if g.KVM && g.HyperV {
 		base += hyperV
+		if g.Tuned {
+			base += nestedHyperV
+		}
 	}
 	return base
+}
+
+// tuning returns the features that QEMU's named models lack by default.
+func (g Guest) tuning() (features string) {
+	if g.KVM { // a vCPU that waits for a spinlock halts, and leaves its CPU to the holder (kvm_default_props in target/i386/kvm/kvm-cpu.c)
+		features += ",kvm-pv-unhalt=on"
+	}
+	// OVMF maps the whole address space for system management mode. Without pages of 1 GiB, the tables for more than 40 bits do not
+	// fit into the memory of that mode, and it hangs.
+	if addressBits(g.MemoryMiB) != "" {
+		features += ",pdpe1gb=on"
+	}
+	return features
 }
 
 // Driver returns the name of the vCPUs' device type (X86_CPU_TYPE_NAME in target/i386/cpu.h of QEMU).

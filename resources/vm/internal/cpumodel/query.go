@@ -50,7 +50,7 @@ func query(ctx context.Context, binary string, kvm bool, monitor *qmp.Pair) (Sup
 	}
 	// Every QEMU has the machine type "none", even if a distribution has types of its own.
 	cmd := exec.CommandContext(ctx, binary, "-S", "-nodefaults", "-no-user-config", "-display", "none",
-		"-machine", "none,accel="+accel, "-m", "16", "-chardev", "socket,id=qmp,fd=3", "-mon", "chardev=qmp,mode=control")
+		"-machine", "none,accel="+accel, "-m", "16", "-chardev", "socket,id=qmp,fd=3", "-qmp", "chardev:qmp")
 	said := &bytes.Buffer{}
 	cmd.Stderr, cmd.ExtraFiles = said, []*os.File{monitor.Child}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
