@@ -21,6 +21,8 @@ import (
 
 // Build lists the features of a QEMU program.
 type Build struct {
+	// Version is the program's version.
+	Version qmp.Version
 	// Zstd reports whether migrations can be compressed.
 	Zstd bool
 	// SnapshotFilter reports whether the block driver snapshot-access is allowed.
@@ -120,6 +122,7 @@ func probe(ctx context.Context, path string) (Build, error) {
 
 // commands are sent in one batch. They do not include quit, because QEMU would then discard unread responses.
 const commands = `{"execute": "qmp_capabilities"}
+{"execute": "query-version", "id": "version"}
 {"execute": "query-qmp-schema", "id": "schema"}
 {"execute": "qom-list-types", "arguments": {"implements": "device"}, "id": "devices"}
 {"execute": "query-machines", "id": "machines"}
@@ -162,6 +165,8 @@ func ask(in io.Writer, out io.Reader) (build Build, err error) {
 			return build, errors.Join(errors.New("no response"), err)
 		}
 		switch r.ID {
+		case "version":
+			err = json.Unmarshal(r.Return, &build.Version)
 		case "schema":
 			err = json.Unmarshal(r.Return, &schema)
 		case "devices":

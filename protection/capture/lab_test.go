@@ -89,6 +89,9 @@ func newLab(t *testing.T, root string, h vm.Hardware) *lab {
 	runDir, err := os.MkdirTemp("", "qm-")
 	must(t, err)
 	t.Cleanup(func() {
+		if log, _ := os.ReadFile(filepath.Join(runDir, "mail", "qemu.log")); t.Failed() {
+			t.Logf("QEMU said:\n%s", log)
+		}
 		vm.KillAll(context.Background(), runDir)
 		os.RemoveAll(runDir)
 	})

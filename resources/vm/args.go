@@ -26,6 +26,7 @@ type invocation struct {
 	firmware firmware.Description // set for a VM with UEFI
 	tpm      *os.File             // the TPM's socket; nil without a TPM
 	incoming bool
+	ioThread bool
 	source   string // the directory of the NBD server while the disks are incomplete
 	vhost    string // the kernel's vhost-net; empty: the usual device
 }
@@ -64,7 +65,7 @@ func (v invocation) args() ([]string, *passedFiles) {
 		a = append(a, "-incoming", "defer")
 	}
 	a = append(a, s.sleepArgs()...)
-	a = append(a, s.ioThreadArgs()...)
+	a = append(a, v.ioThreadArgs()...)
 	a = append(a, s.addedArgs(v.accel)...)
 	a = append(a, s.busArgs()...)
 	a = append(a, s.guestDeviceArgs()...)

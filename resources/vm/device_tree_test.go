@@ -278,3 +278,25 @@ func TestHubOfAnEarlierVersionIsRemoved(t *testing.T) {
 	v.detachAll()
 	v.saveAndResume([]string{"disks that name no port"})
 }
+
+// TestDisksUseNativeIOAndTheIOThread checks the disks of a boot and added ones, in the installed QEMU.
+func TestDisksUseNativeIOAndTheIOThread(t *testing.T) {
+	v := newHotVM(t, 1, 0)
+	now(t, changed(t, v.host, v.lab, v.m, changes.AddDisk{Size: 1 << 20}))
+	q, err := v.m.Monitor(t.Context())
+	check(t, err)
+	want := ""
+	if q.Version().QEMU.Major >= 9 {
+		want = "/objects/io"
+	}
+	for _, device := range []string{"disk101-dev", "disk103-dev", "scsi0"} {
+		if got, err := q.StringProperty(t.Context(), qmp.NamedDevices+"/"+device, "iothread"); err != nil || got != want {
+			t.Errorf("the I/O thread of %s with QEMU %v = %q, %v; want %q", device, q.Version(), got, err, want)
+		}
+	}
+	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", v.m.PID()))
+	check(t, err)
+	if !strings.Contains(string(maps), "[aio]") {
+		t.Error("QEMU has no ring of the kernel's asynchronous I/O")
+	}
+}

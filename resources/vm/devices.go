@@ -55,7 +55,7 @@ func (s Settings) busArgs() (a []string) {
 	}
 	// Without num_queues, the number of queues follows the vCPU count, and a migration fails if the two sides
 	// differ.
-	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.bootCPUs(), scsiPlace)+s.ioThreadOption())
+	return append(a, "-device", fmt.Sprintf("virtio-scsi-pci,id=scsi0,num_queues=%d,addr=%s", s.bootCPUs(), scsiPlace))
 }
 
 // diskDevice is the option for a disk's device. The memory of the firmware is part of the VM.
@@ -80,7 +80,6 @@ func (s Settings) diskDevice(i int) []string {
 		if device = "virtio-blk-pci"; d.Slot != 0 {
 			device = fmt.Sprintf("virtio-blk-pci,id=%s-dev,bus=port%d,num-queues=%d", id, d.Slot, s.bootCPUs())
 		}
-		device += s.ioThreadOption()
 	}
 	return []string{"-device", device + rest}
 }

@@ -11,7 +11,7 @@ import (
 // A VM gets the newest revision of the hardware at each boot, and keeps it until it is off: the target of a migration and
 // a resumed VM must have the devices of the source.
 const (
-	// revisionTuned has an I/O thread, NICs with several queues and only offloads that every kernel has, more USB
+	// revisionTuned has NICs with several queues and only offloads that every kernel has, more USB
 	// ports, no sleep states, more paravirtual CPU features, and timers that suit Windows.
 	revisionTuned  = 1
 	newestRevision = revisionTuned
@@ -42,26 +42,6 @@ func (s Settings) sleepArgs() []string {
 		chipset = "PIIX4_PM"
 	}
 	return []string{"-global", chipset + ".disable_s3=1", "-global", chipset + ".disable_s4=1"}
-}
-
-// ioThread is the ID of the thread that serves the virtio and SCSI disks, so that they wait neither for QEMU's main loop
-// nor for each vCPU's emulated devices. The SATA controller cannot use one.
-const ioThread = "io"
-
-// ioThreadArgs returns the options that create the I/O thread.
-func (s Settings) ioThreadArgs() []string {
-	if !s.tuned() {
-		return nil
-	}
-	return []string{"-object", "iothread,id=" + ioThread}
-}
-
-// ioThreadOption assigns a virtio device to the I/O thread.
-func (s Settings) ioThreadOption() string {
-	if !s.tuned() {
-		return ""
-	}
-	return ",iothread=" + ioThread
 }
 
 // kernelOffloads are the offloads of virtio NICs that newer machine types offer if the node's kernel has them

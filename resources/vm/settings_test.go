@@ -133,7 +133,7 @@ networks:
 		}
 	}
 	want := []string{
-		"pc-q35-7.2", "size=1024M", "cpus=2", "base=utc", "isa-serial,chardev=console", "std", "virtio-rng-pci,rng=rng",
+		"pc-q35-7.2,dump-guest-core=off", "size=1024M", "cpus=2", "base=utc", "isa-serial,chardev=console", "std", "virtio-rng-pci,rng=rng",
 		"virtio-blk-pci,drive=disk0,bootindex=1,werror=stop,rerror=stop,discard_granularity=65536",
 		"virtio-blk-pci,drive=disk1,bootindex=2,werror=stop,rerror=stop,discard_granularity=65536",
 		"ide-cd,bus=ide.0,bootindex=17", "virtio-net-pci,netdev=net0,mac=52:54:00:00:00:01,queue_reset=off",
