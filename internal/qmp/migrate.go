@@ -38,6 +38,8 @@ type MigrationInfo struct {
 	Downtime     int64           `json:"downtime"`
 	ExpectedDown int64           `json:"expected-downtime"`
 	RAM          MigrationRAM    `json:"ram"`
+	// Throttle is the share of CPU time that auto-converge takes from the VM, in percent.
+	Throttle int `json:"cpu-throttle-percentage"`
 }
 
 // MigrationRAM holds the memory counters of a migration, in bytes unless noted otherwise.
@@ -115,10 +117,31 @@ func MigrationChange(e Event) (MigrationStatus, error) {
 // ErrNoDirtyRate means that QEMU could not measure the VM's dirty page rate.
 var ErrNoDirtyRate = errors.New("qmp: the VM's dirty page rate could not be measured")
 
+// Sampling of DirtyRate. QEMU computes a checksum of each sampled page before and after the period.
+const (
+	// minSamplesPerGiB is MIN_SAMPLE_PAGE_COUNT of QEMU's migration/dirtyrate.h.
+	minSamplesPerGiB = 128
+	maxSamplesPerGiB = 4096
+	// wantedSamples limits the pages of all memory, as far as QEMU allows: 256 MiB of checksums.
+	wantedSamples = 1 << 16
+	// sampleTime is a generous time for both checksums of one page: about 160 MiB/s.
+	sampleTime = 50 * time.Microsecond
+)
+
 // DirtyRate measures the rate at which a VM dirties memory, in bytes per second, over a whole number of
 // seconds (calc-dirty-rate, by page sampling). It must be called only for VMs that run on KVM.
 func (m *Monitor) DirtyRate(ctx context.Context, over time.Duration) (int64, error) {
-	args := map[string]any{"calc-time": int64(over / time.Second), "sample-pages": 4096}
+	var memory struct {
+		Base    int64 `json:"base-memory"`
+		Plugged int64 `json:"plugged-memory"`
+	}
+	if err := m.Execute(ctx, "query-memory-size-summary", nil, &memory); err != nil {
+		return 0, err
+	}
+	gib := max(1, (memory.Base+memory.Plugged)>>30)
+	perGiB := min(max(wantedSamples/gib, minSamplesPerGiB), maxSamplesPerGiB)
+	limit := over + 2*time.Second + time.Duration(gib*perGiB)*sampleTime
+	args := map[string]any{"calc-time": int64(over / time.Second), "sample-pages": perGiB}
 	if err := m.Execute(ctx, "calc-dirty-rate", args, nil); err != nil {
 		return 0, err
 	}
@@ -126,7 +149,7 @@ func (m *Monitor) DirtyRate(ctx context.Context, over time.Duration) (int64, err
 		Status string `json:"status"`
 		Rate   *int64 `json:"dirty-rate"` // MiB per second
 	}
-	for until := time.Now().Add(over + 2*time.Second); time.Now().Before(until); {
+	for until := time.Now().Add(limit); time.Now().Before(until); {
 		select {
 		case <-ctx.Done():
 			return 0, ctx.Err()
