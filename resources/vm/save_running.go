@@ -14,6 +14,10 @@ const (
 	savePause = 30 * time.Millisecond
 	// saveRounds is after how many rounds a guest that changes its memory too fast is paused for the rest.
 	saveRounds = 10
+	// saveSizePercent is the size of the state, relative to the memory, from which the guest is paused too. Ten
+	// rounds of a large, busy VM would write terabytes. States below minSaveLimit bytes are not limited.
+	saveSizePercent = 125
+	minSaveLimit    = 8 << 30
 	// savePoll is how often QEMU is asked whether it has paused the VM, which adds to the pause.
 	savePoll = 2 * time.Millisecond
 )
@@ -50,18 +54,27 @@ func (m *Machine) SaveRunning(ctx context.Context, path string, paused func(cont
 	})
 }
 
+// precopyMonitor is the part of qmp.Monitor that untilSwitchover uses.
+type precopyMonitor interface {
+	QueryMigrate(context.Context) (qmp.MigrationInfo, error)
+	Stop(context.Context) error
+}
+
 // untilSwitchover waits until QEMU has paused the VM for the last part of its memory.
-func untilSwitchover(ctx context.Context, mon *qmp.Monitor) error {
+func untilSwitchover(ctx context.Context, mon precopyMonitor) error {
 	tick := time.NewTicker(savePoll)
 	defer tick.Stop()
 	for {
 		i, err := mon.QueryMigrate(ctx)
 		switch {
+		case errors.Is(err, qmp.ErrTimeout):
+			// QEMU does not respond while it searches a large VM for changed pages. If it hangs, its stream
+			// stalls, which ends ctx.
 		case err != nil || i.Status == qmp.MigrationPreSwitchover:
 			return err
 		case i.Status == qmp.MigrationFailed, i.Status == qmp.MigrationCancelled:
 			return errors.New("QEMU aborted it: " + i.ErrorDesc)
-		case i.RAM.DirtySyncCount > saveRounds:
+		case i.RAM.DirtySyncCount > saveRounds, i.RAM.Transferred > max(i.RAM.Total*saveSizePercent/100, minSaveLimit):
 			_ = mon.Stop(ctx) // the command fails if QEMU has just paused the VM itself
 		}
 		select {
