@@ -129,7 +129,7 @@ func (h *Host) Replug(ctx context.Context, bridges map[string]string) (done []st
 				done = append(done, fmt.Sprintf("%s, network %q: from bridge %s to %s", m.Name(), n.Name, previous[name], ports[name]))
 			}
 		}
-		if len(done) > before && !m.Incoming() {
+		if len(done) > before {
 			errs = append(errs, m.announceViaSpare(ctx))
 		}
 		errs = append(errs, m.Close())
@@ -137,11 +137,17 @@ func (h *Host) Replug(ctx context.Context, bridges map[string]string) (done []st
 	return done, errors.Join(errs...)
 }
 
-// announceViaSpare is like Announce, but uses the spare monitor, because clusterd occupies the main monitor.
+// announceViaSpare is like Announce, but uses the spare monitor, because clusterd occupies the main monitor. It
+// skips a process that may be the idle end of a migration, whose announcement would divert the VM's traffic.
 func (m *Machine) announceViaSpare(ctx context.Context) error {
 	mon, err := qmp.Dial(ctx, m.paths.qmpSpare(), qmp.Options{Timeout: m.host.o.QMPTimeout})
 	if err != nil {
-		return fmt.Errorf("vm: %s was connected to another bridge, but cannot announce itself to the switches: %w", m.Name(), err)
+		return fmt.Errorf("vm: %s cannot announce itself to the switches: %w", m.Name(), err)
 	}
-	return errors.Join(mon.AnnounceSelf(ctx, announcements), mon.Close())
+	s, err := mon.QueryStatus(ctx)
+	idle := !s.Running && (m.Incoming() || s.Status == qmp.RunStateFinishMigrate || s.Status == qmp.RunStatePostMigrate)
+	if err == nil && !idle {
+		err = mon.AnnounceSelf(ctx, announcements)
+	}
+	return errors.Join(err, mon.Close())
 }
