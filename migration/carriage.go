@@ -66,7 +66,7 @@ func ParseCompression(s string) (Compression, error) {
 
 // Measured has the measurements of a path and its two nodes. Rates are bytes per second; 0 means unknown.
 type Measured struct {
-	// Link is the speed of the path, encrypted in the same way as memory.
+	// Link is the speed of the path over all streams, encrypted in the same way as memory.
 	Link int64
 	// IdleHere and IdleThere are how many CPUs are idle on the source and on the target.
 	IdleHere, IdleThere float64
@@ -84,6 +84,8 @@ const (
 	// migrates too quickly to need more streams.
 	oneStream = 400 << 20
 	manyMiB   = 2048
+	// usualStreams are used, if CPUs are idle, even on a link that needs fewer or was not measured.
+	usualStreams = 4
 )
 
 // Choose decides how the memory of a VM is transferred. With streams 0 it also chooses their
@@ -103,7 +105,7 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 		case rate > 0 && rate < oneStream:
 			said = append(said, fmt.Sprintf("one stream is enough for %d MiB/s", rate>>20))
 		default:
-			c.Streams = min(max(2, int(idle)), 4)
+			c.Streams = max(2, streamsFor(rate, oneStream, idle))
 			said = append(said, fmt.Sprintf("%d streams", c.Streams))
 		}
 	}
@@ -116,7 +118,7 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 			said = append(said, "not compressed because the link was not measured")
 		case idle < 1:
 			said = append(said, fmt.Sprintf("not compressed because the CPUs are busy (%.1f idle)", idle))
-		case float64(rate)*zstdLead <= zstdRate*float64(compressors(streams, idle)):
+		case float64(rate)*zstdLead <= zstdRate*float64(compressors(streams, rate, idle)):
 			c.Compress = true
 			said = append(said, fmt.Sprintf("compressed because %.1f idle CPUs compress faster than the link's %d MiB/s", idle, rate>>20))
 		default:
@@ -124,15 +126,23 @@ func Choose(streams int, want Compression, memoryMiB int64, m Measured) (c Carri
 		}
 	}
 	if c.Compress {
-		c.Streams = compressors(streams, idle)
+		c.Streams = compressors(streams, rate, idle)
 	}
 	return c, strings.Join(said, "; ")
 }
 
-// compressors is how many streams compress at once: the requested number, or the number of idle CPUs.
-func compressors(streams int, idle float64) int {
+// compressors is how many streams compress at once: the requested number, or as many as compress twice the
+// link's rate, since memory shrinks to about half.
+func compressors(streams int, rate int64, idle float64) int {
 	if streams > 0 {
 		return streams
 	}
-	return min(max(1, int(idle)), 4)
+	return max(1, streamsFor(2*rate, zstdRate, idle))
+}
+
+// streamsFor returns how many streams carry rate if one carries each, in bytes per second. There is at most
+// one for each idle CPU.
+func streamsFor(rate, each int64, idle float64) int {
+	needed := min(max((rate+each-1)/each, usualStreams), MaxStreams)
+	return min(int(needed), int(idle))
 }

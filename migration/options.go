@@ -14,18 +14,25 @@ type SourceOptions struct {
 	// changes memory faster than it is copied (500 ms).
 	MaxPause time.Duration
 	// Remedies are applied one after the other while the copy does not converge, each after
-	// RaiseRounds rounds (10), or after two rounds that took RaiseAfter (10 s).
+	// RaiseRounds rounds (10), or after two rounds that took RaiseAfter (10 s). If a round of a second
+	// or more shows that the copy does not converge, the next useful remedy is applied at once.
 	Remedies    []Remedy
 	RaiseRounds int64
 	RaiseAfter  time.Duration
 	// Bandwidth limits the copy, in bytes per second (0: no limit), and MaxBandwidth replaces it if
 	// the copy does not converge (0: no limit).
 	Bandwidth, MaxBandwidth int64
-	// Timeout limits the time until the switch (30 min).
+	// Timeout limits the time until the switch, even if the copy makes progress (0: no limit).
 	Timeout time.Duration
+	// ProgressTimeout is how long the memory that remains after a round may fail to shrink, once no remedy
+	// is left (30 min). It is extended until that memory has been copied four times.
+	ProgressTimeout time.Duration
+	// StallTimeout is how long QEMU may copy nothing at all (2 min).
+	StallTimeout time.Duration
 	// PrepareTimeout is how long the target may take to become ready (60 s).
 	PrepareTimeout time.Duration
-	// FinishTimeout limits the final transfer, during which the VM is paused (15 s).
+	// FinishTimeout limits the final transfer, during which the VM is paused, in addition to the
+	// allowed pause (15 s).
 	FinishTimeout time.Duration
 	// KillTimeout is how long to wait for the end of a target's process (5 s).
 	KillTimeout time.Duration
@@ -67,7 +74,8 @@ func (o SourceOptions) withDefaults() SourceOptions {
 	if o.Remedies == nil {
 		o.Remedies = DefaultRemedies()
 	}
-	orDefault(&o.Timeout, 30*time.Minute)
+	orDefault(&o.ProgressTimeout, 30*time.Minute)
+	orDefault(&o.StallTimeout, 2*time.Minute)
 	orDefault(&o.PrepareTimeout, time.Minute)
 	orDefault(&o.FinishTimeout, 15*time.Second)
 	orDefault(&o.KillTimeout, 5*time.Second)
@@ -92,6 +100,7 @@ func (o SourceOptions) Validate() error {
 		"PauseLimit": o.PauseLimit, "MaxPause": o.MaxPause, "Timeout": o.Timeout, "PrepareTimeout": o.PrepareTimeout, "RaiseAfter": o.RaiseAfter,
 		"FinishTimeout": o.FinishTimeout, "KillTimeout": o.KillTimeout, "ResumeGrace": o.ResumeGrace,
 		"AbortTimeout": o.AbortTimeout, "RunTimeout": o.RunTimeout, "Retry": o.Retry,
+		"ProgressTimeout": o.ProgressTimeout, "StallTimeout": o.StallTimeout,
 	})
 	if o.MaxPause < o.PauseLimit {
 		faults = append(faults, fmt.Errorf("migration: MaxPause %v is less than PauseLimit %v", o.MaxPause, o.PauseLimit))

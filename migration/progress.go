@@ -13,6 +13,8 @@ type Sample struct {
 	Dirty int64
 	// Rounds is the number of rounds that have begun.
 	Rounds int64
+	// Throttle is the share of CPU time that QEMU takes from the VM, in percent.
+	Throttle int
 }
 
 // Progress is the progress of a migration. Amounts are in bytes, rates in bytes per second.

@@ -28,6 +28,8 @@ type Source struct {
 	phase Phase
 	since time.Time // when the stage began
 	began time.Time
+	// prepareLimit is PrepareTimeout, plus the time that the target may wait for its network.
+	prepareLimit time.Duration
 
 	reason   string // the first error
 	relay    string // why the relay broke, which explains QEMU's error
@@ -51,12 +53,13 @@ type Source struct {
 	carriage Carriage // the transfer settings that the target accepted
 	remedy   remedies
 	meter    meter
+	trend    convergence
 }
 
 // NewSource returns a source that waits for Begin. The options must be valid.
 func NewSource(o SourceOptions) *Source {
 	o = o.withDefaults()
-	return &Source{o: o, remedy: remedies{list: o.Remedies, rate: o.Bandwidth}}
+	return &Source{o: o, prepareLimit: o.PrepareTimeout, remedy: remedies{list: o.Remedies, rate: o.Bandwidth}}
 }
 
 // Phase returns the phase of the migration.
@@ -132,9 +135,13 @@ func (s *Source) preparing(now time.Time, in SourceInput) []SourceEffect {
 		s.enter(now, stageReady, PhasePrepare)
 		return []SourceEffect{AwaitTurn{}}
 	}
+	if waiting, ok := in.(TargetWaiting); ok {
+		s.prepareLimit = s.o.PrepareTimeout + networkTimeout
+		return []SourceEffect{Note{"waiting for the target's network: " + waiting.Reason}}
+	}
 	why := s.abortReason(in)
-	if why == "" && now.Sub(s.since) > s.o.PrepareTimeout {
-		why = fmt.Sprintf("the target was not ready within %v", s.o.PrepareTimeout)
+	if why == "" && now.Sub(s.since) > s.prepareLimit {
+		why = fmt.Sprintf("the target was not ready within %v", s.prepareLimit)
 	}
 	if why == "" {
 		return nil
@@ -157,6 +164,7 @@ func (s *Source) ready(now time.Time, in SourceInput) []SourceEffect {
 	s.started = true
 	s.enter(now, stageCopying, PhaseCopy)
 	s.limit = s.o.PauseLimit
+	s.trend.start(now)
 	start := StartTransfer{
 		PauseLimit: s.limit, Carriage: s.carriage, Bandwidth: s.remedy.rate, Throttle: slices.Contains(s.o.Remedies, RemedyThrottle) &&
 			!s.pauseFirst,
@@ -181,15 +189,17 @@ func (s *Source) copying(now time.Time, in SourceInput) []SourceEffect {
 		s.asked = true
 		return []SourceEffect{ProposeSwitch{}}
 	}
+	_, isStatus := in.(SourceStatus)
+	roundEnded := isStatus && s.trend.add(now, st.Sample)
 	if why := s.failure(now, in); why != "" {
 		return s.abort(now, why)
 	}
-	if _, ok := in.(SourceStatus); !ok {
+	if !isStatus {
 		return nil
 	}
 	switch st.Transfer {
 	case TransferActive:
-		return s.converge(now)
+		return s.converge(now, roundEnded)
 	case TransferWaiting:
 		s.finishing(now)
 		if !s.continued {
@@ -221,29 +231,45 @@ func (s *Source) failure(now time.Time, in SourceInput) string {
 		}
 		return why
 	}
-	if s.phase == PhaseFinish && now.Sub(s.since) > s.o.FinishTimeout {
-		return fmt.Sprintf("the final transfer took longer than %v after the VM was paused", s.o.FinishTimeout)
-	}
-	if now.Sub(s.began) > s.o.Timeout {
+	return s.timedOut(now)
+}
+
+// timedOut returns which timeout of the copy has expired, or nothing.
+func (s *Source) timedOut(now time.Time) string {
+	finishLimit := s.o.FinishTimeout + s.limit
+	switch {
+	case s.phase == PhaseFinish && now.Sub(s.since) > finishLimit:
+		return fmt.Sprintf("the final transfer took longer than %v after the VM was paused", finishLimit.Round(time.Second))
+	case s.o.Timeout > 0 && now.Sub(s.began) > s.o.Timeout:
 		return fmt.Sprintf("the migration did not finish within %v; the VM changes %d MiB/s, and %d MiB/s are copied",
 			s.o.Timeout, s.meter.dirty>>20, s.meter.rate>>20)
+	case s.phase == PhaseFinish:
+		return ""
+	case now.Sub(s.trend.movedAt) > s.o.StallTimeout+s.limit: // QEMU does not respond during the final transfer
+		return fmt.Sprintf("QEMU has copied no memory for %v; check that the VM and its volume respond", s.o.StallTimeout)
+	case s.trend.futile(now, s.o.ProgressTimeout):
+		return fmt.Sprintf("the remaining memory has not shrunk for %v; the VM changes %d MiB/s, and %d MiB/s are copied; "+
+			"allow more bandwidth or a longer pause, or use quick-migrate",
+			now.Sub(s.trend.progressAt).Round(time.Second), s.meter.dirty>>20, s.meter.rate>>20)
 	}
 	return ""
 }
 
 // converge distinguishes copying from settling, and applies remedies if the remaining memory does
 // not become small enough after some rounds.
-func (s *Source) converge(now time.Time) []SourceEffect {
+func (s *Source) converge(now time.Time, roundEnded bool) []SourceEffect {
 	if s.status.Sample.Rounds > 1 && s.meter.fits(s.limit) {
 		s.phase = PhaseSettle
 		return nil
 	}
 	s.phase = PhaseCopy
-	round := s.status.Sample.Rounds
-	if s.pauseFirst || !s.remedy.due(now, round, s.o) {
+	if s.pauseFirst {
 		return nil
 	}
-	effects := s.remedy.next(now, round, s.limit, s.o)
+	effects := s.remedy.choose(now, s.status.Sample.Rounds, s.trend.previous, roundEnded, s.limit, s.o)
+	if len(effects) > 0 {
+		s.trend.noteProgress(now)
+	}
 	for _, e := range effects {
 		if p, ok := e.(SetPauseLimit); ok {
 			s.limit = p.PauseLimit

@@ -13,6 +13,8 @@ type (
 	// TargetReady means that the target is ready for the VM, and which way of transfer it
 	// supports: the offered one, or a simpler one.
 	TargetReady struct{ Carriage Carriage }
+	// TargetWaiting means that the target has created the VM, and waits for its network before it is ready.
+	TargetWaiting struct{ Reason string }
 	// ItsTurn answers AwaitTurn: the copy may begin.
 	ItsTurn struct{}
 	// TargetFailed means that the target could not create, load or run the VM; its process has
@@ -57,6 +59,7 @@ type (
 
 func (Begin) sourceInput()           {}
 func (TargetReady) sourceInput()     {}
+func (TargetWaiting) sourceInput()   {}
 func (ItsTurn) sourceInput()         {}
 func (TargetFailed) sourceInput()    {}
 func (TargetLoaded) sourceInput()    {}
@@ -112,7 +115,7 @@ type (
 	SetPauseLimit struct{ PauseLimit time.Duration }
 	// SetBandwidth means: limit QEMU to this number of bytes per second; 0: no limit.
 	SetBandwidth struct{ Rate int64 }
-	// SetThrottle means: let QEMU take up to this share of its CPU time from the VM, in percent.
+	// SetThrottle means: let QEMU take this share of its CPU time from the VM, in percent.
 	SetThrottle struct{ Percent int }
 	// Note is a message for the operator.
 	Note struct{ Text string }

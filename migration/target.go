@@ -13,11 +13,16 @@ type targetStage int
 const (
 	targetIdle      targetStage = iota
 	targetPreparing             // the process is being created
+	targetBlocked               // the process exists, but its NICs are cut off
 	targetReceiving             // memory is arriving
 	targetLoaded                // complete and paused; waiting for ownership
 	targetStarting              // the target owns the VM and must resume it
 	targetOver
 )
+
+// networkTimeout is how long a target waits for its bridges. STP blocks a new port for twice the forward
+// delay, which is at most 30 s (ip-link(8), forward_delay).
+const networkTimeout = 75 * time.Second
 
 // Target is the target's end of one migration. Use NewTarget, not the zero value. Its methods must
 // not be called concurrently.
@@ -31,6 +36,7 @@ type Target struct {
 	// renounced is when the target last tried to abort the migration in the database.
 	renounced time.Time
 	unsure    bool   // a Kill or silence came while the process was being created
+	blocked   string // why the NICs are cut off
 	failed    string // why QEMU did not run the VM
 }
 
@@ -51,6 +57,8 @@ func (t *Target) Step(now time.Time, in TargetInput) []TargetEffect {
 		}
 	case targetPreparing:
 		return t.preparing(now, in)
+	case targetBlocked:
+		return t.awaitingNetwork(now, in)
 	case targetReceiving:
 		return t.receiving(now, in)
 	case targetLoaded:
@@ -78,12 +86,34 @@ func (t *Target) preparing(now time.Time, in TargetInput) []TargetEffect {
 		t.unsure = true
 	case PrepareFailed:
 		return t.end(now, TargetEnded, in.Reason, SendFailed(in))
-	case Prepared:
+	case Prepared, NetworkBlocked:
 		if t.unsure {
 			return t.end(now, TargetEnded, "cancelled while the VM was being created", SendGone{})
 		}
+		t.enter(now, targetBlocked)
+		return t.awaitingNetwork(now, in)
+	}
+	return nil
+}
+
+// awaitingNetwork delays the copy until the bridges forward the VM's frames. The VM runs on the source
+// meanwhile, so the wait is not part of its pause, and the source needs no support for it.
+func (t *Target) awaitingNetwork(now time.Time, in TargetInput) []TargetEffect {
+	switch in := in.(type) {
+	case Prepared:
 		t.enter(now, targetReceiving)
 		return []TargetEffect{SendReady{}}
+	case NetworkBlocked:
+		t.blocked = in.Reason
+		return []TargetEffect{SendWaiting(in)}
+	case PrepareFailed:
+		return t.end(now, TargetEnded, in.Reason, SendFailed(in))
+	case ToldKill, SourceSilent, TargetLost:
+		return t.receiving(now, in)
+	}
+	if now.Sub(t.since) > networkTimeout {
+		why := fmt.Sprintf("the VM would have no network after %v: %s", networkTimeout, t.blocked)
+		return t.end(now, TargetEnded, why, SendFailed{Reason: why})
 	}
 	return nil
 }

@@ -9,6 +9,9 @@ type (
 	Offered struct{}
 	// Prepared means that the VM's process is ready to receive.
 	Prepared struct{}
+	// NetworkBlocked means that the VM's process is ready, but a bridge does not forward the frames of its
+	// NICs yet. Prepared follows when it does.
+	NetworkBlocked struct{ Reason string }
 	// PrepareFailed means that the QEMU process could not be created and was cleaned up.
 	PrepareFailed struct{ Reason string }
 	// TargetStatus is the status that the target's QEMU reports.
@@ -35,6 +38,7 @@ type (
 
 func (Offered) targetInput()        {}
 func (Prepared) targetInput()       {}
+func (NetworkBlocked) targetInput() {}
 func (PrepareFailed) targetInput()  {}
 func (TargetStatus) targetInput()   {}
 func (TargetLost) targetInput()     {}
@@ -54,6 +58,8 @@ type (
 	Prepare struct{}
 	// SendReady tells the source that the VM's process is ready.
 	SendReady struct{}
+	// SendWaiting tells the source why the target is not ready yet.
+	SendWaiting struct{ Reason string }
 	// SendLoaded tells the source that the VM is complete and paused.
 	SendLoaded struct{}
 	// SendRunning tells the source that the VM runs here.
@@ -82,6 +88,7 @@ type (
 
 func (Prepare) targetEffect()        {}
 func (SendReady) targetEffect()      {}
+func (SendWaiting) targetEffect()    {}
 func (SendLoaded) targetEffect()     {}
 func (SendRunning) targetEffect()    {}
 func (SendGone) targetEffect()       {}

@@ -110,7 +110,12 @@ var (
 
 // sayReady returns the message that reports to the source that the target is ready, and with which options.
 func sayReady(c migration.Carriage) *migrationpb.ToSource {
-	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Ready{Ready: &migrationpb.Ready{Carriage: carriageOut(c)}}}
+	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Ready{Ready: &migrationpb.Ready{Carriage: carriageOut(c), Forwarding: true}}}
+}
+
+// sayWaiting returns the message that reports to the source why the target is not ready yet.
+func sayWaiting(reason string) *migrationpb.ToSource {
+	return &migrationpb.ToSource{Body: &migrationpb.ToSource_Waiting{Waiting: &migrationpb.Waiting{Reason: reason}}}
 }
 
 func carriageOut(c migration.Carriage) *migrationpb.Carriage {

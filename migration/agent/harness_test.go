@@ -49,6 +49,15 @@ type node struct {
 type targetQEMU struct {
 	*vm.Machine
 	hung chan struct{} // if not nil, the process hangs until this is closed
+	// blocked is true while a bridge is to block the process's NICs.
+	blocked *atomic.Bool
+}
+
+func (q *targetQEMU) BlockedNetwork() (string, error) {
+	if q.blocked.Load() {
+		return "br0 is listening", nil
+	}
+	return q.Machine.BlockedNetwork()
 }
 
 func (q *targetQEMU) Kill(ctx context.Context) error {
@@ -67,7 +76,8 @@ type lab struct {
 	tls      *tls.Config
 	log      *zap.Logger
 	moves    int
-	hangNext bool // the next target hangs when it is killed
+	hangNext bool        // the next target hangs when it is killed
+	blocked  atomic.Bool // the bridges of targets do not forward
 }
 
 // common is the configuration that all processes of a lab share.
@@ -181,7 +191,7 @@ func (l *lab) newServer(n *node) *agent.Server {
 			if err != nil {
 				return nil, err
 			}
-			q := &targetQEMU{Machine: m}
+			q := &targetQEMU{Machine: m, blocked: &l.blocked}
 			if l.hangNext {
 				q.hung = make(chan struct{})
 			}

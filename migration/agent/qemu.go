@@ -14,7 +14,8 @@ import (
 )
 
 // QEMU is the part of a VM's process that a migration needs. resources/vm's Machine implements it. If an
-// implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath.
+// implementation also has Machine's methods ListenRelay and AwaitRelay, they set up the socket at RelayPath. If
+// it has BlockedNetwork and ForwardingDelay, a migration waits for bridges with STP.
 type QEMU interface {
 	// Monitor returns the QMP connection. The caller must not close it.
 	Monitor(ctx context.Context) (*qmp.Monitor, error)
@@ -68,8 +69,12 @@ const (
 // maxBandwidth replaces QEMU's own limit of 128 MiB per second, in bytes per second.
 const maxBandwidth = int64(1) << 40
 
-// throttleStep is the increment of vCPU throttling, in percent.
-const throttleStep = 20
+// throttleParameters returns the parameters with which QEMU takes this share of its CPU time from a VM that
+// changes too much memory, in percent. QEMU begins with the initial value, and later adds the increment up to the
+// maximum (mig_throttle_guest_down in its migration/ram.c), so either way it reaches the share in one step.
+func throttleParameters(percent int) map[string]any {
+	return map[string]any{"cpu-throttle-initial": percent, "cpu-throttle-increment": percent, "max-cpu-throttle": percent}
+}
 
 // bandwidth converts a limit to QEMU's value; 0 means no limit.
 func bandwidth(rate int64) int64 {
@@ -217,7 +222,7 @@ func (w *watcher) poll(ctx context.Context, mon *qmp.Monitor) (report, error) {
 	ram := info.RAM
 	r.sample = migration.Sample{
 		Transferred: ram.Transferred, Remaining: ram.Remaining, Total: ram.Total,
-		Dirty: ram.DirtyPagesRate * ram.PageSize, Rounds: ram.DirtySyncCount,
+		Dirty: ram.DirtyPagesRate * ram.PageSize, Rounds: ram.DirtySyncCount, Throttle: info.Throttle,
 	}
 	return r, nil
 }

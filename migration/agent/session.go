@@ -149,6 +149,8 @@ func (t *session) carryOut(ctx context.Context, e migration.TargetEffect) error 
 	case migration.SendReady:
 		t.observe(ctx)
 		return t.control.send(sayReady(t.carriage))
+	case migration.SendWaiting:
+		return t.control.send(sayWaiting(e.Reason))
 	case migration.SendLoaded:
 		return t.control.send(sayLoaded)
 	case migration.SendRunning:
@@ -202,6 +204,9 @@ func (t *session) prepare(ctx context.Context) {
 	}
 	if err == nil {
 		err = awaitRelay(ctx, q, mon)
+	}
+	if err == nil {
+		err = awaitForwarding(ctx, q, func(reason string) { t.tell(migration.NetworkBlocked{Reason: reason}) })
 	}
 	if err != nil {
 		t.tell(migration.PrepareFailed{Reason: err.Error()})

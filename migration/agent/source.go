@@ -110,14 +110,15 @@ type Source struct {
 		control *control // nil until connected, and after the connection is lost
 	}
 
-	begun    atomic.Bool // QEMU has started this migration
-	bitmaps  bitmapStall
-	unpaused error // the error of pausing a VM that must be paused during the copy
-	result   Result
-	began    time.Time
-	ready    time.Time // when the migration began to wait for its turn
-	phase    migration.Phase
-	phased   time.Time
+	forwarding atomic.Bool // the target has checked that its bridges forward the VM's frames
+	begun      atomic.Bool // QEMU has started this migration
+	bitmaps    bitmapStall
+	unpaused   error // the error of pausing a VM that must be paused during the copy
+	result     Result
+	began      time.Time
+	ready      time.Time // when the migration began to wait for its turn
+	phase      migration.Phase
+	phased     time.Time
 }
 
 // NewSource validates the configuration. Nothing happens before Run. A VM may be in only one migration at a

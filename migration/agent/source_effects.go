@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"time"
 
@@ -50,10 +51,7 @@ func (s *Source) carryOut(ctx context.Context, e migration.SourceEffect) {
 			return m.MigrateSetParameters(ctx, map[string]any{"max-bandwidth": bandwidth(e.Rate)})
 		})
 	case migration.SetThrottle:
-		// In each round with too many changes, QEMU adds one increment, up to the maximum.
-		err = s.qmp(ctx, func(m *qmp.Monitor) error {
-			return m.MigrateSetParameters(ctx, map[string]any{"cpu-throttle-increment": throttleStep, "max-cpu-throttle": e.Percent})
-		})
+		err = s.qmp(ctx, func(m *qmp.Monitor) error { return m.MigrateSetParameters(ctx, throttleParameters(e.Percent)) })
 	case migration.Note:
 		s.note(e.Text)
 	case migration.ContinueTransfer:
@@ -125,6 +123,9 @@ func (s *Source) connect(ctx context.Context) {
 			s.hangUp()
 			return
 		}
+		if m.GetReady().GetForwarding() {
+			s.forwarding.Store(true)
+		}
 		if in := inputFromTarget(&m); in != nil {
 			s.tell(in)
 		}
@@ -133,11 +134,15 @@ func (s *Source) connect(ctx context.Context) {
 
 // await waits for the migration's turn.
 func (s *Source) await(ctx context.Context) {
+	ready := time.Now()
 	if s.c.Turn != nil {
 		if err := s.c.Turn(ctx); err != nil {
 			s.Cancel(err.Error())
 			return
 		}
+	}
+	if !s.forwarding.Load() {
+		s.awaitOlderTarget(ctx, ready)
 	}
 	s.tell(migration.ItsTurn{})
 }
@@ -151,6 +156,8 @@ func inputFromTarget(m *migrationpb.ToSource) migration.SourceInput {
 			return migration.TargetFailed{Reason: err.Error()}
 		}
 		return migration.TargetReady{Carriage: c}
+	case *migrationpb.ToSource_Waiting:
+		return migration.TargetWaiting{Reason: b.Waiting.GetReason()}
 	case *migrationpb.ToSource_Loaded:
 		return migration.TargetLoaded{}
 	case *migrationpb.ToSource_Running:
@@ -214,7 +221,7 @@ func (s *Source) start(ctx context.Context, e migration.StartTransfer) error {
 		params := map[string]any{"max-bandwidth": bandwidth(e.Bandwidth), "downtime-limit": e.PauseLimit.Milliseconds()}
 		if e.Throttle {
 			// Throttle minimally until SetThrottle raises the level.
-			params["cpu-throttle-initial"], params["max-cpu-throttle"] = 1, 1
+			maps.Copy(params, throttleParameters(1))
 		}
 		bitmaps, err := bitmapsToCarry(ctx, m)
 		if caps["dirty-bitmaps"] = err == nil && len(bitmaps) > 0; caps["dirty-bitmaps"] {

@@ -469,6 +469,7 @@ type ToSource struct {
 	//	*ToSource_Failed
 	//	*ToSource_Opened
 	//	*ToSource_Probed
+	//	*ToSource_Waiting
 	Body          isToSource_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -583,6 +584,15 @@ func (x *ToSource) GetProbed() *Probed {
 	return nil
 }
 
+func (x *ToSource) GetWaiting() *Waiting {
+	if x != nil {
+		if x, ok := x.Body.(*ToSource_Waiting); ok {
+			return x.Waiting
+		}
+	}
+	return nil
+}
+
 type isToSource_Body interface {
 	isToSource_Body()
 }
@@ -619,6 +629,10 @@ type ToSource_Probed struct {
 	Probed *Probed `protobuf:"bytes,8,opt,name=probed,proto3,oneof"` // on a probe: all bytes were received
 }
 
+type ToSource_Waiting struct {
+	Waiting *Waiting `protobuf:"bytes,9,opt,name=waiting,proto3,oneof"` // the process exists, but ready must wait for the network
+}
+
 func (*ToSource_Ping) isToSource_Body() {}
 
 func (*ToSource_Ready) isToSource_Body() {}
@@ -634,6 +648,8 @@ func (*ToSource_Failed) isToSource_Body() {}
 func (*ToSource_Opened) isToSource_Body() {}
 
 func (*ToSource_Probed) isToSource_Body() {}
+
+func (*ToSource_Waiting) isToSource_Body() {}
 
 type Ping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -745,7 +761,8 @@ func (*Kill) Descriptor() ([]byte, []int) {
 
 type Ready struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Carriage      *Carriage              `protobuf:"bytes,1,opt,name=carriage,proto3" json:"carriage,omitempty"` // the offered settings or simpler ones; an older target sends none and accepts one stream
+	Carriage      *Carriage              `protobuf:"bytes,1,opt,name=carriage,proto3" json:"carriage,omitempty"`      // the offered settings or simpler ones; an older target sends none and accepts one stream
+	Forwarding    bool                   `protobuf:"varint,2,opt,name=forwarding,proto3" json:"forwarding,omitempty"` // the bridges forward the VM's frames; an older target does not check that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -787,6 +804,57 @@ func (x *Ready) GetCarriage() *Carriage {
 	return nil
 }
 
+func (x *Ready) GetForwarding() bool {
+	if x != nil {
+		return x.Forwarding
+	}
+	return false
+}
+
+type Waiting struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Waiting) Reset() {
+	*x = Waiting{}
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Waiting) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Waiting) ProtoMessage() {}
+
+func (x *Waiting) ProtoReflect() protoreflect.Message {
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Waiting.ProtoReflect.Descriptor instead.
+func (*Waiting) Descriptor() ([]byte, []int) {
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Waiting) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
+}
+
 type Probed struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Idle          float64                `protobuf:"fixed64,1,opt,name=idle,proto3" json:"idle,omitempty"` // number of the target's CPUs that were idle during the probe
@@ -796,7 +864,7 @@ type Probed struct {
 
 func (x *Probed) Reset() {
 	*x = Probed{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[11]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -808,7 +876,7 @@ func (x *Probed) String() string {
 func (*Probed) ProtoMessage() {}
 
 func (x *Probed) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[11]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -821,7 +889,7 @@ func (x *Probed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Probed.ProtoReflect.Descriptor instead.
 func (*Probed) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{11}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Probed) GetIdle() float64 {
@@ -839,7 +907,7 @@ type Loaded struct {
 
 func (x *Loaded) Reset() {
 	*x = Loaded{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[12]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +919,7 @@ func (x *Loaded) String() string {
 func (*Loaded) ProtoMessage() {}
 
 func (x *Loaded) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[12]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +932,7 @@ func (x *Loaded) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Loaded.ProtoReflect.Descriptor instead.
 func (*Loaded) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{12}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{13}
 }
 
 type Running struct {
@@ -875,7 +943,7 @@ type Running struct {
 
 func (x *Running) Reset() {
 	*x = Running{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[13]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -887,7 +955,7 @@ func (x *Running) String() string {
 func (*Running) ProtoMessage() {}
 
 func (x *Running) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[13]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -900,7 +968,7 @@ func (x *Running) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Running.ProtoReflect.Descriptor instead.
 func (*Running) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{13}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{14}
 }
 
 type Gone struct {
@@ -911,7 +979,7 @@ type Gone struct {
 
 func (x *Gone) Reset() {
 	*x = Gone{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[14]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -923,7 +991,7 @@ func (x *Gone) String() string {
 func (*Gone) ProtoMessage() {}
 
 func (x *Gone) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[14]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -936,7 +1004,7 @@ func (x *Gone) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Gone.ProtoReflect.Descriptor instead.
 func (*Gone) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{14}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{15}
 }
 
 type Failed struct {
@@ -948,7 +1016,7 @@ type Failed struct {
 
 func (x *Failed) Reset() {
 	*x = Failed{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[15]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1028,7 @@ func (x *Failed) String() string {
 func (*Failed) ProtoMessage() {}
 
 func (x *Failed) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[15]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1041,7 @@ func (x *Failed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failed.ProtoReflect.Descriptor instead.
 func (*Failed) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{15}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Failed) GetReason() string {
@@ -991,7 +1059,7 @@ type Opened struct {
 
 func (x *Opened) Reset() {
 	*x = Opened{}
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[16]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1003,7 +1071,7 @@ func (x *Opened) String() string {
 func (*Opened) ProtoMessage() {}
 
 func (x *Opened) ProtoReflect() protoreflect.Message {
-	mi := &file_migration_migrationpb_migration_proto_msgTypes[16]
+	mi := &file_migration_migrationpb_migration_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1016,7 +1084,7 @@ func (x *Opened) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Opened.ProtoReflect.Descriptor instead.
 func (*Opened) Descriptor() ([]byte, []int) {
-	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{16}
+	return file_migration_migrationpb_migration_proto_rawDescGZIP(), []int{17}
 }
 
 var File_migration_migrationpb_migration_proto protoreflect.FileDescriptor
@@ -1048,7 +1116,7 @@ const file_migration_migrationpb_migration_proto_rawDesc = "" +
 	"\x04ping\x18\x01 \x01(\v2\x1a.quorate.migration.v1.PingH\x00R\x04ping\x12-\n" +
 	"\x03run\x18\x02 \x01(\v2\x19.quorate.migration.v1.RunH\x00R\x03run\x120\n" +
 	"\x04kill\x18\x03 \x01(\v2\x1a.quorate.migration.v1.KillH\x00R\x04killB\x06\n" +
-	"\x04body\"\xc6\x03\n" +
+	"\x04body\"\x81\x04\n" +
 	"\bToSource\x120\n" +
 	"\x04ping\x18\x01 \x01(\v2\x1a.quorate.migration.v1.PingH\x00R\x04ping\x123\n" +
 	"\x05ready\x18\x02 \x01(\v2\x1b.quorate.migration.v1.ReadyH\x00R\x05ready\x126\n" +
@@ -1057,13 +1125,19 @@ const file_migration_migrationpb_migration_proto_rawDesc = "" +
 	"\x04gone\x18\x05 \x01(\v2\x1a.quorate.migration.v1.GoneH\x00R\x04gone\x126\n" +
 	"\x06failed\x18\x06 \x01(\v2\x1c.quorate.migration.v1.FailedH\x00R\x06failed\x126\n" +
 	"\x06opened\x18\a \x01(\v2\x1c.quorate.migration.v1.OpenedH\x00R\x06opened\x126\n" +
-	"\x06probed\x18\b \x01(\v2\x1c.quorate.migration.v1.ProbedH\x00R\x06probedB\x06\n" +
+	"\x06probed\x18\b \x01(\v2\x1c.quorate.migration.v1.ProbedH\x00R\x06probed\x129\n" +
+	"\awaiting\x18\t \x01(\v2\x1d.quorate.migration.v1.WaitingH\x00R\awaitingB\x06\n" +
 	"\x04body\"\x06\n" +
 	"\x04Ping\"\x05\n" +
 	"\x03Run\"\x06\n" +
-	"\x04Kill\"C\n" +
+	"\x04Kill\"c\n" +
 	"\x05Ready\x12:\n" +
-	"\bcarriage\x18\x01 \x01(\v2\x1e.quorate.migration.v1.CarriageR\bcarriage\"\x1c\n" +
+	"\bcarriage\x18\x01 \x01(\v2\x1e.quorate.migration.v1.CarriageR\bcarriage\x12\x1e\n" +
+	"\n" +
+	"forwarding\x18\x02 \x01(\bR\n" +
+	"forwarding\"!\n" +
+	"\aWaiting\x12\x16\n" +
+	"\x06reason\x18\x01 \x01(\tR\x06reason\"\x1c\n" +
 	"\x06Probed\x12\x12\n" +
 	"\x04idle\x18\x01 \x01(\x01R\x04idle\"\b\n" +
 	"\x06Loaded\"\t\n" +
@@ -1085,7 +1159,7 @@ func file_migration_migrationpb_migration_proto_rawDescGZIP() []byte {
 	return file_migration_migrationpb_migration_proto_rawDescData
 }
 
-var file_migration_migrationpb_migration_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_migration_migrationpb_migration_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
 var file_migration_migrationpb_migration_proto_goTypes = []any{
 	(*Hello)(nil),    // 0: quorate.migration.v1.Hello
 	(*Probe)(nil),    // 1: quorate.migration.v1.Probe
@@ -1098,12 +1172,13 @@ var file_migration_migrationpb_migration_proto_goTypes = []any{
 	(*Run)(nil),      // 8: quorate.migration.v1.Run
 	(*Kill)(nil),     // 9: quorate.migration.v1.Kill
 	(*Ready)(nil),    // 10: quorate.migration.v1.Ready
-	(*Probed)(nil),   // 11: quorate.migration.v1.Probed
-	(*Loaded)(nil),   // 12: quorate.migration.v1.Loaded
-	(*Running)(nil),  // 13: quorate.migration.v1.Running
-	(*Gone)(nil),     // 14: quorate.migration.v1.Gone
-	(*Failed)(nil),   // 15: quorate.migration.v1.Failed
-	(*Opened)(nil),   // 16: quorate.migration.v1.Opened
+	(*Waiting)(nil),  // 11: quorate.migration.v1.Waiting
+	(*Probed)(nil),   // 12: quorate.migration.v1.Probed
+	(*Loaded)(nil),   // 13: quorate.migration.v1.Loaded
+	(*Running)(nil),  // 14: quorate.migration.v1.Running
+	(*Gone)(nil),     // 15: quorate.migration.v1.Gone
+	(*Failed)(nil),   // 16: quorate.migration.v1.Failed
+	(*Opened)(nil),   // 17: quorate.migration.v1.Opened
 }
 var file_migration_migrationpb_migration_proto_depIdxs = []int32{
 	3,  // 0: quorate.migration.v1.Hello.offer:type_name -> quorate.migration.v1.Offer
@@ -1115,18 +1190,19 @@ var file_migration_migrationpb_migration_proto_depIdxs = []int32{
 	9,  // 6: quorate.migration.v1.ToTarget.kill:type_name -> quorate.migration.v1.Kill
 	7,  // 7: quorate.migration.v1.ToSource.ping:type_name -> quorate.migration.v1.Ping
 	10, // 8: quorate.migration.v1.ToSource.ready:type_name -> quorate.migration.v1.Ready
-	12, // 9: quorate.migration.v1.ToSource.loaded:type_name -> quorate.migration.v1.Loaded
-	13, // 10: quorate.migration.v1.ToSource.running:type_name -> quorate.migration.v1.Running
-	14, // 11: quorate.migration.v1.ToSource.gone:type_name -> quorate.migration.v1.Gone
-	15, // 12: quorate.migration.v1.ToSource.failed:type_name -> quorate.migration.v1.Failed
-	16, // 13: quorate.migration.v1.ToSource.opened:type_name -> quorate.migration.v1.Opened
-	11, // 14: quorate.migration.v1.ToSource.probed:type_name -> quorate.migration.v1.Probed
-	2,  // 15: quorate.migration.v1.Ready.carriage:type_name -> quorate.migration.v1.Carriage
-	16, // [16:16] is the sub-list for method output_type
-	16, // [16:16] is the sub-list for method input_type
-	16, // [16:16] is the sub-list for extension type_name
-	16, // [16:16] is the sub-list for extension extendee
-	0,  // [0:16] is the sub-list for field type_name
+	13, // 9: quorate.migration.v1.ToSource.loaded:type_name -> quorate.migration.v1.Loaded
+	14, // 10: quorate.migration.v1.ToSource.running:type_name -> quorate.migration.v1.Running
+	15, // 11: quorate.migration.v1.ToSource.gone:type_name -> quorate.migration.v1.Gone
+	16, // 12: quorate.migration.v1.ToSource.failed:type_name -> quorate.migration.v1.Failed
+	17, // 13: quorate.migration.v1.ToSource.opened:type_name -> quorate.migration.v1.Opened
+	12, // 14: quorate.migration.v1.ToSource.probed:type_name -> quorate.migration.v1.Probed
+	11, // 15: quorate.migration.v1.ToSource.waiting:type_name -> quorate.migration.v1.Waiting
+	2,  // 16: quorate.migration.v1.Ready.carriage:type_name -> quorate.migration.v1.Carriage
+	17, // [17:17] is the sub-list for method output_type
+	17, // [17:17] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_migration_migrationpb_migration_proto_init() }
@@ -1153,6 +1229,7 @@ func file_migration_migrationpb_migration_proto_init() {
 		(*ToSource_Failed)(nil),
 		(*ToSource_Opened)(nil),
 		(*ToSource_Probed)(nil),
+		(*ToSource_Waiting)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1160,7 +1237,7 @@ func file_migration_migrationpb_migration_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_migration_migrationpb_migration_proto_rawDesc), len(file_migration_migrationpb_migration_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   17,
+			NumMessages:   18,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
