@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,7 +26,7 @@ import (
 	"quorate/resources/vm"
 )
 
-// keepMoves is how many finished migrations a node remembers.
+// keepMoves is how many migrations a node remembers.
 const keepMoves = 100
 
 // moves tracks the migrations from and to this node.
@@ -474,12 +475,23 @@ func (v *moves) publish(up *apipb.MigrationUpdate) {
 	defer v.mu.Unlock()
 	if v.updates[up.Id] == nil {
 		v.order = append(v.order, up.Id)
-		if len(v.order) > keepMoves {
-			delete(v.updates, v.order[0])
-			v.order = v.order[1:]
-		}
 	}
 	v.updates[up.Id] = up
+	v.forgetFinished()
+}
+
+// forgetFinished forgets the oldest finished migrations beyond keepMoves. One in progress stays, however many
+// have passed it: its progress and result are still to be recorded. The caller holds v.mu.
+func (v *moves) forgetFinished() {
+	excess := len(v.order) - keepMoves
+	v.order = slices.DeleteFunc(v.order, func(id uint64) bool {
+		if excess <= 0 || !v.updates[id].Done {
+			return false
+		}
+		excess--
+		delete(v.updates, id)
+		return true
+	})
 }
 
 func (v *moves) change(id uint64, f func(*apipb.MigrationUpdate)) {

@@ -3,24 +3,45 @@ package agent
 import (
 	"cmp"
 	"errors"
+	"fmt"
 
 	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/netbridge"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
 
-// NetworkAt calls cluster.NetworkAt with this node's current bridges.
+// NetworkAt calls cluster.NetworkAt with this node's current bridges. If the network has no other problem, why
+// reports a bridge with STP.
 func (a *Agent) NetworkAt(network string) (there bool, why string, err error) {
 	have, err := a.Server.Opt.Bridges()
 	if err != nil {
 		return false, "", err
 	}
-	a.DB.View(func(s *pb.State) { there, why = cluster.NetworkAt(s, s.Nodes[a.ID.NodeID], have, network) })
-	return there, why, nil
+	var bridge string
+	a.DB.View(func(s *pb.State) {
+		there, why = cluster.NetworkAt(s, s.Nodes[a.ID.NodeID], have, network)
+		bridge = cluster.BridgeFor(s, a.ID.NodeID, have, network)
+	})
+	if there && why == "" {
+		why, err = stpWarning(a.ID.NodeName, bridge)
+	}
+	return there, why, err
+}
+
+// stpWarning describes the effect of STP on one of this node's bridges, or returns "" if it has none.
+func stpWarning(node, bridge string) (string, error) {
+	tree, err := netbridge.ReadSpanningTree()
+	if err != nil || tree.Delays[bridge] == 0 {
+		return "", err
+	}
+	return fmt.Sprintf("the bridge %s of %s uses STP, which delays each migration to that node by about %v, and leaves a VM that starts "+
+		"there without a network for as long: unless the bridge has redundant uplinks, run `ip link set %s type bridge stp_state 0` there, "+
+		"and disable STP in its network configuration", bridge, node, tree.Delays[bridge], bridge), nil
 }
 
 // bridge returns this node's bridge for a VM network.
