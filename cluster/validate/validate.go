@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,7 +29,8 @@ const (
 )
 
 const (
-	// DefaultTimeout limits a run.
+	// DefaultTimeout limits the checks of the servers and networks. A run has no default limit, since it grows
+	// with the number of LUNs, whose steps have their own.
 	DefaultTimeout = 10 * time.Minute
 	// callTimeout limits one call to a node.
 	callTimeout = 30 * time.Second
@@ -76,7 +78,7 @@ type Options struct {
 	Disks []string
 	// Session identifies this run; no other run may use the same.
 	Session string
-	// Timeout limits the run; the default is DefaultTimeout.
+	// Timeout limits the whole run; 0: no limit.
 	Timeout time.Duration
 	// State is a copy of the database of the nodes' cluster, which Run may change, or nil if they are
 	// in none.
@@ -133,30 +135,32 @@ func Run(ctx context.Context, members []Member, opt Options, update func(*apipb.
 	if len(members) == 0 {
 		return nil, errors.New("validate: no node to test: name nodes with --node")
 	}
-	if opt.Timeout == 0 {
-		opt.Timeout = DefaultTimeout
+	if opt.Timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, opt.Timeout)
+		defer cancel()
 	}
-	ctx, cancel := context.WithTimeout(ctx, opt.Timeout)
+	serversCtx, cancel := context.WithTimeout(ctx, cmp.Or(opt.Timeout, DefaultTimeout))
 	defer cancel()
 	r := &run{opt: opt, update: update, report: &apipb.Report{BeganMs: opt.Now().UnixMilli()}}
 	for _, m := range members {
 		r.report.Nodes = append(r.report.Nodes, m.Name)
 	}
-	r.describe(ctx, members)
+	r.describe(serversCtx, members)
 	if err := r.namedTwice(); err != nil {
 		return nil, err
 	}
 	if len(r.nodes) > 0 {
 		r.system()
-		found := r.survey(ctx)
+		found := r.survey(serversCtx)
 		r.checkTimeSources(found)
 		r.checkPrograms(found)
 		r.checkQEMUBuilds(found)
 		r.checkCertificates(found)
 		r.checkSpareCapacity()
 		r.checkResolution(found)
-		r.network(ctx)
-		r.checkVLANs(ctx, found)
+		r.network(serversCtx)
+		r.checkVLANs(serversCtx, found)
 		r.storage(ctx)
 	}
 	r.report.EndedMs = opt.Now().UnixMilli()
