@@ -15,7 +15,8 @@ func forEachSize(t *testing.T, test func(t *testing.T, w workload)) {
 		{8 * gibibyte, 1}, {256 * gibibyte, 1}, {256 * gibibyte, 25}, {2 * tebibyte, 1}, {2 * tebibyte, 10}, {2 * tebibyte, 100},
 	} {
 		for _, periodic := range []bool{false, true} {
-			w := workload{memory: size.memory, used: size.memory, workingSet: size.memory / 8, link: size.gigabits * gigabit, periodicSearch: periodic}
+			w := workload{memory: size.memory, used: size.memory, workingSet: size.memory / 8, link: size.gigabits * gigabit}
+			w.periodicSearch = periodic
 			t.Run(fmt.Sprintf("%vGiB,%vGbit,periodic=%v", size.memory/gibibyte, size.gigabits, periodic), func(t *testing.T) { test(t, w) })
 		}
 	}
@@ -27,7 +28,8 @@ func (w workload) passes(n float64) time.Duration { return seconds((w.used + n*w
 func mustFinish(t *testing.T, r modelResult, within time.Duration) {
 	t.Helper()
 	if !r.done || r.elapsed > within {
-		t.Fatalf("after %v and %d rounds: finished = %v, abandoned = %q; want it finished within %v", r.elapsed, r.rounds, r.done, r.abandoned, within)
+		t.Fatalf("after %v and %d rounds: finished = %v, abandoned = %q; want it finished within %v",
+			r.elapsed, r.rounds, r.done, r.abandoned, within)
 	}
 }
 

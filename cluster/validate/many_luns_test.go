@@ -22,7 +22,8 @@ func TestRunOutlastsDefaultTimeoutWhileLUNsRespond(t *testing.T) {
 		began := time.Now()
 		rep := validated(t, Options{}, a, b)
 		if took := time.Since(began); took <= DefaultTimeout || rep.Errors+rep.Warnings != 0 {
-			t.Errorf("the run took %v, with %d errors and %d warnings; want more than %v and no findings", took, rep.Errors, rep.Warnings, DefaultTimeout)
+			t.Errorf("the run took %v, with %d errors and %d warnings; want more than %v and no findings",
+				took, rep.Errors, rep.Warnings, DefaultTimeout)
 		}
 	})
 }

@@ -23,10 +23,8 @@ func TestCarriages(t *testing.T) {
 	l.start(l.s1)
 	on := l.s1
 	var plain int64
-	for _, c := range []migration.Carriage{
-		{}, {Streams: 2}, {Streams: 2, Compress: true}, {}, {Streams: 1, Compress: true},
-		{Streams: migration.MaxStreams},
-	} {
+	carriages := []migration.Carriage{{}, {Streams: 2}, {Streams: 2, Compress: true}, {}, {Streams: 1, Compress: true}, {Streams: 16}}
+	for _, c := range carriages {
 		r := l.move(on, migration.Moved, func(s *agent.SourceConfig) { s.Carriage = c })
 		t.Logf("%v: total %v, pause %v, %d KiB in %d rounds", c, r.Total, r.Pause, r.Bytes>>10, r.Rounds)
 		if r.Carriage != c {

@@ -24,7 +24,8 @@ func hostWithSTP(t *testing.T) *vm.Host {
 		}
 	}
 	inNamespace(t)
-	if out, err := exec.Command("ip", strings.Fields("link add br0 up type bridge stp_state 1 forward_delay 200")...).CombinedOutput(); err != nil {
+	args := strings.Fields("link add br0 up type bridge stp_state 1 forward_delay 200")
+	if out, err := exec.Command("ip", args...).CombinedOutput(); err != nil {
 		t.Fatalf("creating the bridge failed: %v: %s", err, out)
 	}
 	h, err := vm.NewHost(vm.Options{RunDir: runDir(t), Accel: vm.AccelTCG, Bridges: func(string) (string, error) { return "br0", nil }})
