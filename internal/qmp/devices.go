@@ -2,6 +2,7 @@ package qmp
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path"
 	"strings"
@@ -61,16 +62,36 @@ func (m *Monitor) BlockResize(ctx context.Context, node string, size int64) erro
 	return m.Execute(ctx, "block_resize", map[string]any{"node-name": node, "size": size}, nil)
 }
 
-// NetdevAdd creates the host backend of a NIC from an open tap. The caller keeps its own descriptor.
-func (m *Monitor) NetdevAdd(ctx context.Context, id string, tap *os.File) error {
-	err := m.NameDescriptor(ctx, id, tap)
-	if err != nil {
-		return err
+// NetdevAdd creates the host backend of a NIC from the open queues of a tap. vhosts has a descriptor of vhost-net for each, or is
+// empty. The caller keeps its own descriptors.
+func (m *Monitor) NetdevAdd(ctx context.Context, id string, queues, vhosts []*os.File) (err error) {
+	options := map[string]any{"type": "tap", "id": id, "vhost": len(vhosts) > 0}
+	var passed []string
+	defer func() {
+		for _, name := range passed {
+			if err != nil {
+				_ = m.CloseDescriptor(ctx, name) // unless QEMU has closed it
+			}
+		}
+	}()
+	for key, files := range map[string][]*os.File{"fd": queues, "vhostfd": vhosts} {
+		var names []string
+		for i, f := range files {
+			name := fmt.Sprintf("%s-%s%d", id, key, i)
+			if err := m.NameDescriptor(ctx, name, f); err != nil {
+				return err
+			}
+			names = append(names, name)
+			passed = append(passed, name)
+		}
+		if len(names) > 1 { // NetdevTapOptions in qapi/net.json
+			key += "s"
+		}
+		if len(names) > 0 {
+			options[key] = strings.Join(names, ":")
+		}
 	}
-	if err = m.Execute(ctx, "netdev_add", map[string]any{"type": "tap", "id": id, "fd": id}, nil); err != nil {
-		_ = m.CloseDescriptor(ctx, id) // unless QEMU has closed it
-	}
-	return err
+	return m.Execute(ctx, "netdev_add", options, nil)
 }
 
 // NetdevDel removes a network backend that NetdevAdd or a command-line option created.

@@ -20,7 +20,7 @@ type invocation struct {
 	folder   string
 	paths    paths
 	accel    Accel
-	taps     []*os.File           // one for each network
+	taps     []*os.File           // one for each queue of each NIC
 	layers   [][]layer            // the base images of each disk
 	files    allowedFiles         // named in the settings
 	firmware firmware.Description // set for a VM with UEFI

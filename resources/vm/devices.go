@@ -2,7 +2,6 @@ package vm
 
 import (
 	"fmt"
-	"os"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -114,34 +113,4 @@ func (s Settings) driveDevice(drive int, port string) string {
 		return "scsi-cd,bus=scsi0.0,scsi-id=0,lun=0" // the disks' IDs begin with 1
 	}
 	return "ide-cd,bus=" + port
-}
-
-// cardArgs returns the options for the NICs.
-func (v invocation) cardArgs(files *passedFiles) (a []string) {
-	for i, n := range v.settings.Networks {
-		number := v.settings.cardNumber(i)
-		tap := files.add(func() (*os.File, error) { return v.taps[i], nil })
-		backend := fmt.Sprintf("tap,id=net%d,fd=%d", number, tap)
-		if n.Model != E1000E {
-			backend += v.vhostOptions(files)
-		}
-		a = append(a, "-netdev", backend, "-device", v.settings.cardDevice(i))
-	}
-	return a
-}
-
-// cardDevice returns the -device option of a NIC.
-func (s Settings) cardDevice(i int) string {
-	n, number := s.Networks[i], s.cardNumber(i)
-	options := fmt.Sprintf("netdev=net%d,mac=%s", number, n.MAC)
-	if n.Slot != 0 {
-		options += fmt.Sprintf(",id=%s,bus=port%d", s.cardID(i), n.Slot)
-	}
-	if i == 0 && s.Boot == BootNetwork {
-		options += fmt.Sprintf(",bootindex=%d", bootFirst)
-	}
-	if n.Model == E1000E {
-		return "e1000e," + options
-	}
-	return "virtio-net-pci," + options + s.featureOptions() + s.offloadOptions()
 }

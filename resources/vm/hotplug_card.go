@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"quorate/internal/netbridge"
 	"quorate/internal/qmp"
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/tap"
 )
 
@@ -43,25 +45,44 @@ func (m *Machine) AddCard(ctx context.Context, n Network) (why string, err error
 	}); err != nil {
 		return "", err
 	}
-	err = tap.MakePort(name, port)
-	if err == nil {
-		err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
-			f, err := tap.Open(name)
-			if err != nil {
-				return err
-			}
-			defer f.Close()
-			_ = q.NetdevDel(ctx, backend) // an interrupted change may have left the tap
-			if err := q.NetdevAdd(ctx, backend, f); err != nil {
-				return err
-			}
-			return q.DeviceAdd(ctx, deviceOptions(with.cardDevice(i)))
-		})
-	}
+	err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
+		_ = q.NetdevDel(ctx, backend) // an interrupted change may have left the tap
+		queues, err := tap.MakeQueues(name, port, with.queuesOf(n))
+		if err != nil {
+			return err
+		}
+		defer hostfile.CloseAll(queues)
+		vhosts, err := with.openVhosts(ctx, q, n)
+		if err != nil {
+			return err
+		}
+		defer hostfile.CloseAll(vhosts)
+		if err := q.NetdevAdd(ctx, backend, queues, vhosts); err != nil {
+			return err
+		}
+		return q.DeviceAdd(ctx, deviceOptions(with.cardDevice(i)))
+	})
 	return m.hotplugResult(ctx, with.cardID(i), err, func(q *qmp.Monitor) error {
 		_ = q.NetdevDel(ctx, backend) // unless the tap was not created
 		return m.withoutCard(present, n.MAC, name)
 	})
+}
+
+// openVhosts opens vhost for each queue of a NIC that is added, if it would use vhost after a boot.
+func (s Settings) openVhosts(ctx context.Context, q *qmp.Monitor, n Network) (files []*os.File, err error) {
+	kvm, err := q.QueryKVM(ctx)
+	if err != nil || !s.usesVhost(n, Acceleration{KVM: kvm.Enabled}.accel(), vhostNet) {
+		return nil, err
+	}
+	for range s.queuesOf(n) {
+		f, err := openVhost(vhostNet)
+		if err != nil {
+			hostfile.CloseAll(files)
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
 }
 
 // withoutCard removes a NIC from the record, and deletes its tap.

@@ -21,6 +21,10 @@ import (
 // one of its writes hangs.
 const killTimeout = 60 * time.Second
 
+// freedMiBPerSecond is a low estimate of how fast the kernel frees the memory of a process that exits, if that is
+// in pages of 4 KiB.
+const freedMiBPerSecond = 2048
+
 // Machine is a VM's QEMU process on this node. It is safe for concurrent use. Every request to QEMU returns
 // within the host's QMPTimeout.
 type Machine struct {
@@ -280,7 +284,7 @@ func (m *Machine) Quit(ctx context.Context) error {
 // Kill sends SIGKILL, waits until the process is gone, and cleans up. It sends no request to QEMU. It returns
 // nil if the process had already exited.
 func (m *Machine) Kill(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, killTimeout)
+	ctx, cancel := context.WithTimeout(ctx, killTimeout+time.Duration(m.Settings().MemoryMiB/freedMiBPerSecond)*time.Second)
 	defer cancel()
 	if err := m.proc.Kill(ctx); err != nil {
 		return fmt.Errorf("vm: kill %s: %w", m.Name(), err)

@@ -1,12 +1,6 @@
 package vm
 
-import (
-	"fmt"
-	"regexp"
-	"slices"
-	"strconv"
-	"strings"
-)
+import "strings"
 
 // A VM gets the newest revision of the hardware at each boot, and keeps it until it is off: the target of a migration and
 // a resumed VM must have the devices of the source.
@@ -42,42 +36,4 @@ func (s Settings) sleepArgs() []string {
 		chipset = "PIIX4_PM"
 	}
 	return []string{"-global", chipset + ".disable_s3=1", "-global", chipset + ".disable_s4=1"}
-}
-
-// kernelOffloads are the offloads of virtio NICs that newer machine types offer if the node's kernel has them
-// (virtio_net_get_features in hw/net/virtio-net.c, and hw_compat_8_1 and hw_compat_10_1 in hw/core/machine.c of QEMU). A guest
-// that uses them cannot migrate to a node with an older kernel. An older QEMU refuses their names, so they are switched off
-// only from the version of the machine type on that proves a QEMU which knows them.
-var kernelOffloads = []struct {
-	names         []string
-	since, redHat []int // nil: no such type is known
-}{
-	{names: []string{"host_uso", "guest_uso4", "guest_uso6"}, since: []int{8, 2}, redHat: []int{9, 4}},
-	{names: []string{"host_tunnel", "host_tunnel_csum", "guest_tunnel", "guest_tunnel_csum"}, since: []int{10, 2}},
-}
-
-var versionedType = regexp.MustCompile(`-(rhel)?(\d+)\.(\d+)`)
-
-// offloadOptions switches the kernelOffloads of a virtio NIC off.
-func (s Settings) offloadOptions() string {
-	match := versionedType.FindStringSubmatch(s.MachineType)
-	if !s.tuned() || match == nil {
-		return ""
-	}
-	major, _ := strconv.Atoi(match[2])
-	minor, _ := strconv.Atoi(match[3])
-	var options strings.Builder
-	for _, offload := range kernelOffloads {
-		since := offload.since
-		if match[1] != "" {
-			since = offload.redHat
-		}
-		if since == nil || slices.Compare([]int{major, minor}, since) < 0 {
-			continue
-		}
-		for _, name := range offload.names {
-			fmt.Fprintf(&options, ",%s=off", name)
-		}
-	}
-	return options.String()
 }

@@ -31,7 +31,7 @@ func TestBootGivesTheNewestHardware(t *testing.T) {
 	}{
 		"Linux": {
 			newVM("linux", nil),
-			[]string{"kvm-pv-unhalt=on", "ICH9-LPC.disable_s3=1", "ICH9-LPC.disable_s4=1", "p2=15"},
+			[]string{"kvm-pv-unhalt=on", "ICH9-LPC.disable_s3=1", "ICH9-LPC.disable_s4=1", "p2=15", "mq=on,vectors=6"},
 			[]string{"hpet", "driftfix", "hv-", "pdpe1gb", "uso", "tunnel"},
 		},
 		"Windows": {

@@ -1,7 +1,6 @@
 package vm
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -13,8 +12,6 @@ import (
 	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/tap"
-
-	"golang.org/x/sys/unix"
 )
 
 // tapName returns the name of the tap for a VM's NIC on this node. The name is stable, and fits the kernel's
@@ -25,7 +22,7 @@ func tapName(p paths, card int) string {
 }
 
 // plug creates a tap for each network of the VM, connects it to the network's bridge and opens
-// it for QEMU. After an error, it removes what it has created.
+// each of its queues for QEMU. After an error, it removes what it has created.
 func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err error) {
 	defer func() {
 		if err != nil {
@@ -41,16 +38,11 @@ func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err e
 		}
 		name := tapName(p, s.cardNumber(i))
 		names = append(names, name)
-		err = tap.MakePort(name, port)
-		if err == nil {
-			var f *os.File
-			if f, err = tap.Open(name); err == nil {
-				taps = append(taps, f)
-			}
-		}
+		queues, err := tap.MakeQueues(name, port, s.queuesOf(n))
 		if err != nil {
 			return names, taps, fmt.Errorf("vm: %s, network %q: %w", s.Name, n.Name, err)
 		}
+		taps = append(taps, queues...)
 	}
 	return names, taps, nil
 }
@@ -74,36 +66,6 @@ func (h *Host) portOn(bridge string, n Network) netbridge.Port {
 		port.VLAN, port.Trunk = h.o.VLANs(n.Name)
 	}
 	return port
-}
-
-// vhostNet is the device through which the kernel handles the traffic of VMs' NICs.
-const vhostNet = "/dev/vhost-net"
-
-// vhostOptions returns the options that make the kernel handle a NIC's traffic instead of QEMU, if the kernel
-// supports that. The guest does not notice, so the VM can migrate to a node without vhost. Without KVM, vhost
-// has no advantage.
-func (v invocation) vhostOptions(files *passedFiles) string {
-	path := cmp.Or(v.vhost, vhostNet)
-	if !v.settings.VHost || v.accel != AccelKVM {
-		return ""
-	}
-	open := func() (*os.File, error) { return hostfile.Open(path, unix.O_RDWR) }
-	f, err := open()
-	if err != nil {
-		return ""
-	}
-	_ = f.Close()
-	return fmt.Sprintf(",vhost=on,vhostfd=%d", files.add(open))
-}
-
-// featureOptions limits a NIC's features to those that both QEMU and every kernel's vhost support: a guest
-// keeps the negotiated features, and QEMU rejects a guest that uses others. By default, only per-queue reset
-// differs: vhost has it since Linux 6.2.
-func (s Settings) featureOptions() string {
-	if !s.VHost {
-		return ""
-	}
-	return ",queue_reset=off"
 }
 
 // Replug connects the NICs of this node's running VMs to the current bridges and VLANs of their networks, and repairs

@@ -18,6 +18,7 @@ func migration(t *testing.T, b *bed) {
 	for _, to := range []*server{b.s2, b.s1} {
 		b.s1.run(t, "clusterctl live-migrate app --to "+to.name)
 		app.check(t, b.other(to), 1)
+		to.checkFastDisks(t, "app")
 		if taps := to.run(t, "ip -brief link show master br0 | grep -v ^bond0"); !regexp.MustCompile(`^\S+ +\S+ +fe:`).MatchString(taps) {
 			t.Errorf("the tap's MAC address could become the bridge's: %s", taps)
 		}

@@ -118,5 +118,9 @@ func upgrade(t *testing.T, b *bed) {
 	b.s1.await(t, "grep machine.slice /proc/"+qemu+"/cgroup")
 	b.s1.run(t, "clusterctl cluster upgrade && clusterctl live-migrate app --to s2")
 	app.check(t, b.s1, 1)
+	b.s2.checkFastDisks(t, "app")
+	b.s2.run(t, "test $(cat /proc/sys/fs/aio-max-nr) -gt 65536")
+	b.s1.run(t, "clusterctl vm set app --upgrade-devices && clusterctl vm stop app --hard && clusterctl vm start app")
+	app.check(t, b.s1, 2)
 	b.markUsable(t)
 }

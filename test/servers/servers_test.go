@@ -20,6 +20,8 @@ var parts = []struct {
 }{
 	{"first-hour", firstHour},
 	{"migration", migration},
+	{"nic-queues", queuesAndVhost},
+	{"internal-error", internalError},
 	{"scopes", scopes},
 	{"needrestart", needrestart},
 	{"restart-units", restartUnits},

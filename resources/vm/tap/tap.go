@@ -13,13 +13,40 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/netbridge"
+	"quorate/resources/vm/hostfile"
 )
 
 // flags are the flags of a VM's tap: only frames, with the header that offloads need.
 const flags = netlink.TUNTAP_NO_PI | netlink.TUNTAP_VNET_HDR
 
 // Open opens an existing tap (tuntap.rst of Linux).
-func Open(name string) (*os.File, error) {
+func Open(name string) (*os.File, error) { return open(name, flags) }
+
+// flagsFor returns the flags of a tap with a number of queues. The kernel refuses to open a tap with other flags than it was created with.
+func flagsFor(queues int) netlink.TuntapFlag {
+	if queues > 1 {
+		return flags | netlink.TUNTAP_MULTI_QUEUE
+	}
+	return flags
+}
+
+// MakeQueues is MakePort for a tap with a number of queues, and opens each of them. The tap may exist after an error.
+func MakeQueues(name string, port netbridge.Port, queues int) (files []*os.File, err error) {
+	if err := create(name, port, flagsFor(queues)); err != nil {
+		return nil, err
+	}
+	for range queues {
+		f, err := open(name, flagsFor(queues))
+		if err != nil {
+			hostfile.CloseAll(files)
+			return nil, err
+		}
+		files = append(files, f)
+	}
+	return files, nil
+}
+
+func open(name string, flags netlink.TuntapFlag) (*os.File, error) {
 	request, err := unix.NewIfreq(name)
 	if err != nil {
 		return nil, fmt.Errorf("tap %s: %w", name, err)
@@ -70,7 +97,9 @@ func Make(name, bridge string, vlan int) error {
 }
 
 // MakePort is Make for any port, including a trunk.
-func MakePort(name string, port netbridge.Port) error {
+func MakePort(name string, port netbridge.Port) error { return create(name, port, flags) }
+
+func create(name string, port netbridge.Port, flags netlink.TuntapFlag) error {
 	if _, err := netlink.LinkByName(port.Bridge); err != nil {
 		return fmt.Errorf("bridge %q: %w", port.Bridge, err)
 	}
