@@ -84,17 +84,21 @@ func ServeClient(ctx context.Context, conn net.Conn, images []protection.Image) 
 	end := sync.OnceFunc(func() { _ = conn.Close() })
 	defer end()
 	defer context.AfterFunc(ctx, end)()
-	c := &client{in: bufio.NewReader(conn), out: bufio.NewWriter(conn), images: images}
+	c := &client{in: bufio.NewReader(conn), out: bufio.NewWriter(conn), images: images, hangUp: end}
 	if conn.SetDeadline(time.Now().Add(handshakeTimeout)) == nil && c.handshake() == nil && conn.SetDeadline(time.Time{}) == nil {
-		_ = c.serve() // an error affects only this client
+		_ = c.serve(ctx) // an error affects only this client
 	}
 }
 
 // client is one NBD connection. Write errors of out are reported when it is flushed.
 type client struct {
 	in     io.Reader
-	out    *bufio.Writer
 	images []protection.Image
+	hangUp func()
+
+	// outMu guards out after the handshake.
+	outMu sync.Mutex
+	out   *bufio.Writer
 
 	noZeroes, structured bool
 	// contexts are the metadata contexts selected for the export contextsOf; their IDs are their indexes.
@@ -103,7 +107,7 @@ type client struct {
 	image      *protection.Image
 }
 
-// next flushes pending output, and then reads from the client.
+// next flushes pending output of the handshake, and then reads from the client.
 func (c *client) next(n uint32) ([]byte, error) {
 	if err := c.out.Flush(); err != nil {
 		return nil, err

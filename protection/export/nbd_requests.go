@@ -1,8 +1,12 @@
 package export
 
 import (
+	"context"
 	"io"
 	"strings"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
 )
 
 // Values of the transmission (doc/proto.md of the NBD project, "Values").
@@ -26,16 +30,26 @@ const (
 const (
 	// maxRead is in bytes ("Size constraints").
 	maxRead = 32 << 20
+	// readsAtOnce is how many reads of a connection are executed at once. QEMU sends that many (MAX_NBD_REQUESTS in block/nbd.c).
+	// Their buffers have at most maxRead bytes together.
+	readsAtOnce = 16
 	// maxDescriptors is the maximum number of extents in one response.
 	maxDescriptors = 1 << 16
 	maxErrorText   = 4096
 )
 
-// serve handles requests sequentially.
-func (c *client) serve() error {
+// serve executes reads concurrently, and replies to each when it has finished ("Transmission": replies may be out of order). It
+// returns after the last reply, as NBD_CMD_DISC demands.
+func (c *client) serve(ctx context.Context) error {
+	if err := c.out.Flush(); err != nil {
+		return err
+	}
+	var reads sync.WaitGroup
+	defer reads.Wait()
+	memory := semaphore.NewWeighted(maxRead)
 	for {
-		head, err := c.next(28)
-		if err != nil || be.Uint32(head) != requestMagic {
+		head := make([]byte, 28)
+		if _, err := io.ReadFull(c.in, head); err != nil || be.Uint32(head) != requestMagic {
 			return err
 		}
 		command, cookie, offset, length := be.Uint16(head[6:]), head[8:16], int64(be.Uint64(head[16:])), int64(be.Uint32(head[24:]))
@@ -52,7 +66,14 @@ func (c *client) serve() error {
 		case offset < 0 || length == 0 || offset > c.image.Size-length:
 			c.refuse(cookie, errInvalid, "the range is not within the disk")
 		case command == cmdRead && length <= maxRead:
-			c.read(cookie, offset, length)
+			share := max(length, maxRead/readsAtOnce)
+			if err := memory.Acquire(ctx, share); err != nil {
+				return err
+			}
+			reads.Go(func() {
+				defer memory.Release(share)
+				c.read(cookie, offset, length)
+			})
 		case command == cmdStatus && len(c.contexts) > 0:
 			c.status(cookie, offset, offset+length, be.Uint16(head[4:])&onlyOneExtent != 0)
 		default:
@@ -61,13 +82,23 @@ func (c *client) serve() error {
 	}
 }
 
+// respond sends a whole reply or chunk. A write error closes the connection, which ends serve.
+func (c *client) respond(fields ...any) {
+	c.outMu.Lock()
+	defer c.outMu.Unlock()
+	c.send(fields...)
+	if c.out.Flush() != nil {
+		c.hangUp()
+	}
+}
+
 func (c *client) refuse(cookie []byte, code uint32, text string) {
 	if !c.structured {
-		c.send(uint32(simpleMagic), code, cookie)
+		c.respond(uint32(simpleMagic), code, cookie)
 		return
 	}
 	text = strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "")
-	c.send(uint32(structuredMagic), uint16(chunkDone), uint16(chunkError), cookie, uint32(6+len(text)), code, uint16(len(text)), []byte(text))
+	c.respond(uint32(structuredMagic), uint16(chunkDone), uint16(chunkError), cookie, uint32(6+len(text)), code, uint16(len(text)), []byte(text))
 }
 
 func (c *client) read(cookie []byte, offset, length int64) {
@@ -76,9 +107,9 @@ func (c *client) read(cookie []byte, offset, length int64) {
 	case n < len(b):
 		c.refuse(cookie, errIO, err.Error())
 	case c.structured:
-		c.send(uint32(structuredMagic), uint16(chunkDone), uint16(chunkData), cookie, uint32(8+length), offset, b)
+		c.respond(uint32(structuredMagic), uint16(chunkDone), uint16(chunkData), cookie, uint32(8+length), offset, b)
 	default:
-		c.send(uint32(simpleMagic), uint32(0), cookie, b)
+		c.respond(uint32(simpleMagic), uint32(0), cookie, b)
 	}
 }
 
@@ -97,6 +128,6 @@ func (c *client) status(cookie []byte, from, to int64, one bool) {
 		if id == len(c.contexts)-1 {
 			flags = chunkDone
 		}
-		c.send(uint32(structuredMagic), flags, uint16(chunkStatus), cookie, uint32(len(b)), b)
+		c.respond(uint32(structuredMagic), flags, uint16(chunkStatus), cookie, uint32(len(b)), b)
 	}
 }

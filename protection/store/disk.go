@@ -20,7 +20,7 @@ type disk struct {
 
 	mu struct {
 		sync.Mutex
-		maps map[int64]*blockMap
+		maps map[int64]func() (*blockMap, error) // each loads its map once
 	}
 }
 
@@ -106,21 +106,25 @@ func (d *disk) each(j *job, take func(offset int64, data []byte) error) error {
 	return nil
 }
 
+// cachedMap loads a map without the lock, so that reads in other windows do not wait for the target.
 func (d *disk) cachedMap(n int64) (*blockMap, error) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	if m, has := d.mu.maps[n]; has {
-		return m, nil
+	load := d.mu.maps[n]
+	if load == nil {
+		if d.mu.maps == nil || len(d.mu.maps) >= cachedMaps {
+			d.mu.maps = map[int64]func() (*blockMap, error){}
+		}
+		load = sync.OnceValues(func() (*blockMap, error) { return d.loadMap(n) })
+		d.mu.maps[n] = load
 	}
-	m, err := d.loadMap(n)
+	d.mu.Unlock()
+	m, err := load()
 	if err != nil {
-		return nil, err
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.mu.maps, n)
 	}
-	if d.mu.maps == nil || len(d.mu.maps) >= cachedMaps {
-		d.mu.maps = map[int64]*blockMap{}
-	}
-	d.mu.maps[n] = m
-	return m, nil
+	return m, err
 }
 
 // ReadAt implements io.ReaderAt.
