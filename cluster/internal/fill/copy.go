@@ -85,11 +85,11 @@ func (c *copier) readForGuest(ctx context.Context, d disk, b []byte, offset int6
 	}
 	c.guestReads.Add(1)
 	defer c.guestReads.Add(-1)
-	data, err := c.source.read(ctx, d.name, offset, length)
+	n, err := c.source.readCached(ctx, d.name, d.size, b, offset)
 	if err != nil {
 		c.failed.Store(&failedRead{d, offset, length})
 	}
-	return copy(b, data), err
+	return n, err
 }
 
 // run copies the rest of the disks, and commits that they are complete.
@@ -141,7 +141,7 @@ func (c *copier) copyChunk(ctx context.Context, d disk, offset, length int64) er
 	}
 	// The copy shares the guest's fault until that read works, so that the VM's status has the reason.
 	if failed := c.failed.Load(); failed != nil {
-		if _, err := c.source.read(ctx, failed.disk.name, failed.offset, failed.length); err != nil {
+		if _, err := c.source.readCached(ctx, failed.disk.name, failed.disk.size, make([]byte, failed.length), failed.offset); err != nil {
 			return err
 		}
 		c.failed.CompareAndSwap(failed, nil)

@@ -22,12 +22,8 @@ import (
 	"quorate/resources/vm/qemuimg"
 )
 
-const (
-	// connections is how many requests an image serves at once: the copy's, and those of the guest.
-	connections = 4
-	// stampInterval is how often reads check that an image is unchanged.
-	stampInterval = time.Second
-)
+// stampInterval is how often reads check that an image is unchanged.
+const stampInterval = time.Second
 
 // importFiles implements images with the files of an import that this node can open.
 type importFiles struct {
@@ -113,7 +109,7 @@ func (d *importedDisk) serve(ctx, serving context.Context) error {
 		return err
 	}
 	defer listener.Close()
-	for range connections {
+	for range callsAtOnce {
 		conn, err := socket.Dial(ctx, path)
 		if err != nil {
 			return err
@@ -128,9 +124,9 @@ func (d *importedDisk) serve(ctx, serving context.Context) error {
 	defer fail(nil)
 	go func() {
 		defer listening.Close()
-		fail(cmp.Or(d.image.Serve(serving, listening, connections), errors.New("qemu-nbd has ended")))
+		fail(cmp.Or(d.image.Serve(serving, listening, callsAtOnce), errors.New("qemu-nbd has ended")))
 	}()
-	d.idle = make(chan *nbd.Client, connections)
+	d.idle = make(chan *nbd.Client, callsAtOnce)
 	for _, conn := range d.conns {
 		client, err := nbd.Open(ctx, conn, "", nbd.Allocation)
 		if err != nil {

@@ -2,10 +2,12 @@ package fill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"quorate/protection"
@@ -19,7 +21,13 @@ const (
 	slowSteps = 8
 	// mapSize is how many bytes of a disk are mapped at once.
 	mapSize = 16 << 30
+	// guestReadsAtOnce is how many reads QEMU sends to an NBD server at once (MAX_NBD_REQUESTS in block/nbd.c).
+	guestReadsAtOnce = 16
+	// callsAtOnce is how many calls a source gets at once: those of the guest, and one of the copy.
+	callsAtOnce = guestReadsAtOnce + 1
 )
+
+var errStalled = errors.New("their source has not responded")
 
 // images are the open disks of a source. Several goroutines may use them at once. A call may hang, whatever its context.
 type images interface {
@@ -70,16 +78,34 @@ type source struct {
 	open  func(context.Context) (images, error)
 	stall time.Duration
 
-	mu     sync.Mutex
-	opened *openImages
+	cache blockCache
+
+	mu      sync.Mutex
+	opened  *openImages
+	opening *openAttempt // nil unless one is in progress
 }
 
-// openImages gives images an identity.
-type openImages struct{ images }
+// openAttempt is an attempt to open the images. Callers that wait for it share its error, instead of timing out one after the other.
+type openAttempt struct {
+	done chan struct{}
+	err  error // nil also if the attempt was cancelled, since that concerns only its own caller
+}
+
+// openImages are images with the calls that use them.
+type openImages struct {
+	images
+	users sync.WaitGroup
+	// slots has an element for each call in progress. The wait for a slot is not part of a call's time limit, so that a slow
+	// source is not considered unreachable.
+	slots chan struct{}
+	// stalled is the error of a call that has timed out. The calls that were waiting for a slot then fail too, instead of timing
+	// out one after the other.
+	stalled atomic.Pointer[error]
+}
 
 // within runs do, and waits for it until ctx is done or the limit has passed. A result that arrives later is passed to late.
 func within[T any](ctx context.Context, limit time.Duration, do func(context.Context) (T, error), late func(T)) (zero T, _ error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("their source has not responded for %v", limit))
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w for %v", errStalled, limit))
 	defer cancel()
 	var value T
 	done := make(chan error)
@@ -102,25 +128,69 @@ func within[T any](ctx context.Context, limit time.Duration, do func(context.Con
 	}
 }
 
-func (s *source) current(ctx context.Context) (*openImages, error) {
+// acquire returns the open images, and adds the caller to their users.
+func (s *source) acquire(ctx context.Context) (*openImages, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.opened == nil {
-		opened, err := within(ctx, slowSteps*s.stall, s.open, images.close)
-		if err != nil {
+	for s.opening != nil {
+		if err := s.awaitOpening(); err != nil {
 			return nil, err
 		}
-		s.opened = &openImages{opened}
 	}
+	if s.opened == nil {
+		if err := s.attemptOpen(ctx); err != nil {
+			return nil, err
+		}
+	}
+	s.opened.users.Add(1)
 	return s.opened, nil
 }
 
+// awaitOpening returns the error of the attempt in progress. The caller holds mu, which is released meanwhile.
+func (s *source) awaitOpening() error {
+	attempt := s.opening
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	<-attempt.done
+	return attempt.err
+}
+
+// attemptOpen opens the images. The caller holds mu, which is released meanwhile.
+func (s *source) attemptOpen(ctx context.Context) error {
+	attempt := &openAttempt{done: make(chan struct{})}
+	defer close(attempt.done)
+	s.opening = attempt
+	s.mu.Unlock()
+	opened, err := within(ctx, slowSteps*s.stall, s.open, images.close)
+	s.mu.Lock()
+	s.opening = nil
+	if err == nil {
+		s.opened = &openImages{images: opened, slots: make(chan struct{}, callsAtOnce)}
+	} else if ctx.Err() == nil {
+		attempt.err = err
+	}
+	return err
+}
+
 func call[T any](ctx context.Context, s *source, limit time.Duration, do func(context.Context, images) (T, error)) (zero T, _ error) {
-	opened, err := s.current(ctx)
+	opened, err := s.acquire(ctx)
 	if err != nil {
 		return zero, err
 	}
+	defer opened.users.Done()
+	select {
+	case opened.slots <- struct{}{}:
+		defer func() { <-opened.slots }()
+	case <-ctx.Done():
+		return zero, context.Cause(ctx)
+	}
+	if stalled := opened.stalled.Load(); stalled != nil {
+		return zero, *stalled
+	}
 	value, err := within(ctx, limit, func(ctx context.Context) (T, error) { return do(ctx, opened) }, nil)
+	if errors.Is(err, errStalled) {
+		opened.stalled.Store(&err)
+	}
 	if err != nil {
 		s.drop(opened)
 		return zero, err
@@ -170,10 +240,20 @@ func (s *source) confirm(ctx context.Context, disks []disk) error {
 func (s *source) drop(opened *openImages) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.opened != nil && (opened == nil || opened == s.opened) {
-		go s.opened.close() // closing a file of a share that hangs may hang too
-		s.opened = nil
+	for opened == nil && s.opening != nil {
+		_ = s.awaitOpening() // nothing is open after an error
 	}
+	if s.opened != nil && (opened == nil || opened == s.opened) {
+		go s.opened.closeWhenUnused() // closing a file of a share that hangs may hang too
+		s.opened = nil
+		s.cache.clear() // the error may mean that the source was changed
+	}
+}
+
+// closeWhenUnused lets the calls in progress finish, so that one damaged block does not fail the reads of others.
+func (o *openImages) closeWhenUnused() {
+	o.users.Wait()
+	o.close()
 }
 
 // Disks returns the disks of a restore point for a VM that must not hang with the target: a read fails after Stall. open is called
@@ -188,12 +268,12 @@ func Disks(ctx context.Context, disks []protection.PointDisk, open func(context.
 	for _, d := range disks {
 		all = append(all, protection.Image{
 			Name: d.File, Disk: d.Name, Size: d.Size, Data: []protection.Extent{{Length: d.Size}},
-			Content: readerFunc(func(b []byte, offset int64) (int, error) {
-				data, err := s.read(ctx, d.Name, offset, int64(len(b)))
-				return copy(b, data), err
-			}),
+			Content: readerFunc(func(b []byte, offset int64) (int, error) { return s.readCached(ctx, d.Name, d.Size, b, offset) }),
 		})
 	}
-	_, err = s.current(ctx)
+	opened, err := s.acquire(ctx)
+	if err == nil {
+		opened.users.Done()
+	}
 	return all, func() { s.drop(nil) }, err
 }

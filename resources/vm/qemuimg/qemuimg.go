@@ -76,6 +76,8 @@ func (c Command) Run(ctx context.Context) error {
 	cmd.Dir, cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = "/", []string{"LC_ALL=C"}, none, c.Said, &complaint
 	if c.listener != nil { // socket activation (sd_listen_fds(3)); the process is the first in its PID namespace
 		cmd.ExtraFiles, cmd.Env = []*os.File{c.listener}, append(cmd.Env, "LISTEN_FDS=1", "LISTEN_PID=1")
+		// qemu-nbd has a thread for each read in progress. An arena for each would take 64 MiB of maxMemory (mallopt(3)).
+		cmd.Env = append(cmd.Env, "MALLOC_ARENA_MAX=1")
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Pdeathsig: unix.SIGKILL, Cloneflags: unix.CLONE_NEWNET | unix.CLONE_NEWPID | unix.CLONE_NEWIPC,
