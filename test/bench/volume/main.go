@@ -6,9 +6,13 @@
 // right after the other. The result is the median and the range of the rounds' ratios, so that temporary load
 // on the host affects all methods alike. A measurement that fails is printed as failed, and fails the run.
 //
+// Two more tables compare small requests of QEMU on a volume with QEMU's driver, with and without latency at the
+// target. QEMU gets the options of VMs, from internal/qemudisk.
+//
 // Everything runs in private namespaces, whose processes and mounts end with this program. Each node is one
-// process with a session, gate, client and mount, like noded; the first also has the coordinator. The target
-// is tgt on the loopback network, on a cached file, so that only the software stack is measured.
+// process with a session, gate, client and mount, like noded and at its priority; the first also has the
+// coordinator. The target is tgt on the loopback network, on a cached file, so that only the software stack is
+// measured.
 //
 // Caveats: the load on the bare LUN comes from goroutines in the session's process, and that on QEMU
 // from qemu-img bench, so both avoid the CPU cost of fio in the other rows. qemu-img bench has no random
@@ -23,6 +27,8 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -45,11 +51,15 @@ func main() {
 		os.Args = append(os.Args[:1], os.Args[2:]...)
 	}
 	var o options
-	flag.IntVar(&o.rounds, "rounds", 7, "number of rounds per measurement")
+	flag.IntVar(&o.rounds, "rounds", 0, fmt.Sprintf("number of rounds per measurement (default %d, and %d for the tables of -qemu)",
+		methodRounds, driverRounds))
 	flag.DurationVar(&o.each, "each", 500*time.Millisecond, "duration of each round")
 	flag.StringVar(&o.only, "only", "", "comma-separated list of the loads to measure, named as in the table")
 	flag.StringVar(&o.methods, "methods", "", "comma-separated list of the methods to compare with the bare LUN, named as in the table")
 	flag.StringVar(&o.profiles, "profiles", "", "directory for the nodes' CPU profiles")
+	flag.BoolVar(&o.onlyQEMU, "qemu", false, "compare only small requests of QEMU on a volume with QEMU's iSCSI driver (3 minutes)")
+	flag.StringVar(&o.engines, "aio", "", "comma-separated list of further AIO engines for the tables of -qemu, such as io_uring")
+	flag.StringVar(&o.builds, "builds", "", "comma-separated paths of other builds of this program, which join the tables of -qemu")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -61,10 +71,21 @@ func main() {
 }
 
 type options struct {
-	rounds        int
-	each          time.Duration
-	only, methods string
-	profiles      string
+	rounds          int
+	each            time.Duration
+	only, methods   string
+	profiles        string
+	onlyQEMU        bool
+	engines, builds string
+}
+
+// loads returns the loads that the options select.
+func (o options) loads() []load {
+	return slices.DeleteFunc(slices.Clone(loads), func(l load) bool { return o.only != "" && !slices.Contains(splitList(o.only), l.Name) })
+}
+
+func splitList(list string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' })
 }
 
 func exit(err error) {

@@ -14,6 +14,8 @@ type sample struct {
 	rate  float64 // bytes per second
 	bytes float64
 	cpu   time.Duration // of all processes of the benchmark
+	// nodeCPU is the part of cpu that the method's node took.
+	nodeCPU time.Duration
 	// err is errNot if the method does not support the load, or else why the measurement failed.
 	err error
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,10 +14,17 @@ import (
 	"time"
 
 	"quorate/disk/iscsi"
+	"quorate/internal/qemudisk"
 	"quorate/test/lab/tgt"
 )
 
-const iqn = "iqn.2026-11.test.quorate:bench"
+const (
+	iqn    = "iqn.2026-11.test.quorate:bench"
+	portal = "127.0.0.1:3260"
+)
+
+// methodRounds is the default number of rounds of compareMethods.
+const methodRounds = 7
 
 // The target's LUNs: one for the volume, and two bare ones, of which Quorate's is reserved against other
 // initiators.
@@ -27,12 +35,20 @@ const (
 )
 
 // run takes the measurements and prints the results.
-func run(ctx context.Context, o options) (err error) {
+func run(ctx context.Context, o options) error {
 	if err := settle(ctx); err != nil {
 		return err
 	}
+	if o.onlyQEMU {
+		return compareWithDriver(ctx, o)
+	}
+	return errors.Join(compareMethods(ctx, o), compareWithDriver(ctx, o))
+}
+
+// compareMethods measures each load by all methods, beside the bare LUN.
+func compareMethods(ctx context.Context, o options) (err error) {
 	dir := os.Getenv(dirEnv)
-	t, err := tgt.Start(ctx, tgt.Options{Dir: dir, Portal: "127.0.0.1:3260", IQN: iqn, LUNs: []tgt.LUN{
+	t, err := tgt.Start(ctx, tgt.Options{Dir: dir, Portal: portal, IQN: iqn, LUNs: []tgt.LUN{
 		{Number: lunVolume, Name: "V", Size: 32 << 30, ID: "51000001", Serial: "V0001"},
 		{Number: lunBare, Name: "B", Size: 32 << 30, ID: "51000002", Serial: "B0001"},
 		{Number: lunQEMU, Name: "Q", Size: fileSize, ID: "51000003", Serial: "Q0001"},
@@ -41,31 +57,18 @@ func run(ctx context.Context, o options) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.Stop()) }()
-	b := &bench{dir: dir, profiles: o.profiles, results: results{}, expected: map[string]float64{}}
+	b := &bench{dir: dir, profiles: o.profiles, results: results{}, writesBack: true}
 	defer func() { err = errors.Join(err, b.stop()) }()
 	if err := b.start(ctx, t.File(lunQEMU)); err != nil {
 		return err
 	}
-	chosen := slices.DeleteFunc(slices.Clone(loads), func(l load) bool {
-		return o.only != "" && !slices.Contains(strings.Split(o.only, ","), l.Name)
-	})
+	chosen := o.loads()
 	if o.methods != "" {
 		b.ways = slices.DeleteFunc(b.ways, func(w way) bool {
-			return w.name != bareLUN && !slices.Contains(strings.Split(o.methods, ","), w.name)
+			return w.name != bareLUN && !slices.Contains(splitList(o.methods), w.name)
 		})
 	}
-	for _, l := range chosen { // warms the caches, and tells QEMU's benchmark how much to transfer
-		b.expected[l.Name] = measure(ctx, l, b.ways[0], o.each).rate
-	}
-	for round := range o.rounds {
-		for _, l := range chosen {
-			for i := range b.ways { // each round begins with another method, so that none always follows the same one
-				w := b.ways[(round+i)%len(b.ways)]
-				b.results[cell{l.Name, w.name}] = append(b.results[cell{l.Name, w.name}], measure(ctx, l, w, o.each))
-			}
-		}
-	}
-	if err := ctx.Err(); err != nil {
+	if err := b.measureRounds(ctx, chosen, cmp.Or(o.rounds, methodRounds), o.each); err != nil {
 		return err
 	}
 	b.results.print(os.Stdout, chosen, b.ways)
@@ -86,18 +89,39 @@ const (
 type bench struct {
 	dir, profiles string
 	nodes         []*process
-	ways          []way              // the first is the bare LUN
-	missing       []string           // why an access method is unavailable
-	expected      map[string]float64 // bytes per second of the bare LUN, by load
+	ways          []way    // the first is the bare LUN
+	missing       []string // why an access method is unavailable
+	writesBack    bool     // the LUNs' files are on a disk
 	results       results
 }
 
+// measureRounds takes a sample of each load and method in each round.
+func (b *bench) measureRounds(ctx context.Context, chosen []load, rounds int, each time.Duration) error {
+	for _, l := range chosen { // warms the caches
+		b.measure(ctx, l, b.ways[0], each)
+	}
+	for round := range rounds {
+		for _, l := range chosen {
+			for i := range b.ways { // each round begins with another method, so that none always follows the same one
+				w := b.ways[(round+i)%len(b.ways)]
+				b.results[cell{l.Name, w.name}] = append(b.results[cell{l.Name, w.name}], b.measure(ctx, l, w, each))
+			}
+		}
+	}
+	return ctx.Err()
+}
+
 // measure takes one sample.
-func measure(ctx context.Context, l load, w way, each time.Duration) sample {
-	syscall.Sync() // the host would otherwise write back the previous method's data during this one
-	before := busy()
+func (b *bench) measure(ctx context.Context, l load, w way, each time.Duration) sample {
+	if w.prepare != nil {
+		w.begins = w.prepare(ctx, l)
+	}
+	if b.writesBack {
+		syscall.Sync() // the host would otherwise write back the previous method's data during this one
+	}
+	before, nodeBefore := busy(), w.node.cpuTime()
 	s := w.do(ctx, l, each)
-	s.cpu = max(0, busy()-before-w.begins)
+	s.cpu, s.nodeCPU = max(0, busy()-before-w.begins), w.node.cpuTime()-nodeBefore
 	if s.err == nil && (s.rate <= 0 || s.bytes <= 0) {
 		s.err = errors.New("no data was transferred")
 	}
@@ -129,7 +153,7 @@ func busy() time.Duration {
 
 // start brings up all nodes and the other access methods. blank is the file of QEMU's LUN.
 func (b *bench) start(ctx context.Context, blank string) error {
-	v, raw := iscsi.URL("127.0.0.1:3260", iqn, lunVolume), iscsi.URL("127.0.0.1:3260", iqn, lunBare)
+	v, raw := iscsi.URL(portal, iqn, lunVolume), iscsi.URL(portal, iqn, lunBare)
 	path := func(name string) string { return filepath.Join(b.dir, name) }
 	var alone *process
 	for i, args := range [][]string{
@@ -141,7 +165,7 @@ func (b *bench) start(ctx context.Context, blank string) error {
 		if b.profiles != "" {
 			args = append(args, "-profile", filepath.Join(b.profiles, args[1]+".pprof"))
 		}
-		p, err := startNode(append(args, "-id", strconv.Itoa(i+1))...)
+		p, err := startNode(thisProgram, append(args, "-id", strconv.Itoa(i+1))...)
 		if err != nil {
 			return err
 		}
@@ -153,13 +177,12 @@ func (b *bench) start(ctx context.Context, blank string) error {
 	if err := errors.Join(fill(blank), fill(file(path("n1"), 0), file(path("n2"), 1))); err != nil {
 		return err
 	}
-	expected := func(l load) float64 { return b.expected[l.Name] }
 	b.ways = []way{
 		{name: bareLUN, do: alone.ask},
 		mounted("volume", true, path("n1")),
 		mounted("two nodes", true, path("n1"), path("n2")),
-		qemu(qemuOnVolume, expected, "-i", "native", file(path("n1"), 0)),
-		qemu(qemuOnLUN, expected, iscsi.URL("127.0.0.1:3260", iqn, lunQEMU)),
+		qemu(qemuOnVolume, "-i", qemudisk.AIO, file(path("n1"), 0)),
+		qemu(qemuOnLUN, iscsi.URL(portal, iqn, lunQEMU)),
 	}
 	if dir, err := gluster(ctx, b.dir); err != nil {
 		b.missing = append(b.missing, "GlusterFS is not measured: "+err.Error())

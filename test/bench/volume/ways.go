@@ -11,9 +11,10 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"quorate/internal/mounttable"
 )
@@ -23,8 +24,12 @@ type way struct {
 	name  string
 	do    func(ctx context.Context, l load, each time.Duration) sample
 	files int // that fio loads at once
-	// begins is the CPU time that fio needs to start.
+	// begins is the CPU time that the program which makes the load needs to start.
 	begins time.Duration
+	// prepare may be nil. Otherwise it is called before each measurement, and returns begins.
+	prepare func(ctx context.Context, l load) time.Duration
+	// node serves the method's requests. It is nil if its CPU time is not reported.
+	node *process
 }
 
 var errNot = errors.New("not measured")
@@ -83,9 +88,12 @@ type process struct {
 	out *bufio.Reader
 }
 
-// startNode starts a node and waits until it is ready.
-func startNode(args ...string) (*process, error) {
-	cmd := exec.Command("/proc/self/exe", append([]string{roleNode}, args...)...)
+// thisProgram is the path of the benchmark, which is the first process of its PID namespace.
+const thisProgram = "/proc/1/exe"
+
+// startNode starts a build of this program as a node, at the priority of noded, and waits until it is ready.
+func startNode(program string, args ...string) (*process, error) {
+	cmd := exec.Command("nice", append([]string{"-n", "-20", program, roleNode}, args...)...)
 	cmd.Stderr = os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -107,6 +115,17 @@ func startNode(args ...string) (*process, error) {
 
 func (p *process) stop() error { return errors.Join(p.in.Close(), p.cmd.Wait()) }
 
+// cpuTime returns the CPU time of the process so far, or 0 for nil.
+func (p *process) cpuTime() time.Duration {
+	if p == nil {
+		return 0
+	}
+	clock := int32(^p.cmd.Process.Pid<<3 | 2) // make_process_cpuclock with CPUCLOCK_SCHED (include/linux/posix-timers.h)
+	var t unix.Timespec
+	_ = unix.ClockGettime(clock, &t) // if the process has exited, its measurement fails
+	return time.Duration(t.Nano())
+}
+
 // ask is the access method of a node with a bare LUN.
 func (p *process) ask(_ context.Context, l load, each time.Duration) sample {
 	if err := json.NewEncoder(p.in).Encode(order{l, each}); err != nil {
@@ -124,41 +143,6 @@ func (p *process) ask(_ context.Context, l load, each time.Duration) sample {
 		return sample{err: errors.New(a.Error)}
 	}
 	return sample{rate: a.Rate, bytes: a.Bytes}
-}
-
-// stride is the distance between qemu-img's offsets, which replaces random offsets. It is a prime number of
-// blocks.
-const stride = 4099 * 4096
-
-// qemu measures QEMU's block layer on the image that the last arguments name. Its benchmark takes an amount
-// instead of a duration, so expect is the
-// rate seen earlier for the same load.
-func qemu(name string, expect func(load) float64, image ...string) way {
-	return way{name: name, do: func(ctx context.Context, l load, each time.Duration) sample {
-		if l.Grow {
-			return sample{err: errNot}
-		}
-		n := max(8, int(expect(l)*each.Seconds()/float64(l.Block)))
-		args := []string{"bench", "-f", "raw", "-t", "none", "-c", strconv.Itoa(n), "-d", strconv.Itoa(l.Depth), "-s", strconv.Itoa(l.Block)}
-		if l.Random {
-			args = append(args, "-S", strconv.Itoa(stride))
-		}
-		if l.Write {
-			args = append(args, "-w")
-		}
-		out, err := exec.CommandContext(ctx, "qemu-img", append(args, image...)...).CombinedOutput()
-		if err != nil {
-			return sample{err: fmt.Errorf("qemu-img %v: %w: %s", args, err, out)}
-		}
-		// Run completed in 0.123 seconds.
-		_, after, _ := strings.Cut(string(out), "completed in ")
-		sec, _, _ := strings.Cut(after, " ")
-		took, err := strconv.ParseFloat(sec, 64)
-		if err != nil || took <= 0 {
-			return sample{err: fmt.Errorf("parse qemu-img's output %q: %w", out, err)}
-		}
-		return sample{rate: float64(n*l.Block) / took, bytes: float64(n * l.Block)}
-	}}
 }
 
 // gluster creates a volume with one brick and mounts it. Its daemons exit with the namespace.

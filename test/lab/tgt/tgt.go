@@ -56,6 +56,8 @@ type Options struct {
 	Drops bool
 	// BlockSize is the size of the LUNs' logical blocks in bytes; 0 means 512. Only tgt supports it.
 	BlockSize int
+	// Preload is the path of a shared library that is loaded into tgtd, or empty.
+	Preload string
 }
 
 // Target is a running tgtd.
@@ -192,7 +194,11 @@ func (t *Target) Log() string { return t.o.Path("tgtd.log") }
 
 // Run starts tgtd, again after Kill.
 func (t *Target) Run(ctx context.Context) error {
-	if err := t.Start(t.o.Daemon(), t.o.Env(), t.Log()); err != nil {
+	env := t.o.Env()
+	if t.o.Preload != "" {
+		env = append(env, "LD_PRELOAD="+t.o.Preload)
+	}
+	if err := t.Start(t.o.Daemon(), env, t.Log()); err != nil {
 		return fmt.Errorf("start tgtd: %w", err)
 	}
 	if err := t.await(ctx); err != nil {
