@@ -22,6 +22,7 @@ import (
 
 	"quorate/cluster/keeper"
 	"quorate/internal/notify"
+	"quorate/internal/sysmon"
 )
 
 // stopTimeout limits how long closing the volumes may take at shutdown.
@@ -66,6 +67,9 @@ func run() int {
 	k, err := keeper.New(o.Options)
 	if err == nil {
 		protect(o.realtime, log)
+		if err := sysmon.Relax(); err != nil {
+			log.Info("small reads and writes will take more CPU time", zap.Error(err))
+		}
 		err = k.Start(ctx)
 	}
 	if err != nil {

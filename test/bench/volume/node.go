@@ -21,6 +21,7 @@ import (
 	"quorate/csv/volume"
 	"quorate/disk"
 	"quorate/disk/iscsi"
+	"quorate/internal/sysmon"
 )
 
 // Kinds of nodes.
@@ -53,6 +54,9 @@ func node(args []string) error {
 			return err
 		}
 		defer pprof.StopCPUProfile()
+	}
+	if err := sysmon.Relax(); err != nil { // as noded does
+		return err
 	}
 	ctx := context.Background()
 	if *kind == kindNull {
