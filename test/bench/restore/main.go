@@ -1,5 +1,6 @@
 // Command restore benchmarks `backup restore --start` against a plain restore, on a lab with one node: the time until the VM runs,
-// the time of the whole restore, and clusterd's memory. It needs root, and free space of 20 times -data in /var/tmp.
+// the time of its guest's boot, the time of the whole restore, and clusterd's memory. It needs root, and free space of 20 times -data
+// in /var/tmp.
 //
 // The VMs have the lab's guest, which writes once a second, and a second disk with data that compress to a half.
 package main
@@ -33,20 +34,21 @@ func main() {
 	box.MaybeInit()
 	dataMiB := flag.Int64("data", 1024, "MiB of data of the smallest VM; the others have 10 and 20 times as much")
 	rounds := flag.Int("rounds", 3, "number of rounds")
+	onlyBoot := flag.Bool("boot", false, "measure only the guest's boot")
 	flag.Parse()
 	if *dataMiB < 16 || *rounds < 1 {
 		fmt.Fprintln(os.Stderr, "restore: -data must be at least 16, and -rounds at least 1")
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, *dataMiB<<20, *rounds)
+	err := run(ctx, *dataMiB<<20, *rounds, *onlyBoot)
 	if stop(); err != nil {
 		fmt.Fprintln(os.Stderr, "restore:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, data int64, rounds int) (err error) {
+func run(ctx context.Context, data int64, rounds int, onlyBoot bool) (err error) {
 	image, err := guest.Build(ctx, guest.Options{EveryMS: 1000})
 	if err != nil {
 		return err
@@ -63,7 +65,13 @@ func run(ctx context.Context, data int64, rounds int) (err error) {
 	if err := b.ctl(ctx, "csv enable", "csv add", "trash set --keep off", "backup target add "+b.target); err != nil {
 		return err
 	}
-	for name, size := range map[string]int64{"small": data, "tenfold": 10 * data, "large": 20 * data} {
+	if err := b.addPoint(ctx, "small", data); err != nil {
+		return err
+	}
+	if err := b.measureBoots(ctx, rounds); err != nil || onlyBoot {
+		return err
+	}
+	for name, size := range map[string]int64{"tenfold": 10 * data, "large": 20 * data} {
 		if err := b.addPoint(ctx, name, size); err != nil {
 			return err
 		}
@@ -113,12 +121,16 @@ func (b bench) measureTimes(ctx context.Context, data int64, rounds int) error {
 			rows[i].took = append(r.took, took)
 		}
 	}
-	median := func(all []time.Duration) float64 { return slices.Sorted(slices.Values(all))[len(all)/2].Seconds() }
 	for _, r := range rows {
 		fmt.Printf("%-55s %5.2f s (%.2f to %.2f), %.2f of the plain restore\n",
 			r.what, median(r.took), slices.Min(r.took).Seconds(), slices.Max(r.took).Seconds(), median(r.took)/median(rows[0].took))
 	}
 	return nil
+}
+
+// median is in seconds.
+func median(all []time.Duration) float64 {
+	return slices.Sorted(slices.Values(all))[len(all)/2].Seconds()
 }
 
 // measureMemory prints the peak of clusterd's resident memory during a restore with --start and a backup that reads all data.

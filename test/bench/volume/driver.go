@@ -28,7 +28,10 @@ const driverRounds = 19
 // compareWithDriver measures small requests of QEMU on a volume and of QEMU's own iSCSI driver, first on a target without
 // latency, and then on one with the latency of an array.
 func compareWithDriver(ctx context.Context, o options) error {
-	chosen := slices.DeleteFunc(o.loads(), func(l load) bool { return !l.Random })
+	chosen := o.loads()
+	if !o.onlyQEMU || o.only == "" { // -qemu -only can also name large requests
+		chosen = slices.DeleteFunc(chosen, func(l load) bool { return !l.Random })
+	}
 	if len(chosen) == 0 {
 		return nil
 	}
@@ -119,12 +122,15 @@ func (r results) printPerRequest(out io.Writer, loads []load, ways []way) {
 	for _, l := range loads {
 		requests := func(bytes float64) float64 { return bytes / float64(l.Block) }
 		for _, way := range ways {
-			c := cell{l.Name, way.name}
+			c, ofNode := cell{l.Name, way.name}, "-"
+			if way.node != nil {
+				ofNode = spread(r.values(c, func(s sample) float64 { return float64(s.nodeCPU.Microseconds()) / requests(s.bytes) }))
+			}
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", l.Name, way.name,
 				spread(r.values(c, func(s sample) float64 { return requests(s.rate) / 1000 })),
 				spread(r.ratios(c, ways[0].name, speed)),
 				spread(r.values(c, func(s sample) float64 { return float64(s.cpu.Microseconds()) / requests(s.bytes) })),
-				spread(r.values(c, func(s sample) float64 { return float64(s.nodeCPU.Microseconds()) / requests(s.bytes) })))
+				ofNode)
 		}
 	}
 }
