@@ -11,6 +11,7 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/keeper/keeperpb"
+	"quorate/internal/qemudisk"
 	"quorate/internal/testkit/skip"
 	"quorate/internal/testkit/wait"
 	"quorate/test/lab/guest"
@@ -74,7 +75,8 @@ func TestGuest(t *testing.T) {
 	console := filepath.Join(r.base, "console.log")
 	q := exec.Command("qemu-system-x86_64", "-machine", "pc,accel=tcg", "-m", "256", "-nodefaults", "-display", "none",
 		"-serial", "file:"+console, "-monitor", "stdio",
-		"-drive", "if=none,id=d,format=raw,cache=none,aio=threads,file="+disk, "-device", "virtio-blk-pci,drive=d,werror=stop,rerror=stop")
+		"-drive", "if=none,id=d,format=raw,cache=none,aio="+qemudisk.AIO+",file="+disk,
+		"-object", "iothread,id=io", "-device", "virtio-blk-pci,drive=d,iothread=io,werror=stop,rerror=stop")
 	in, err := q.StdinPipe()
 	must(t, err)
 	must(t, q.Start())
