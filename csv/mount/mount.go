@@ -15,8 +15,10 @@ import (
 const (
 	// maxWrite is the largest request, in bytes.
 	maxWrite = 1 << 20
-	// maxBackground is how many asynchronous requests the kernel sends at once.
-	maxBackground = 256
+	// maxBackground is how many asynchronous requests the kernel sends at once, for all processes on the mount. Beyond that,
+	// io_submit blocks (fuse_get_req in fs/fuse/dev.c), and with it a VM's I/O thread, which may serve disks on other volumes too.
+	// Each write among them takes up to maxWrite of noded's memory. The congestion threshold does not concern direct I/O.
+	maxBackground = 1024
 )
 
 // Options are the options of a mount.
