@@ -98,7 +98,8 @@ func (c *client) refuse(cookie []byte, code uint32, text string) {
 		return
 	}
 	text = strings.ToValidUTF8(text[:min(len(text), maxErrorText)], "")
-	c.respond(uint32(structuredMagic), uint16(chunkDone), uint16(chunkError), cookie, uint32(6+len(text)), code, uint16(len(text)), []byte(text))
+	c.respond(uint32(structuredMagic), uint16(chunkDone), uint16(chunkError), cookie, uint32(6+len(text)),
+		code, uint16(len(text)), []byte(text))
 }
 
 func (c *client) read(cookie []byte, offset, length int64) {
