@@ -23,7 +23,16 @@ type Queue interface {
 
 // Batch groups started transfers so that they are sent together, and the target is woken once. It is used by
 // one goroutine, which must call Send before it blocks. The zero value is an empty batch.
-type Batch struct{ queues []Queue }
+type Batch struct {
+	queues []Queue
+	sent   poller // the queue that was sent last, if it can be polled
+}
+
+// poller is a Queue whose responses can be read by the goroutine that sends.
+type poller interface {
+	// PollResponses ends the transfers whose responses have arrived, without blocking, and reports whether there were any.
+	PollResponses() bool
+}
 
 // Add records that a queue holds a transfer of the batch.
 func (b *Batch) Add(q Queue) {
@@ -36,9 +45,14 @@ func (b *Batch) Add(q Queue) {
 func (b *Batch) Send() {
 	for _, q := range b.queues {
 		q.SendQueued()
+		b.sent, _ = q.(poller)
 	}
 	b.queues = slices.Delete(b.queues, 0, len(b.queues))
 }
+
+// Poll ends the transfers whose responses have arrived in the queue that was sent last, and reports whether there were any. It
+// only saves a wake-up: transfers also end without it.
+func (b *Batch) Poll() bool { return b.sent != nil && b.sent.PollResponses() }
 
 // Do executes the transfer synchronously.
 func (t Transfer) Do(ctx context.Context, d Device) error {
@@ -55,7 +69,8 @@ func (t Transfer) Do(ctx context.Context, d Device) error {
 type Starter interface {
 	// Start begins a transfer without blocking. If it returns false, it has done nothing, and the caller uses
 	// ReadAt or WriteAt. Otherwise done is called once, with the error that those methods would have
-	// returned. done must not block: it runs on the goroutine that reads the target's responses.
+	// returned. done must not block: it runs on the goroutine that reads the target's responses, or in
+	// Batch.Poll.
 	Start(ctx context.Context, t Transfer, done func(error)) bool
 }
 

@@ -30,7 +30,13 @@ type server struct {
 	// shared with the next process that serves the mount. So poller, an epoll instance, signals when to read.
 	dev    int
 	poller *os.File
-	batch  disk.Batch // owned by the reading goroutine
+
+	// The reading goroutine owns these.
+	batch      disk.Batch
+	hasStarted bool        // a transfer was started since the goroutine was woken
+	policy     *pollPolicy // nil if the process must not poll
+
+	inFlight atomic.Int32 // number of started transfers
 
 	work    chan message
 	idle    atomic.Int32 // number of idle workers
@@ -90,6 +96,9 @@ func putBuffer(b *[]byte)        { buffersFor(len(*b)).Put(b) }
 // newServer prepares to serve dev. Either serve or close must follow.
 func newServer(dev *os.File, fs *fileSystem, o Options) (*server, error) {
 	s := &server{fs: fs, log: o.Log, work: make(chan message)}
+	if canPoll() {
+		s.policy = &pollPolicy{hasSpareCPU: hasSpareCPU}
+	}
 	s.starter, _ = o.Volume.(Starter)
 	s.protocol = fuse.NewProtocolServer(fs, &fuse.MountOptions{
 		Name: "quorate", FsName: o.Name, MaxWrite: maxWrite, MaxBackground: maxBackground, EnableLocks: true,
@@ -134,10 +143,14 @@ func (s *server) receive() (err error) {
 	buffer := getBuffer(readSize)
 	waitErr := raw.Read(func(uintptr) bool {
 		defer s.batch.Send()
+		s.hasStarted = false
 		for n := 1; err == nil && s.readable(); n++ {
 			if buffer, err = s.receiveOne(buffer); n%maxBatch == 0 {
 				s.batch.Send()
 			}
+		}
+		if err == nil && s.hasStarted && s.policy != nil {
+			s.sendAndPoll()
 		}
 		return err != nil
 	})

@@ -27,14 +27,18 @@ func (s *server) start(m message) bool {
 	t.Batch = &s.batch
 	began := time.Now()
 	s.workers.Add(1)
+	s.inFlight.Add(1)
 	started := s.starter.Start(binary.NativeEndian.Uint64((*m.buffer)[inNode:]), t, func(err error) {
 		s.logSendError(s.send(s.transferResponse(m, t, began, err)))
 		putBuffer(m.buffer)
+		s.inFlight.Add(-1)
 		s.workers.Done()
 	})
 	if !started {
+		s.inFlight.Add(-1)
 		s.workers.Done()
 	}
+	s.hasStarted = s.hasStarted || started
 	return started
 }
 

@@ -50,13 +50,40 @@ func (s *session) receive(l *link) {
 	var answered []completion
 	_ = l.raw.Read(func(uintptr) bool { // an error means that the socket was closed
 		over := s.serve(l, C.POLLIN, &answered)
-		for _, a := range answered {
-			a.r.then(a.o)
-		}
+		complete(answered)
 		clear(answered)
 		answered = answered[:0]
 		return over
 	})
+}
+
+// PollResponses lets a disk.Batch read the responses that have arrived.
+func (s *session) PollResponses() bool {
+	s.mu.Lock()
+	l := s.link
+	s.mu.Unlock()
+	if l == nil || !l.readable() {
+		return false
+	}
+	var answered []completion
+	s.serve(l, C.POLLIN, &answered)
+	complete(answered)
+	return len(answered) > 0
+}
+
+// readable reports whether data has arrived. Unlike a read, it does not lock the socket against the network stack.
+func (l *link) readable() bool {
+	n := 0
+	_ = l.raw.Control(func(fd uintptr) { // after an error, receive handles the socket
+		n, _ = unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
+	})
+	return n > 0
+}
+
+func complete(answered []completion) {
+	for _, a := range answered {
+		a.r.then(a.o)
+	}
 }
 
 // send writes whenever the socket is writable, until the queue is empty.

@@ -119,3 +119,38 @@ func TestStartedTransferTimesOut(t *testing.T) {
 	}
 	must(t, target.Resume())
 }
+
+// TestPolledTransfersEndOnce lets a poll compete with the goroutine that reads the responses.
+func TestPolledTransfersEndOnce(t *testing.T) {
+	ctx := testContext(t)
+	_, o := startTarget(t)
+	l, err := Open(ctx, o)
+	must(t, err)
+	defer l.Close()
+	var b disk.Batch
+	var all []<-chan error
+	for i := range 400 {
+		want, x := bytes.Repeat([]byte{byte(i / 2)}, 4096), disk.Transfer{Write: i%2 == 0, Data: make([]byte, 4096), Batch: &b}
+		if x.Write {
+			copy(x.Data, want)
+		}
+		ended := start(t, ctx, l.(disk.Starter), x)
+		b.Send()
+		for len(ended) == 0 {
+			b.Poll()
+		}
+		if err := <-ended; err != nil || !bytes.Equal(x.Data, want) {
+			t.Fatalf("transfer %d = %v with data that begins with %d, want %d", i, err, x.Data[0], want[0])
+		}
+		all = append(all, ended)
+	}
+	must(t, l.Close())
+	if b.Poll() {
+		t.Error("a poll after Close has ended a transfer")
+	}
+	for i, ended := range all {
+		if len(ended) > 0 {
+			t.Errorf("transfer %d has ended twice", i)
+		}
+	}
+}
