@@ -7,8 +7,11 @@ import (
 	"time"
 )
 
-// awaitBoot is a script that ends when the guest of the VM "small" has booted and made its first write, or fails after two minutes.
-const awaitBoot = `timeout 120 sh -c 'until grep -qs ^tick /run/quorate/machines/small/console.log; do sleep 0.05; done'`
+const (
+	consoleLog = "/run/quorate/machines/small/console.log"
+	// awaitBoot is a script that ends when the guest has booted and made its first write, or fails after two minutes.
+	awaitBoot = `timeout 120 sh -c 'until grep -qs ^tick ` + consoleLog + `; do sleep 0.05; done'`
+)
 
 // measureBoots prints the time from the command that starts a VM until its guest has booted: from the volume, and from the restore
 // point.
@@ -46,9 +49,6 @@ func (b bench) timeBoot(ctx context.Context, before, start string) (time.Duratio
 			return 0, err
 		}
 	}
-	if _, err := b.Exec(ctx, "s1", "rm", "-f", "/run/quorate/machines/small/console.log"); err != nil {
-		return 0, err
-	}
 	began := time.Now()
 	if err := b.ctl(ctx, start); err != nil {
 		return 0, err
@@ -56,5 +56,13 @@ func (b bench) timeBoot(ctx context.Context, before, start string) (time.Duratio
 	if _, err := b.Exec(ctx, "s1", "sh", "-c", awaitBoot); err != nil {
 		return 0, fmt.Errorf("wait for the guest's boot: %w", err)
 	}
-	return time.Since(began), b.ctl(ctx, "vm stop --hard small", "vm delete --yes small")
+	took := time.Since(began)
+	if err := b.ctl(ctx, "vm stop --hard small"); err != nil {
+		return 0, err
+	}
+	// The next VM has the same UUID, and so appends to the same log.
+	if _, err := b.Exec(ctx, "s1", "truncate", "--no-create", "--size", "0", consoleLog); err != nil {
+		return 0, err
+	}
+	return took, b.ctl(ctx, "vm delete --yes small")
 }
