@@ -294,9 +294,8 @@ func TestDisksUseNativeIOAndTheIOThread(t *testing.T) {
 			t.Errorf("the I/O thread of %s with QEMU %v = %q, %v; want %q", device, q.Version(), got, err, want)
 		}
 	}
-	maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", v.m.PID()))
-	check(t, err)
-	if !strings.Contains(string(maps), "[aio]") {
-		t.Error("QEMU has no ring of the kernel's asynchronous I/O")
-	}
+	wait.For(t, "QEMU has a ring of the kernel's asynchronous I/O, after the firmware has read a disk", func() bool {
+		maps, err := os.ReadFile(fmt.Sprintf("/proc/%d/maps", v.m.PID()))
+		return err == nil && strings.Contains(string(maps), "[aio]")
+	})
 }
