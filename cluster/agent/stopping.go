@@ -76,46 +76,71 @@ func (a *Agent) stop(ctx context.Context, act cluster.StopMachine) error {
 	return a.reportEnding(ctx, act.Group, ending, detail)
 }
 
+// stopOrder is what the database currently asks of a shutdown in progress.
+type stopOrder struct {
+	timeout        time.Duration
+	hard, neverCut bool
+	cancelled      bool // the VM should run again
+}
+
+// stopOrderOf returns the order for a VM whose settings have the given timeout.
+func (a *Agent) stopOrderOf(name string, settled time.Duration) (o stopOrder) {
+	a.DB.View(func(s *pb.State) {
+		g := s.Groups[name]
+		o = stopOrder{
+			timeout: max(settled, time.Duration(g.GetStopTimeoutMs())*time.Millisecond), hard: g.GetHardStop(), neverCut: cluster.NeverCuts(g),
+			cancelled: g.GetDesire() == pb.Desire_DESIRE_STARTED && !cluster.Restarting(g),
+		}
+	})
+	if o.cancelled { // until the wait ends, the VM is shown as stopping and cannot migrate
+		o.timeout = min(o.timeout, vm.DefaultStopTime)
+	}
+	return o
+}
+
 // shutDown asks a guest to shut down, and powers the VM off after the timeout. Meanwhile the timeout may be
-// extended, or a user may request an immediate power-off.
+// changed, or a user may request an immediate power-off.
 func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, detail string, err error) {
 	settled, began := a.World.Machines.StopTime(ctx, mc.Name()), a.now()
 	var epoch uint64
 	a.DB.View(func(s *pb.State) { epoch = s.Nodes[a.ID.NodeID].GetEpoch() })
-	asked := mc.PowerDown(ctx)
-	for asked == nil {
+	asker := shutdownAsker{a: a, mc: mc}
+	var previous stopOrder
+	for first := true; ; first = false {
 		next := a.DB.Next()
-		may, hard, wanted := settled, false, false
-		a.DB.View(func(s *pb.State) {
-			g := s.Groups[mc.Name()]
-			may, hard, wanted = max(may, time.Duration(g.GetStopTimeoutMs())*time.Millisecond), g.GetHardStop(),
-				g.GetDesire() == pb.Desire_DESIRE_STARTED && !cluster.Restarting(g)
-		})
-		left := may - a.since(began)
-		if hard {
+		order := a.stopOrderOf(mc.Name(), settled)
+		if previous.neverCut && !order.neverCut { // the guest gets all of the timeout that a new request has set
+			began = a.now()
+		}
+		previous = order
+		switch late := a.since(began) >= order.timeout; {
+		case order.hard:
 			return pb.Ending_ENDING_ASKED, "it was powered off", mc.Quit(ctx)
-		}
-		if left <= 0 && wanted {
+		case late && order.cancelled:
 			return 0, "", nil // the VM keeps running unless the guest shuts down
+		case late:
+			return a.cutPower(ctx, mc, fmt.Sprintf("it was powered off, because its guest had not shut down after %v", order.timeout), nil)
 		}
-		if left <= 0 {
-			detail = fmt.Sprintf("it was powered off, because its guest had not shut down after %v", may)
-			break
+		wait := order.timeout
+		if !order.cancelled {
+			// A later request also fails if QEMU is just exiting.
+			if err := asker.askIfDue(ctx); err != nil && first && !order.neverCut && ctx.Err() == nil {
+				return a.cutPower(ctx, mc, "it was powered off, because QEMU did not respond", err)
+			}
+			wait = asker.untilDue()
 		}
-		if a.awaitExit(ctx, mc, left, next) {
+		if a.awaitExit(ctx, mc, min(wait, order.timeout-a.since(began)), next) {
 			return a.classifyExit(ctx, epoch), "", mc.Kill(ctx) // Kill cleans up after the process
 		}
 		if ctx.Err() != nil {
 			return 0, "", context.Cause(ctx)
 		}
 	}
-	if asked != nil {
-		if ctx.Err() != nil {
-			return 0, "", context.Cause(ctx)
-		}
-		detail = "it was powered off, because QEMU did not respond"
-	}
-	a.Log.Warn("powering off a VM", zap.String("machine", mc.Name()), zap.String("why", detail), zap.Error(asked))
+}
+
+// cutPower ends a shutdown that has failed.
+func (a *Agent) cutPower(ctx context.Context, mc Machine, detail string, cause error) (pb.Ending, string, error) {
+	a.Log.Warn("powering off a VM", zap.String("machine", mc.Name()), zap.String("why", detail), zap.Error(cause))
 	return pb.Ending_ENDING_LATE, detail, mc.Kill(ctx)
 }
 

@@ -12379,6 +12379,8 @@ type MachineSize struct {
 	// The following fields are set only within a GroupStatus, which older nodes store unchanged.
 	MachineType    string   `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`
 	MissingDevices []string `protobuf:"bytes,1621,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"` // the devices that a Windows VM should have and lacks
+	StopTimeoutMs  int64    `protobuf:"varint,2000,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the shutdown timeout in the VM's settings; 0: the default, or unknown
+	Windows        bool     `protobuf:"varint,2001,opt,name=windows,proto3" json:"windows,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -12446,6 +12448,20 @@ func (x *MachineSize) GetMissingDevices() []string {
 		return x.MissingDevices
 	}
 	return nil
+}
+
+func (x *MachineSize) GetStopTimeoutMs() int64 {
+	if x != nil {
+		return x.StopTimeoutMs
+	}
+	return 0
+}
+
+func (x *MachineSize) GetWindows() bool {
+	if x != nil {
+		return x.Windows
+	}
+	return false
 }
 
 type Migration struct {
@@ -21110,6 +21126,7 @@ type GroupDesire struct {
 	Hard          bool                   `protobuf:"varint,3,opt,name=hard,proto3" json:"hard,omitempty"`
 	StopTimeoutMs int64                  `protobuf:"varint,700,opt,name=stop_timeout_ms,json=stopTimeoutMs,proto3" json:"stop_timeout_ms,omitempty"` // the guest's shutdown timeout; 0: the timeout in the VM's settings
 	Size          *MachineSize           `protobuf:"bytes,701,opt,name=size,proto3" json:"size,omitempty"`                                           // the size to start with, from the VM's settings; unset: unknown
+	MustFit       bool                   `protobuf:"varint,2000,opt,name=must_fit,json=mustFit,proto3" json:"must_fit,omitempty"`                    // the start is stale if the owner lacks capacity for it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -21177,6 +21194,13 @@ func (x *GroupDesire) GetSize() *MachineSize {
 		return x.Size
 	}
 	return nil
+}
+
+func (x *GroupDesire) GetMustFit() bool {
+	if x != nil {
+		return x.MustFit
+	}
+	return false
 }
 
 type GroupAssign struct {
@@ -22861,6 +22885,7 @@ type GroupMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	To            uint64                 `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	Reason        string                 `protobuf:"bytes,2000,opt,name=reason,proto3" json:"reason,omitempty"` // empty: an administrator has requested the move
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -22907,6 +22932,13 @@ func (x *GroupMove) GetTo() uint64 {
 		return x.To
 	}
 	return 0
+}
+
+func (x *GroupMove) GetReason() string {
+	if x != nil {
+		return x.Reason
+	}
+	return ""
 }
 
 type MigrationStart struct {
@@ -26350,14 +26382,16 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tresources\x18\x84\x02 \x03(\v2\".quorate.cluster.v1.ResourceStatusR\tresources\x12:\n" +
 	"\x04size\x18\xbc\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x90\xb5\x18\x01R\x04size\x12:\n" +
 	"\x04next\x18\xbd\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x90\xb5\x18\x01R\x04next\x129\n" +
-	"\x06ending\x18\xbe\x05 \x01(\x0e2\x1a.quorate.cluster.v1.EndingB\x04\x90\xb5\x18\x01R\x06ending:\x04\x88\xb5\x18\x01\"\xe0\x01\n" +
+	"\x06ending\x18\xbe\x05 \x01(\x0e2\x1a.quorate.cluster.v1.EndingB\x04\x90\xb5\x18\x01R\x06ending:\x04\x88\xb5\x18\x01\"\xb0\x02\n" +
 	"\vMachineSize\x12$\n" +
 	"\n" +
 	"memory_mib\x18\xbc\x05 \x01(\x04B\x04\x90\xb5\x18\x01R\tmemoryMib\x12\x19\n" +
 	"\x04cpus\x18\xbd\x05 \x01(\rB\x04\x90\xb5\x18\x01R\x04cpus\x126\n" +
 	"\x05cards\x18\xbe\x05 \x01(\v2\x19.quorate.cluster.v1.CardsB\x04\x90\xb5\x18\x01R\x05cards\x12(\n" +
 	"\fmachine_type\x18\xd4\f \x01(\tB\x04\x90\xb5\x18\x01R\vmachineType\x12.\n" +
-	"\x0fmissing_devices\x18\xd5\f \x03(\tB\x04\x90\xb5\x18\x01R\x0emissingDevices\"\x89\x03\n" +
+	"\x0fmissing_devices\x18\xd5\f \x03(\tB\x04\x90\xb5\x18\x01R\x0emissingDevices\x12-\n" +
+	"\x0fstop_timeout_ms\x18\xd0\x0f \x01(\x03B\x04\x90\xb5\x18\x01R\rstopTimeoutMs\x12\x1f\n" +
+	"\awindows\x18\xd1\x0f \x01(\bB\x04\x90\xb5\x18\x01R\awindows\"\x89\x03\n" +
 	"\tMigration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x0e\n" +
@@ -27007,13 +27041,14 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vGroupRemove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12$\n" +
 	"\rdiscard_state\x18\xa0\x01 \x01(\bR\fdiscardState\x12\x19\n" +
-	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"\xd4\x01\n" +
+	"\x04uuid\x18\xc8\v \x01(\tB\x04\x88\xb5\x18\x10R\x04uuid\"\xf6\x01\n" +
 	"\vGroupDesire\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\x06desire\x18\x02 \x01(\x0e2\x1a.quorate.cluster.v1.DesireR\x06desire\x12\x12\n" +
 	"\x04hard\x18\x03 \x01(\bR\x04hard\x12-\n" +
 	"\x0fstop_timeout_ms\x18\xbc\x05 \x01(\x03B\x04\x88\xb5\x18\vR\rstopTimeoutMs\x12:\n" +
-	"\x04size\x18\xbd\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x88\xb5\x18\vR\x04size\"_\n" +
+	"\x04size\x18\xbd\x05 \x01(\v2\x1f.quorate.cluster.v1.MachineSizeB\x04\x88\xb5\x18\vR\x04size\x12 \n" +
+	"\bmust_fit\x18\xd0\x0f \x01(\bB\x04\x88\xb5\x18\x11R\amustFit\"_\n" +
 	"\vGroupAssign\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x0e\n" +
@@ -27144,10 +27179,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05large\x18\x03 \x01(\x03R\x05large\"<\n" +
 	"\vGroupRename\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
-	"\bnew_name\x18\x02 \x01(\tR\anewName\"/\n" +
+	"\bnew_name\x18\x02 \x01(\tR\anewName\"N\n" +
 	"\tGroupMove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02to\x18\x02 \x01(\x04R\x02to\"\x82\x02\n" +
+	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x1d\n" +
+	"\x06reason\x18\xd0\x0f \x01(\tB\x04\x88\xb5\x18\x11R\x06reason\"\x82\x02\n" +
 	"\x0eMigrationStart\x12\x14\n" +
 	"\x05group\x18\x01 \x01(\tR\x05group\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12?\n" +

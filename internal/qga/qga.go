@@ -1,5 +1,6 @@
 // Package qga sends requests to the QEMU guest agent, a program inside a VM, through its socket on the host
-// (docs/interop/qemu-ga.rst of QEMU). It can ping the agent, run a command, and freeze file systems.
+// (docs/interop/qemu-ga.rst of QEMU). It can ping the agent, run a command, freeze file systems, and
+// shut the guest down.
 //
 // The node's agent and backups use it. It knows nothing about a VM except the socket's path.
 //
