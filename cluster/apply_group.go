@@ -123,7 +123,7 @@ func (d *Database) groupDesire(c *pb.Command, k *pb.GroupDesire) *pb.Result {
 	}
 	if k.Desire == pb.Desire_DESIRE_STARTED {
 		d.setStartSize(g, k)
-		if res := d.refuseRoom(g); res != nil {
+		if res := cmp.Or(d.refuseOvercommit(g, k), d.refuseRoom(g)); res != nil {
 			return res
 		}
 	}

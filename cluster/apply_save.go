@@ -273,6 +273,6 @@ func (d *Database) groupMove(c *pb.Command, k *pb.GroupMove) *pb.Result {
 	if res := d.refuseTakeover(g); res != nil {
 		return res
 	}
-	d.changeOwner(c, g, k.To, "an administrator requested it")
+	d.changeOwner(c, g, k.To, cmp.Or(k.Reason, "an administrator requested it"))
 	return ok()
 }

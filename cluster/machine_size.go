@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	pb "quorate/cluster/clusterpb"
@@ -67,15 +69,25 @@ func localSize(l Local, g *pb.Group) (size, next *pb.MachineSize) {
 	m, here := l.Machines[g.Name]
 	size = l.Settings[g.Name]
 	if here && m.Size != nil {
-		if size == nil && proto.Equal(g.Status.GetSize(), m.Size) {
+		running := withStopTimeout(m.Size, cmp.Or(size, g.Status.GetSize(), m.Size))
+		if size == nil && proto.Equal(g.Status.GetSize(), running) {
 			next = g.Status.GetNext()
-		} else if size != nil && !proto.Equal(size, m.Size) {
+		} else if size != nil && !proto.Equal(size, running) {
 			next = size
 		}
-		return m.Size, next
+		return running, next
 	}
 	if size == nil || here {
 		return g.Status.GetSize(), g.Status.GetNext()
 	}
 	return size, nil
+}
+
+// withStopTimeout returns a running VM's size with the shutdown timeout of its settings, which does not wait for the next start.
+func withStopTimeout(running, settings *pb.MachineSize) *pb.MachineSize {
+	if running.StopTimeoutMs != settings.StopTimeoutMs {
+		running = proto.CloneOf(running)
+		running.StopTimeoutMs = settings.StopTimeoutMs
+	}
+	return running
 }

@@ -47,6 +47,7 @@ func machineSize(s vm.Settings) *pb.MachineSize {
 func reportedSize(s vm.Settings) *pb.MachineSize {
 	size := machineSize(s)
 	size.MachineType, size.MissingDevices = s.MachineType, s.MissingDevices()
+	size.StopTimeoutMs, size.Windows = s.StopTimeout.Milliseconds(), s.OS == "windows"
 	return size
 }
 

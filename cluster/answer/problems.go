@@ -30,6 +30,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 	shutdownProblem(s.Shutdown, add)
 	for _, n := range s.Nodes {
 		nodeProblem(n, add)
+		capacityProblems(n, add)
 	}
 	acceleratorProblems(s.Nodes, add)
 	for _, v := range s.Volumes {
@@ -40,6 +41,7 @@ func Problems(s *apipb.StatusResponse) (out []*apipb.ProblemInfo) {
 		checkpointProblem(g, add)
 	}
 	hardwareProblems(s.Groups, add)
+	stopTimeoutProblem(s.Groups, add)
 	for _, n := range s.Networks {
 		if n.State != "up" && n.State != "" {
 			add(Weak, "network", n.Name, fmt.Sprintf("network %s is %s%s", n.Name, n.State, reason(n.Detail)),

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -81,7 +82,9 @@ func checkRestart(ctx context.Context, m *member.Member, name string) error {
 	folder := m.HomeOf(name)
 	settings, err := agent.Awaited(reading, func() (vm.Settings, error) { return vm.Load(folder) })
 	if err == nil {
-		err = settings.Startable()
+		m.DB.View(func(s *pb.State) {
+			err = cmp.Or(settings.Startable(), cluster.CheckMemory(s, name, uint64(settings.MemoryMiB)))
+		})
 	}
 	if err != nil && reading.Err() == nil {
 		return rpcerr.Refusedf("%s was not restarted, because it could not start again: %v", name, err)

@@ -13,6 +13,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/cluster/replica"
 	"quorate/internal/rpcerr"
 )
 
@@ -29,7 +30,10 @@ func (h *API) NodeDrain(
 		return nil, rpcerr.Invalidf("--force cannot be %q: choose stop, save or wait", r.Msg.Force)
 	}
 	s := m.DB.Clone()
-	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id)}
+	res := &apipb.NodeDrainResponse{Node: cluster.NodeName(s, id), KnowsDeadlines: true}
+	if r.Msg.WithinMs != 0 {
+		return connect.NewResponse(res), hurryDrain(ctx, m, s, id, r.Msg)
+	}
 	for _, l := range cluster.DrainPlan(s, id, time.Now()) {
 		res.Plan = append(res.Plan, &apipb.DrainItem{Name: l.Name, Kind: l.Kind, How: l.How, To: cluster.NodeName(s, l.To), Why: l.Why})
 	}
@@ -47,6 +51,23 @@ func (h *API) NodeDrain(
 		return nil, err
 	}
 	return connect.NewResponse(res), nil
+}
+
+// hurryDrain saves or shuts down what a drain in progress cannot move in the time that is left.
+func hurryDrain(ctx context.Context, m *member.Member, s *pb.State, node uint64, r *apipb.NodeDrainRequest) error {
+	force := answer.DrainForces[r.Force]
+	if force == pb.DrainForce_DRAIN_FORCE_UNSPECIFIED || r.Check || r.WithinMs < 0 {
+		return rpcerr.Invalidf("a deadline of %d ms with the force %q is invalid: give a positive time, stop or save, and no check",
+			r.WithinMs, r.Force)
+	}
+	deadline := cluster.DrainDeadline{Within: time.Duration(r.WithinMs) * time.Millisecond, Left: time.Duration(r.LeftMs) * time.Millisecond}
+	for _, c := range cluster.HurryDrain(s, node, force, deadline) {
+		// A refusal means that the group has changed meanwhile. The next call decides again.
+		if _, err := m.Propose(ctx, c); err != nil && !replica.IsRefused(err) {
+			return err
+		}
+	}
+	return nil
 }
 
 // nodeOrSelf returns the named node, or this node if name is empty, after a barrier.

@@ -64,7 +64,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 		}
 	}
 	if res.Started = r.Msg.Start != nil; res.Started {
-		if err := checkEarlyImport(ctx, m, r.Msg, images); err != nil {
+		if err := cmp.Or(checkEarlyImport(ctx, m, r.Msg, images), m.CheckEarlyStart(s.Name, s, r.Msg.Place)); err != nil {
 			return nil, err
 		}
 	}
@@ -87,7 +87,7 @@ func (h *API) VmImport(ctx context.Context, r *connect.Request[apipb.VmImportReq
 		return nil
 	})
 	if err == nil && res.Started {
-		err = h.startImported(ctx, m, s.Name, r.Msg.Start)
+		err = h.startImported(ctx, m, s.Name, r.Msg, res)
 	}
 	return connect.NewResponse(res), err
 }

@@ -81,7 +81,7 @@ func (h *API) stageImport(ctx context.Context, m *member.Member, r *apipb.VmImpo
 		return creationFailed(m, s.Name, volume, err)
 	}
 	ctx = context.WithoutCancel(ctx)
-	if _, err := h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: s.Name, Volume: volume})); err != nil {
+	if _, err := h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: s.Name, Volume: volume, Place: r.Place})); err != nil {
 		return fmt.Errorf("%s was created, but its disks are not copied until `clusterctl vm add %s` succeeds: %s",
 			s.Name, shell.Quote(s.Name), messageOf(err))
 	}
@@ -118,11 +118,14 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-func (h *API) startImported(ctx context.Context, m *member.Member, name string, how *apipb.EarlyStart) error {
-	if _, err := h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true})); err != nil {
+func (h *API) startImported(ctx context.Context, m *member.Member, name string, r *apipb.VmImportRequest, res *apipb.VmImportResponse) error {
+	started, err := h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true, Place: r.Place}))
+	if err != nil {
 		return fmt.Errorf("%s was imported, and its disks are being copied, but it has not started: %s", name, messageOf(err))
 	}
-	if how.NoWait {
+	res.Warning = started.Msg.Warning
+	res.Started = res.Warning == "" || !r.Place.GetIfFits()
+	if r.Start.NoWait {
 		return nil
 	}
 	return fill.Await(ctx, m.DB, name, func(*pb.FillProgress) {})

@@ -12,6 +12,8 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
+	"quorate/internal/rpcerr"
+	"quorate/internal/shell"
 )
 
 // VmStop implements the service.
@@ -21,11 +23,17 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 		return nil, err
 	}
 	q, began := r.Msg, time.Now()
+	if err := checkNeverCut(m, q); err != nil {
+		return nil, err
+	}
 	cmd := &pb.GroupDesire{Name: q.Name, Desire: pb.Desire_DESIRE_STOPPED, Hard: q.Hard}
 	limit, may, asks, res := member.RoleWait, time.Duration(0), false, &apipb.VmStopResponse{}
 	if !m.IsRole(q.Name) {
 		by := m.StopTime(ctx, q.Name)
 		may = max(by, time.Duration(q.TimeoutMs)*time.Millisecond)
+		if q.NeverCut {
+			may = cluster.NeverCut
+		}
 		ask := time.Duration(q.AskMs) * time.Millisecond
 		// Before this format, every guest gets the timeout in its settings.
 		m.DB.View(func(s *pb.State) {
@@ -34,6 +42,9 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 				// The VM is already shutting down. A second stop neither shortens the guest's timeout nor
 				// cancels a requested power-off.
 				cmd.StopTimeoutMs, cmd.Hard = g.StopTimeoutMs, q.Hard || g.HardStop
+				if cluster.NeverCuts(g) { // but it ends a wait without a timeout
+					cmd.StopTimeoutMs = 0
+				}
 			}
 		})
 		if asks && !q.Hard && may+ask > by {
@@ -67,4 +78,20 @@ func (h *API) VmStop(ctx context.Context, r *connect.Request[apipb.VmStopRequest
 	}
 	res.Group, err = m.GroupInfo(q.Name)
 	return connect.NewResponse(res), err
+}
+
+// checkNeverCut refuses a request for a shutdown without a timeout if that cannot be promised.
+func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
+	switch {
+	case !q.NeverCut:
+		return nil
+	case q.Hard:
+		return rpcerr.Invalidf("the request for %s has both hard and never_cut: choose one", q.Name)
+	case m.IsRole(q.Name):
+		return rpcerr.Refusedf("%s is a group, not a VM: stop it with `clusterctl group stop %s`", q.Name, shell.Quote(q.Name))
+	}
+	if m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) }); err != nil {
+		return rpcerr.Refusedf("%w", err)
+	}
+	return nil
 }

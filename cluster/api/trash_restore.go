@@ -46,6 +46,9 @@ func (h *API) TrashRestore(
 		if err := m.Barrier(ctx); err != nil {
 			return nil, err
 		}
+		if _, err := m.WishOf(r.Msg.Place); err != nil {
+			return nil, err
+		}
 		entry, err := m.FindTrashed(ctx, r.Msg.Entry, r.Msg.Volume)
 		if err != nil {
 			return nil, err
@@ -268,6 +271,10 @@ func (t trashRestore) revive(ctx context.Context) error {
 		t.warn("the disks that the replaced VM had on other volumes are still there", err)
 	}
 	t.out.Warnings = append(t.out.Warnings, revival.Warnings(t.entry.Time)...)
+	if t.out.NewIdentity {
+		t.out.Warnings = append(t.out.Warnings,
+			"it has the host name and the static addresses of its original: remove or change its NICs before both run")
+	}
 	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
 		t.rejoin(ctx)
 	}
@@ -337,7 +344,8 @@ func (t trashRestore) warn(what string, err error) {
 // rejoin adds a restored VM to the cluster, with its previous policy and rules.
 func (t trashRestore) rejoin(ctx context.Context) {
 	name := t.out.Name
-	if _, err := t.h.VmAdd(ctx, connect.NewRequest(&apipb.VmAddRequest{Name: name, Volume: t.entry.Volume})); err != nil {
+	add := &apipb.VmAddRequest{Name: name, Volume: t.entry.Volume, Place: t.req.Place}
+	if _, err := t.h.VmAdd(ctx, connect.NewRequest(add)); err != nil {
 		t.warn("it is not highly available until `clusterctl vm add "+shell.Quote(name)+"` succeeds", err)
 		return
 	}

@@ -130,6 +130,9 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 }
 
 func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAddRequest]) (*apipb.VmAddResponse, error) {
+	if _, err := m.WishOf(r.Msg.Place); err != nil { // before the settings are changed
+		return nil, err
+	}
 	volume, err := m.Find(r.Msg.Name, r.Msg.Volume)
 	if err != nil {
 		return nil, err
@@ -157,11 +160,14 @@ func addVM(ctx context.Context, m *member.Member, r *connect.Request[apipb.VmAdd
 	if err := m.FilesAllowed(vm.Place{Settings: settings, Folder: m.Folder(volume, r.Msg.Name)}); err != nil {
 		return nil, err
 	}
-	uuid := uuidForEvents(m, settings)
-	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: &pb.GroupAdd{Uuid: uuid, Group: &pb.Group{
-		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, Owner: m.OwnerOfNew(volume), MemoryMib: uint64(settings.MemoryMiB),
+	add := &pb.GroupAdd{Uuid: uuidForEvents(m, settings), Group: &pb.Group{
+		Name: r.Msg.Name, Type: "vm", Volume: volume, Folder: r.Msg.Name, MemoryMib: uint64(settings.MemoryMiB),
 		Cpus: uint32(settings.CPUs), Cards: agent.CardsOf(settings), DiskVolumes: m.DiskVolumes(settings),
-	}}}}); err != nil {
+	}}
+	if add.Group.Owner, err = m.OwnerFor(add.Group, r.Msg.Place); err != nil {
+		return nil, err
+	}
+	if _, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupAdd{GroupAdd: add}}); err != nil {
 		return nil, err
 	}
 	m.PublishTags(ctx, r.Msg.Name)
@@ -222,16 +228,12 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 	if err != nil {
 		return nil, err
 	}
-	if err := m.Settle(ctx, r.Msg.Name); err != nil {
+	plan, err := m.StartPlaced(ctx, r.Msg)
+	if err != nil {
 		return nil, err
 	}
-	if err := m.BarredEverywhere(r.Msg.Name); err != nil {
-		return nil, err
-	}
-	if err := m.WantStarted(ctx, r.Msg.Name); err != nil {
-		return nil, err
-	}
-	if r.Msg.Wait {
+	staysOff := r.Msg.Check || plan.Overcommit != "" && r.Msg.Place.GetIfFits()
+	if r.Msg.Wait && !staysOff {
 		limit := vmStartWait
 		m.DB.View(func(s *pb.State) {
 			switch g := s.Groups[r.Msg.Name]; {
@@ -258,8 +260,10 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 			return nil, err
 		}
 	}
-	g, err := m.GroupInfo(r.Msg.Name)
-	return connect.NewResponse(&apipb.VmStartResponse{Group: g}), err
+	res := &apipb.VmStartResponse{Why: plan.Why, Warning: plan.Overcommit}
+	m.DB.View(func(s *pb.State) { res.Node = cluster.NodeName(s, plan.Node) })
+	res.Group, err = m.GroupInfo(r.Msg.Name)
+	return connect.NewResponse(res), err
 }
 
 // VmShow implements the service.

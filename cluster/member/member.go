@@ -72,4 +72,5 @@ type Member struct {
 
 	claiming agent.Lanes // the disks that this node is preparing
 	growing  sync.Mutex  // held while a running VM gets memory or vCPUs
+	placing  sync.Mutex  // held from the choice of a node for a start until that start is committed
 }

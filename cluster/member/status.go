@@ -39,6 +39,7 @@ func (m *Member) Status() *apipb.StatusResponse {
 	for _, id := range slices.Sorted(maps.Keys(s.Nodes)) {
 		res.Nodes = append(res.Nodes, answer.Node(s, s.Nodes[id], slices.Contains(voters, id)))
 	}
+	answer.AddCapacity(s, res.Nodes)
 	for _, n := range cluster.Networks(s) {
 		res.Networks = append(res.Networks, answer.Network(s, n))
 	}

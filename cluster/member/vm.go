@@ -101,16 +101,10 @@ func (m *Member) GroupInfo(name string) (*apipb.GroupInfo, error) {
 }
 
 // WantStarted sets the desired state of a VM or resource group to started.
+//
+// Deprecated: use StartPlaced, which can choose the node.
 func (m *Member) WantStarted(ctx context.Context, name string) error {
-	cmd := &pb.GroupDesire{Name: name, Desire: pb.Desire_DESIRE_STARTED}
-	sized := false
-	m.DB.View(func(s *pb.State) {
-		sized = s.Groups[name].GetType() == cluster.TypeVM && cluster.Has(s, cluster.SizeFormat) == nil
-	})
-	if sized {
-		cmd.Size = m.SizeNow(ctx, name)
-	}
-	_, err := m.Propose(ctx, &pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: cmd}})
+	_, err := m.StartPlaced(ctx, &apipb.VmStartRequest{Name: name})
 	return err
 }
 

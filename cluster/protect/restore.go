@@ -226,6 +226,9 @@ func (h *Handlers) BackupRestore(
 	if err != nil {
 		return err
 	}
+	if req.Msg.Disk != "" && (req.Msg.Disconnected || req.Msg.Network != "" || req.Msg.Place != nil) {
+		return rpcerr.Invalidf("only the disk %s is restored: leave out --disconnected, --network and --on", req.Msg.Disk)
+	}
 	if req.Msg.Disk != "" {
 		to, err := r.restoreDisk(ctx, req.Msg)
 		if err != nil {
@@ -253,7 +256,7 @@ func (h *Handlers) BackupRestore(
 	if req.Msg.Check {
 		err = restore(ctx)
 	} else if err = r.m.Claims.Run(ctx, task, restore); err == nil && req.Msg.Start != nil {
-		err = h.startAndCopy(ctx, r, req.Msg.Start, to)
+		err = h.startAndCopy(ctx, r, req.Msg, to)
 	}
 	if err != nil {
 		return err
@@ -294,11 +297,14 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	if p, err = keepCurrentTags(ctx, r, p, to); err != nil {
 		return nil, withRPCCode(err)
 	}
+	if p, err = r.connectAsAsked(p, req.Msg, to); err != nil {
+		return nil, err
+	}
 	p.Replace, p.Keeps = to.Replaces, r.m.TakesDisks
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
 		return nil, err
 	}
-	if err := r.checkRestore(ctx, p, to); err != nil {
+	if err := cmp.Or(r.checkPlace(p, req.Msg, to), r.checkRestore(ctx, p, to)); err != nil {
 		return nil, err
 	}
 	p.Discard = r.m.ReplaceVia(to.Volume, to.Name, &to.Trash)
@@ -327,7 +333,8 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s",
 		to.Name, to.Volume, r.ID, r.Machine, r.target.Name))
 	if !r.m.Known(to.Name) {
-		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(&apipb.VmAddRequest{Name: to.Name, Volume: to.Volume}))
+		add := &apipb.VmAddRequest{Name: to.Name, Volume: to.Volume, Place: req.Msg.Place}
+		_, err := h.addMachine(context.WithoutCancel(ctx), connect.NewRequest(add))
 		if said := new(connect.Error); errors.As(err, &said) {
 			err = errors.New(said.Message())
 		}

@@ -11,6 +11,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/internal/rpcerr"
+	"quorate/resources/vm"
 )
 
 // Starter has the calls that start a restored VM.
@@ -37,8 +38,21 @@ func (h *Handlers) checkStart(r reading, req *apipb.BackupRestoreRequest, to *ap
 	return fill.Check(r.m.DB, req.Start.Bandwidth)
 }
 
+// checkPlace refuses a node that does not exist, and a start of a VM that is too large.
+func (r reading) checkPlace(p vm.FromPoint, req *apipb.BackupRestoreRequest, to *apipb.BackupUpdate) error {
+	if req.Start == nil {
+		_, err := r.m.WishOf(req.Place)
+		return err
+	}
+	settings, _, _, err := p.Settings()
+	if err != nil {
+		return withRPCCode(err)
+	}
+	return r.m.CheckEarlyStart(to.Name, settings, req.Place)
+}
+
 // startAndCopy starts a VM whose disks are staged, and streams the progress of their copy.
-func (h *Handlers) startAndCopy(ctx context.Context, r reading, how *apipb.EarlyStart, to *apipb.BackupUpdate) error {
+func (h *Handlers) startAndCopy(ctx context.Context, r reading, req *apipb.BackupRestoreRequest, to *apipb.BackupUpdate) error {
 	if !r.m.Known(to.Name) {
 		return fmt.Errorf("%s was not started, and its disks are not copied: %s", to.Name, to.Warning)
 	}
@@ -49,9 +63,10 @@ func (h *Handlers) startAndCopy(ctx context.Context, r reading, how *apipb.Early
 		_, err := h.Starter.BackupUnlock(ctx, connect.NewRequest(&apipb.BackupUnlockRequest{Machine: to.Name, Key: r.key}))
 		return err
 	}
+	var started *connect.Response[apipb.VmStartResponse]
 	err := giveKey()
 	if err == nil {
-		_, err = h.Starter.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: to.Name, Wait: true}))
+		started, err = h.Starter.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: to.Name, Wait: true, Place: req.Place}))
 	}
 	if refusal, is := errors.AsType[*connect.Error](err); is { // its code would say that nothing has changed
 		err = errors.New(refusal.Message())
@@ -60,7 +75,9 @@ func (h *Handlers) startAndCopy(ctx context.Context, r reading, how *apipb.Early
 		return fmt.Errorf("%s was restored, and its disks are being copied, but it has not started: %w", to.Name, err)
 	}
 	_ = giveKey() // it may have started on another node; its status names the remedy if this fails
-	if to.Started = true; how.NoWait {
+	to.Overcommit = started.Msg.Warning
+	to.Started = to.Overcommit == "" || !req.Place.GetIfFits()
+	if req.Start.NoWait || !to.Started {
 		return nil
 	}
 	_ = r.out.Send(&apipb.BackupUpdate{Phase: "running", Point: r.info(), Name: to.Name, Started: true}) // ctx ends if the caller has left

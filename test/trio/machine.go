@@ -122,6 +122,9 @@ type machine struct {
 	byGuest  atomic.Bool
 	// announced counts the calls of Announce.
 	announced atomic.Int32
+	// presses counts the calls of PowerDown, which have no effect while ignoresButton is set.
+	presses       atomic.Int32
+	ignoresButton atomic.Bool
 }
 
 // end terminates the fake process, unless it has already exited.
@@ -155,9 +158,16 @@ func (*machine) Hangs(context.Context) bool  { return false }
 func (*machine) Cont(context.Context) error  { return nil }
 func (*machine) Reset(context.Context) error { return nil }
 
-func (m *machine) PowerDown(context.Context) error { m.end(); return nil }
-func (m *machine) Quit(context.Context) error      { m.end(); return nil }
-func (m *machine) Kill(context.Context) error      { m.end(); return nil }
+func (m *machine) PowerDown(context.Context) error {
+	m.presses.Add(1)
+	if !m.ignoresButton.Load() {
+		m.end()
+	}
+	return nil
+}
+
+func (m *machine) Quit(context.Context) error { m.end(); return nil }
+func (m *machine) Kill(context.Context) error { m.end(); return nil }
 
 func (m *machine) Wait(ctx context.Context) error {
 	select {

@@ -5948,12 +5948,16 @@ func (x *NodeRemoveResponse) GetNode() string {
 }
 
 type NodeDrainRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`          // empty: the called node
-	Force         string                 `protobuf:"bytes,2,opt,name=force,proto3" json:"force,omitempty"`        // how to handle VMs that cannot be migrated: stop, save, wait; empty: refuse
-	Check         bool                   `protobuf:"varint,3,opt,name=check,proto3" json:"check,omitempty"`       // dry run
-	Shutdown      bool                   `protobuf:"varint,4,opt,name=shutdown,proto3" json:"shutdown,omitempty"` // the node resumes and fails back automatically after its next boot
-	Why           string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Node     string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`          // empty: the called node
+	Force    string                 `protobuf:"bytes,2,opt,name=force,proto3" json:"force,omitempty"`        // how to handle VMs that cannot be migrated: stop, save, wait; empty: refuse
+	Check    bool                   `protobuf:"varint,3,opt,name=check,proto3" json:"check,omitempty"`       // dry run
+	Shutdown bool                   `protobuf:"varint,4,opt,name=shutdown,proto3" json:"shutdown,omitempty"` // the node resumes and fails back automatically after its next boot
+	Why      string                 `protobuf:"bytes,5,opt,name=why,proto3" json:"why,omitempty"`
+	// With within_ms, no drain is begun: the call saves or shuts down the VMs that a drain in progress cannot migrate in time.
+	// The caller repeats it every second, with force and the time that is left.
+	WithinMs      int64 `protobuf:"varint,2000,opt,name=within_ms,json=withinMs,proto3" json:"within_ms,omitempty"`
+	LeftMs        int64 `protobuf:"varint,2001,opt,name=left_ms,json=leftMs,proto3" json:"left_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6023,12 +6027,27 @@ func (x *NodeDrainRequest) GetWhy() string {
 	return ""
 }
 
+func (x *NodeDrainRequest) GetWithinMs() int64 {
+	if x != nil {
+		return x.WithinMs
+	}
+	return 0
+}
+
+func (x *NodeDrainRequest) GetLeftMs() int64 {
+	if x != nil {
+		return x.LeftMs
+	}
+	return 0
+}
+
 type NodeDrainResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Plan          []*DrainItem           `protobuf:"bytes,2,rep,name=plan,proto3" json:"plan,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Node           string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Plan           []*DrainItem           `protobuf:"bytes,2,rep,name=plan,proto3" json:"plan,omitempty"`
+	KnowsDeadlines bool                   `protobuf:"varint,2000,opt,name=knows_deadlines,json=knowsDeadlines,proto3" json:"knows_deadlines,omitempty"` // the node supports within_ms
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *NodeDrainResponse) Reset() {
@@ -6073,6 +6092,13 @@ func (x *NodeDrainResponse) GetPlan() []*DrainItem {
 		return x.Plan
 	}
 	return nil
+}
+
+func (x *NodeDrainResponse) GetKnowsDeadlines() bool {
+	if x != nil {
+		return x.KnowsDeadlines
+	}
+	return false
 }
 
 // DrainItem is the plan for one group or volume of a drained node.
@@ -10422,6 +10448,9 @@ type BackupRestoreRequest struct {
 	AfterStop     bool                   `protobuf:"varint,1480,opt,name=after_stop,json=afterStop,proto3" json:"after_stop,omitempty"`       // with check: assume that the VM to replace has been stopped
 	Start         *EarlyStart            `protobuf:"bytes,1900,opt,name=start,proto3" json:"start,omitempty"`                                 // unset: the VM stays off
 	Disk          string                 `protobuf:"bytes,1901,opt,name=disk,proto3" json:"disk,omitempty"`                                   // restore only this disk, to the existing VM; with replace, instead of its disk of that name
+	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                                 // chooses the owner of a new VM, and the node of a start
+	Disconnected  bool                   `protobuf:"varint,2001,opt,name=disconnected,proto3" json:"disconnected,omitempty"`                  // leave the NICs out
+	Network       string                 `protobuf:"bytes,2002,opt,name=network,proto3" json:"network,omitempty"`                             // connect all NICs to this network instead of their own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -10522,6 +10551,27 @@ func (x *BackupRestoreRequest) GetStart() *EarlyStart {
 func (x *BackupRestoreRequest) GetDisk() string {
 	if x != nil {
 		return x.Disk
+	}
+	return ""
+}
+
+func (x *BackupRestoreRequest) GetPlace() *StartPlace {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
+func (x *BackupRestoreRequest) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
+}
+
+func (x *BackupRestoreRequest) GetNetwork() string {
+	if x != nil {
+		return x.Network
 	}
 	return ""
 }
@@ -10989,6 +11039,9 @@ type BackupUpdate struct {
 	Started       bool                   `protobuf:"varint,1900,opt,name=started,proto3" json:"started,omitempty"`                              // the VM was started before its disks were copied
 	EmptyDisks    []string               `protobuf:"bytes,1901,rep,name=empty_disks,json=emptyDisks,proto3" json:"empty_disks,omitempty"`       // disks that were excluded from the backup, and are empty in the restored VM
 	Disk          string                 `protobuf:"bytes,1902,opt,name=disk,proto3" json:"disk,omitempty"`                                     // the VM's name for a single disk that was restored
+	Isolated      bool                   `protobuf:"varint,2000,opt,name=isolated,proto3" json:"isolated,omitempty"`                            // the NICs were left out, or connected to another network
+	Twin          string                 `protobuf:"bytes,2001,opt,name=twin,proto3" json:"twin,omitempty"`                                     // the original VM, whose name and static addresses the connected copy has; empty: none
+	Overcommit    string                 `protobuf:"bytes,2002,opt,name=overcommit,proto3" json:"overcommit,omitempty"`                         // as the warning in VmStartResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -11124,6 +11177,27 @@ func (x *BackupUpdate) GetEmptyDisks() []string {
 func (x *BackupUpdate) GetDisk() string {
 	if x != nil {
 		return x.Disk
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetIsolated() bool {
+	if x != nil {
+		return x.Isolated
+	}
+	return false
+}
+
+func (x *BackupUpdate) GetTwin() string {
+	if x != nil {
+		return x.Twin
+	}
+	return ""
+}
+
+func (x *BackupUpdate) GetOvercommit() string {
+	if x != nil {
+		return x.Overcommit
 	}
 	return ""
 }
@@ -12438,7 +12512,7 @@ func (x *SanPathInfo) GetReason() string {
 type ProblemInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Severity      string                 `protobuf:"bytes,1,opt,name=severity,proto3" json:"severity,omitempty"` // error, warning
-	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type
+	Kind          string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`         // quorum, witness, node, version, watchdog, volume, path, san-path, space, machine, group, network, reserve, disarmed, update, devices, machine-type, capacity, stop-timeout
 	Subject       string                 `protobuf:"bytes,3,opt,name=subject,proto3" json:"subject,omitempty"`   // the name of the affected object; empty: the cluster
 	Text          string                 `protobuf:"bytes,4,opt,name=text,proto3" json:"text,omitempty"`
 	Means         string                 `protobuf:"bytes,5,opt,name=means,proto3" json:"means,omitempty"`
@@ -18073,6 +18147,10 @@ type NodeInfo struct {
 	KeeperVersion      string                 `protobuf:"bytes,800,opt,name=keeper_version,json=keeperVersion,proto3" json:"keeper_version,omitempty"`                   // the version of noded; empty: unknown
 	DiskFault          string                 `protobuf:"bytes,1300,opt,name=disk_fault,json=diskFault,proto3" json:"disk_fault,omitempty"`                              // why the node cannot write to its system disk; empty: it can
 	Bridges            []string               `protobuf:"bytes,1800,rep,name=bridges,proto3" json:"bridges,omitempty"`                                                   // the node's bridges, and the networks that its clusterd.yaml maps to one of them
+	MemoryLimitMib     uint64                 `protobuf:"varint,2000,opt,name=memory_limit_mib,json=memoryLimitMib,proto3" json:"memory_limit_mib,omitempty"`            // the memory that VMs may have together; 0: not known
+	MemoryGivenMib     uint64                 `protobuf:"varint,2001,opt,name=memory_given_mib,json=memoryGivenMib,proto3" json:"memory_given_mib,omitempty"`
+	CpuLimit           uint64                 `protobuf:"varint,2002,opt,name=cpu_limit,json=cpuLimit,proto3" json:"cpu_limit,omitempty"` // the vCPUs that VMs may have together; 0: no limit
+	CpusGiven          uint64                 `protobuf:"varint,2003,opt,name=cpus_given,json=cpusGiven,proto3" json:"cpus_given,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -18301,6 +18379,34 @@ func (x *NodeInfo) GetBridges() []string {
 		return x.Bridges
 	}
 	return nil
+}
+
+func (x *NodeInfo) GetMemoryLimitMib() uint64 {
+	if x != nil {
+		return x.MemoryLimitMib
+	}
+	return 0
+}
+
+func (x *NodeInfo) GetMemoryGivenMib() uint64 {
+	if x != nil {
+		return x.MemoryGivenMib
+	}
+	return 0
+}
+
+func (x *NodeInfo) GetCpuLimit() uint64 {
+	if x != nil {
+		return x.CpuLimit
+	}
+	return 0
+}
+
+func (x *NodeInfo) GetCpusGiven() uint64 {
+	if x != nil {
+		return x.CpusGiven
+	}
+	return 0
 }
 
 // WatchdogInfo is the device that resets a node when its noded hangs.
@@ -18861,41 +18967,42 @@ func (x *PauseCount) GetCount() uint32 {
 }
 
 type GroupInfo struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Name             string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Type             string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
-	State            string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
-	Owner            string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
-	Epoch            uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Detail           string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	Desired          string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
-	MigratingTo      string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
-	Volume           string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
-	MemoryMib        uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
-	StorageTo        string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
-	SavedMs          int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
-	SavedBytes       int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
-	SavedFault       string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
-	Policy           *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
-	Resources        []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
-	Watch            *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
-	Ended            string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
-	Cpus             uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
-	NextMemoryMib    uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
-	NextCpus         uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
-	Checkpoints      uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
-	OldCheckpoint    string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
-	CheckpointBytes  int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
-	MergeFault       string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
-	LostFiles        []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
-	Tags             []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
-	Guest            *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"`                                                 // unset: the VM is off, or its guest agent has not responded
-	MachineType      string                 `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`                  // QEMU's machine type at the VM's next start; empty: unknown
-	MachineTypeFault string                 `protobuf:"bytes,1621,opt,name=machine_type_fault,json=machineTypeFault,proto3" json:"machine_type_fault,omitempty"` // on which nodes QEMU has deprecated or lacks that type
-	MissingDevices   []string               `protobuf:"bytes,1622,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"`         // the devices that a Windows VM should have and lacks
-	DevicesPending   bool                   `protobuf:"varint,1623,opt,name=devices_pending,json=devicesPending,proto3" json:"devices_pending,omitempty"`        // the VM gets missing_devices at its next start
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state              protoimpl.MessageState `protogen:"open.v1"`
+	Name               string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Type               string                 `protobuf:"bytes,2,opt,name=type,proto3" json:"type,omitempty"`
+	State              string                 `protobuf:"bytes,3,opt,name=state,proto3" json:"state,omitempty"`
+	Owner              string                 `protobuf:"bytes,4,opt,name=owner,proto3" json:"owner,omitempty"`
+	Epoch              uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Detail             string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
+	Desired            string                 `protobuf:"bytes,7,opt,name=desired,proto3" json:"desired,omitempty"` // started, stopped
+	MigratingTo        string                 `protobuf:"bytes,8,opt,name=migrating_to,json=migratingTo,proto3" json:"migrating_to,omitempty"`
+	Volume             string                 `protobuf:"bytes,9,opt,name=volume,proto3" json:"volume,omitempty"`
+	MemoryMib          uint64                 `protobuf:"varint,10,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	StorageTo          string                 `protobuf:"bytes,152,opt,name=storage_to,json=storageTo,proto3" json:"storage_to,omitempty"` // the target volume of a storage move in progress
+	SavedMs            int64                  `protobuf:"varint,160,opt,name=saved_ms,json=savedMs,proto3" json:"saved_ms,omitempty"`      // when the VM's state was saved; 0: it has no saved state
+	SavedBytes         int64                  `protobuf:"varint,161,opt,name=saved_bytes,json=savedBytes,proto3" json:"saved_bytes,omitempty"`
+	SavedFault         string                 `protobuf:"bytes,162,opt,name=saved_fault,json=savedFault,proto3" json:"saved_fault,omitempty"` // why the saved state cannot be used
+	Policy             *PolicyInfo            `protobuf:"bytes,200,opt,name=policy,proto3" json:"policy,omitempty"`                           // unset for the cluster group
+	Resources          []*ResourceInfo        `protobuf:"bytes,260,rep,name=resources,proto3" json:"resources,omitempty"`
+	Watch              *WatchInfo             `protobuf:"bytes,320,opt,name=watch,proto3" json:"watch,omitempty"` // unset: the VM has no health checks
+	Ended              string                 `protobuf:"bytes,700,opt,name=ended,proto3" json:"ended,omitempty"` // how a stopped VM stopped: guest (it shut down), asked or late (its power was cut); empty: unknown
+	Cpus               uint32                 `protobuf:"varint,701,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	NextMemoryMib      uint64                 `protobuf:"varint,702,opt,name=next_memory_mib,json=nextMemoryMib,proto3" json:"next_memory_mib,omitempty"` // the memory at the next start, if the settings were changed; 0: unchanged
+	NextCpus           uint32                 `protobuf:"varint,703,opt,name=next_cpus,json=nextCpus,proto3" json:"next_cpus,omitempty"`
+	Checkpoints        uint32                 `protobuf:"varint,1000,opt,name=checkpoints,proto3" json:"checkpoints,omitempty"`                                // number of checkpoints
+	OldCheckpoint      string                 `protobuf:"bytes,1001,opt,name=old_checkpoint,json=oldCheckpoint,proto3" json:"old_checkpoint,omitempty"`        // the oldest checkpoint, if it is more than a week old
+	CheckpointBytes    int64                  `protobuf:"varint,1002,opt,name=checkpoint_bytes,json=checkpointBytes,proto3" json:"checkpoint_bytes,omitempty"` // size of the checkpoints when they were reported as large; otherwise 0
+	MergeFault         string                 `protobuf:"bytes,1003,opt,name=merge_fault,json=mergeFault,proto3" json:"merge_fault,omitempty"`                 // why deleted checkpoints cannot be merged
+	LostFiles          []string               `protobuf:"bytes,1440,rep,name=lost_files,json=lostFiles,proto3" json:"lost_files,omitempty"`                    // files that were deleted while the VM runs with them
+	Tags               []string               `protobuf:"bytes,1700,rep,name=tags,proto3" json:"tags,omitempty"`
+	Guest              *GuestDetails          `protobuf:"bytes,1701,opt,name=guest,proto3" json:"guest,omitempty"`                                                          // unset: the VM is off, or its guest agent has not responded
+	MachineType        string                 `protobuf:"bytes,1620,opt,name=machine_type,json=machineType,proto3" json:"machine_type,omitempty"`                           // QEMU's machine type at the VM's next start; empty: unknown
+	MachineTypeFault   string                 `protobuf:"bytes,1621,opt,name=machine_type_fault,json=machineTypeFault,proto3" json:"machine_type_fault,omitempty"`          // on which nodes QEMU has deprecated or lacks that type
+	MissingDevices     []string               `protobuf:"bytes,1622,rep,name=missing_devices,json=missingDevices,proto3" json:"missing_devices,omitempty"`                  // the devices that a Windows VM should have and lacks
+	DevicesPending     bool                   `protobuf:"varint,1623,opt,name=devices_pending,json=devicesPending,proto3" json:"devices_pending,omitempty"`                 // the VM gets missing_devices at its next start
+	StopTimeoutIsShort bool                   `protobuf:"varint,2000,opt,name=stop_timeout_is_short,json=stopTimeoutIsShort,proto3" json:"stop_timeout_is_short,omitempty"` // a Windows VM has the default shutdown timeout of other guests
+	unknownFields      protoimpl.UnknownFields
+	sizeCache          protoimpl.SizeCache
 }
 
 func (x *GroupInfo) Reset() {
@@ -19148,6 +19255,13 @@ func (x *GroupInfo) GetMissingDevices() []string {
 func (x *GroupInfo) GetDevicesPending() bool {
 	if x != nil {
 		return x.DevicesPending
+	}
+	return false
+}
+
+func (x *GroupInfo) GetStopTimeoutIsShort() bool {
+	if x != nil {
+		return x.StopTimeoutIsShort
 	}
 	return false
 }
@@ -23338,6 +23452,7 @@ type VmImportRequest struct {
 	Start         *EarlyStart `protobuf:"bytes,1900,opt,name=start,proto3" json:"start,omitempty"`                                    // make the VM highly available, and run it while its disks are copied
 	Remote        string      `protobuf:"bytes,1901,opt,name=remote,proto3" json:"remote,omitempty"`                                  // with start, for root: the ssh:// URL of the directory that is mounted at remote_mount
 	RemoteMount   string      `protobuf:"bytes,1902,opt,name=remote_mount,json=remoteMount,proto3" json:"remote_mount,omitempty"`
+	Place         *StartPlace `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"` // with start
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23498,6 +23613,13 @@ func (x *VmImportRequest) GetRemoteMount() string {
 	return ""
 }
 
+func (x *VmImportRequest) GetPlace() *StartPlace {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
 // ImportNetwork maps the former network of imported NICs to a new one.
 type ImportNetwork struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -23574,6 +23696,7 @@ type VmImportResponse struct {
 	Started    bool                   `protobuf:"varint,1900,opt,name=started,proto3" json:"started,omitempty"` // the VM runs; with check: it would
 	// The VMs of an appliance that has several. If the request chose none, only needs is set besides.
 	ApplianceVms  []string `protobuf:"bytes,1604,rep,name=appliance_vms,json=applianceVms,proto3" json:"appliance_vms,omitempty"`
+	Warning       string   `protobuf:"bytes,2000,opt,name=warning,proto3" json:"warning,omitempty"` // with start: as in VmStartResponse
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -23746,6 +23869,13 @@ func (x *VmImportResponse) GetApplianceVms() []string {
 		return x.ApplianceVms
 	}
 	return nil
+}
+
+func (x *VmImportResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type ImportedDisk struct {
@@ -23985,6 +24115,7 @@ type VmAddRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Volume        string                 `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
 	NewIdentity   bool                   `protobuf:"varint,3,opt,name=new_identity,json=newIdentity,proto3" json:"new_identity,omitempty"` // first give a copied VM a new UUID and MAC addresses
+	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                              // chooses the owner; unset: the called node if the VM fits there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -24038,6 +24169,13 @@ func (x *VmAddRequest) GetNewIdentity() bool {
 		return x.NewIdentity
 	}
 	return false
+}
+
+func (x *VmAddRequest) GetPlace() *StartPlace {
+	if x != nil {
+		return x.Place
+	}
+	return nil
 }
 
 type VmAddResponse struct {
@@ -24652,17 +24790,80 @@ func (x *VmRenameResponse) GetFolder() string {
 	return ""
 }
 
+// StartPlace says on which node a VM starts. Without node and best, that is its owner if it fits there, and otherwise the best node.
+type StartPlace struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Best          bool                   `protobuf:"varint,2,opt,name=best,proto3" json:"best,omitempty"`
+	IfFits        bool                   `protobuf:"varint,3,opt,name=if_fits,json=ifFits,proto3" json:"if_fits,omitempty"` // leave the VM off if its start would put a node beyond its limits
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StartPlace) Reset() {
+	*x = StartPlace{}
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StartPlace) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StartPlace) ProtoMessage() {}
+
+func (x *StartPlace) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StartPlace.ProtoReflect.Descriptor instead.
+func (*StartPlace) Descriptor() ([]byte, []int) {
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+}
+
+func (x *StartPlace) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *StartPlace) GetBest() bool {
+	if x != nil {
+		return x.Best
+	}
+	return false
+}
+
+func (x *StartPlace) GetIfFits() bool {
+	if x != nil {
+		return x.IfFits
+	}
+	return false
+}
+
 type VmStartRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Wait          bool                   `protobuf:"varint,2,opt,name=wait,proto3" json:"wait,omitempty"`
+	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`
+	Check         bool                   `protobuf:"varint,2001,opt,name=check,proto3" json:"check,omitempty"` // dry run. A node of an earlier version ignores this field and place, and starts the VM
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VmStartRequest) Reset() {
 	*x = VmStartRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24674,7 +24875,7 @@ func (x *VmStartRequest) String() string {
 func (*VmStartRequest) ProtoMessage() {}
 
 func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[378]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24687,7 +24888,7 @@ func (x *VmStartRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartRequest.ProtoReflect.Descriptor instead.
 func (*VmStartRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{378}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
 }
 
 func (x *VmStartRequest) GetName() string {
@@ -24704,16 +24905,33 @@ func (x *VmStartRequest) GetWait() bool {
 	return false
 }
 
+func (x *VmStartRequest) GetPlace() *StartPlace {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
+func (x *VmStartRequest) GetCheck() bool {
+	if x != nil {
+		return x.Check
+	}
+	return false
+}
+
 type VmStartResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
+	Node          string                 `protobuf:"bytes,2000,opt,name=node,proto3" json:"node,omitempty"`       // the node that was chosen
+	Why           string                 `protobuf:"bytes,2001,opt,name=why,proto3" json:"why,omitempty"`         // why that node is not the previous owner; empty: it is, or the caller has named it
+	Warning       string                 `protobuf:"bytes,2002,opt,name=warning,proto3" json:"warning,omitempty"` // how the start puts that node beyond its limits; empty: the VM fits. With if_fits, the VM was not started
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VmStartResponse) Reset() {
 	*x = VmStartResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24725,7 +24943,7 @@ func (x *VmStartResponse) String() string {
 func (*VmStartResponse) ProtoMessage() {}
 
 func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[379]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24738,7 +24956,7 @@ func (x *VmStartResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStartResponse.ProtoReflect.Descriptor instead.
 func (*VmStartResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{379}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
 }
 
 func (x *VmStartResponse) GetGroup() *GroupInfo {
@@ -24746,6 +24964,27 @@ func (x *VmStartResponse) GetGroup() *GroupInfo {
 		return x.Group
 	}
 	return nil
+}
+
+func (x *VmStartResponse) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *VmStartResponse) GetWhy() string {
+	if x != nil {
+		return x.Why
+	}
+	return ""
+}
+
+func (x *VmStartResponse) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 type VmControlRequest struct {
@@ -24759,7 +24998,7 @@ type VmControlRequest struct {
 
 func (x *VmControlRequest) Reset() {
 	*x = VmControlRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24771,7 +25010,7 @@ func (x *VmControlRequest) String() string {
 func (*VmControlRequest) ProtoMessage() {}
 
 func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[380]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24784,7 +25023,7 @@ func (x *VmControlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlRequest.ProtoReflect.Descriptor instead.
 func (*VmControlRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{380}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
 }
 
 func (x *VmControlRequest) GetName() string {
@@ -24818,7 +25057,7 @@ type VmControlResponse struct {
 
 func (x *VmControlResponse) Reset() {
 	*x = VmControlResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24830,7 +25069,7 @@ func (x *VmControlResponse) String() string {
 func (*VmControlResponse) ProtoMessage() {}
 
 func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[381]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24843,7 +25082,7 @@ func (x *VmControlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmControlResponse.ProtoReflect.Descriptor instead.
 func (*VmControlResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{381}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
 }
 
 func (x *VmControlResponse) GetGroup() *GroupInfo {
@@ -24872,7 +25111,7 @@ type GuestDetails struct {
 
 func (x *GuestDetails) Reset() {
 	*x = GuestDetails{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24884,7 +25123,7 @@ func (x *GuestDetails) String() string {
 func (*GuestDetails) ProtoMessage() {}
 
 func (x *GuestDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[382]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24897,7 +25136,7 @@ func (x *GuestDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestDetails.ProtoReflect.Descriptor instead.
 func (*GuestDetails) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{382}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
 }
 
 func (x *GuestDetails) GetHostName() string {
@@ -24929,13 +25168,14 @@ type VmStopRequest struct {
 	TimeoutMs     int64                  `protobuf:"varint,700,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"` // the guest's shutdown timeout, counted from the first request; if 0 or shorter, the timeout in the VM's settings applies
 	AskMs         int64                  `protobuf:"varint,701,opt,name=ask_ms,json=askMs,proto3" json:"ask_ms,omitempty"`             // extra time after the timeout before the power is cut, in which the user is prompted. The call returns when the guest's time is over
 	WaitMs        int64                  `protobuf:"varint,702,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`          // the remaining part of the guest's time; 0: all of it
+	NeverCut      bool                   `protobuf:"varint,2000,opt,name=never_cut,json=neverCut,proto3" json:"never_cut,omitempty"`   // wait for the guest without a timeout. A later request without this field ends that
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VmStopRequest) Reset() {
 	*x = VmStopRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24947,7 +25187,7 @@ func (x *VmStopRequest) String() string {
 func (*VmStopRequest) ProtoMessage() {}
 
 func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[383]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24960,7 +25200,7 @@ func (x *VmStopRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopRequest.ProtoReflect.Descriptor instead.
 func (*VmStopRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{383}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
 }
 
 func (x *VmStopRequest) GetName() string {
@@ -25005,6 +25245,13 @@ func (x *VmStopRequest) GetWaitMs() int64 {
 	return 0
 }
 
+func (x *VmStopRequest) GetNeverCut() bool {
+	if x != nil {
+		return x.NeverCut
+	}
+	return false
+}
+
 type VmStopResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *GroupInfo             `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -25015,7 +25262,7 @@ type VmStopResponse struct {
 
 func (x *VmStopResponse) Reset() {
 	*x = VmStopResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25027,7 +25274,7 @@ func (x *VmStopResponse) String() string {
 func (*VmStopResponse) ProtoMessage() {}
 
 func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[384]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25040,7 +25287,7 @@ func (x *VmStopResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmStopResponse.ProtoReflect.Descriptor instead.
 func (*VmStopResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{384}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
 }
 
 func (x *VmStopResponse) GetGroup() *GroupInfo {
@@ -25067,7 +25314,7 @@ type VmSaveRequest struct {
 
 func (x *VmSaveRequest) Reset() {
 	*x = VmSaveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25079,7 +25326,7 @@ func (x *VmSaveRequest) String() string {
 func (*VmSaveRequest) ProtoMessage() {}
 
 func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[385]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25092,7 +25339,7 @@ func (x *VmSaveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveRequest.ProtoReflect.Descriptor instead.
 func (*VmSaveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{385}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
 }
 
 func (x *VmSaveRequest) GetName() string {
@@ -25118,7 +25365,7 @@ type VmSaveResponse struct {
 
 func (x *VmSaveResponse) Reset() {
 	*x = VmSaveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25130,7 +25377,7 @@ func (x *VmSaveResponse) String() string {
 func (*VmSaveResponse) ProtoMessage() {}
 
 func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[386]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25143,7 +25390,7 @@ func (x *VmSaveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSaveResponse.ProtoReflect.Descriptor instead.
 func (*VmSaveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{386}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
 }
 
 func (x *VmSaveResponse) GetGroup() *GroupInfo {
@@ -25171,7 +25418,7 @@ type PeerInfo struct {
 
 func (x *PeerInfo) Reset() {
 	*x = PeerInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25183,7 +25430,7 @@ func (x *PeerInfo) String() string {
 func (*PeerInfo) ProtoMessage() {}
 
 func (x *PeerInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[387]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25196,7 +25443,7 @@ func (x *PeerInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInfo.ProtoReflect.Descriptor instead.
 func (*PeerInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{387}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
 }
 
 func (x *PeerInfo) GetName() string {
@@ -25272,7 +25519,7 @@ type PeerEnrollRequest struct {
 
 func (x *PeerEnrollRequest) Reset() {
 	*x = PeerEnrollRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25284,7 +25531,7 @@ func (x *PeerEnrollRequest) String() string {
 func (*PeerEnrollRequest) ProtoMessage() {}
 
 func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[388]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25297,7 +25544,7 @@ func (x *PeerEnrollRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollRequest.ProtoReflect.Descriptor instead.
 func (*PeerEnrollRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{388}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
 }
 
 func (x *PeerEnrollRequest) GetAddresses() []string {
@@ -25324,7 +25571,7 @@ type PeerEnrollResponse struct {
 
 func (x *PeerEnrollResponse) Reset() {
 	*x = PeerEnrollResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25336,7 +25583,7 @@ func (x *PeerEnrollResponse) String() string {
 func (*PeerEnrollResponse) ProtoMessage() {}
 
 func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[389]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25349,7 +25596,7 @@ func (x *PeerEnrollResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerEnrollResponse.ProtoReflect.Descriptor instead.
 func (*PeerEnrollResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{389}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
 }
 
 func (x *PeerEnrollResponse) GetLine() string {
@@ -25377,7 +25624,7 @@ type PeerAddRequest struct {
 
 func (x *PeerAddRequest) Reset() {
 	*x = PeerAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25389,7 +25636,7 @@ func (x *PeerAddRequest) String() string {
 func (*PeerAddRequest) ProtoMessage() {}
 
 func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[390]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25402,7 +25649,7 @@ func (x *PeerAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAddRequest.ProtoReflect.Descriptor instead.
 func (*PeerAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{390}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
 }
 
 func (x *PeerAddRequest) GetLine() string {
@@ -25437,7 +25684,7 @@ type PeerSetRequest struct {
 
 func (x *PeerSetRequest) Reset() {
 	*x = PeerSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25449,7 +25696,7 @@ func (x *PeerSetRequest) String() string {
 func (*PeerSetRequest) ProtoMessage() {}
 
 func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[391]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25462,7 +25709,7 @@ func (x *PeerSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSetRequest.ProtoReflect.Descriptor instead.
 func (*PeerSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{391}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
 }
 
 func (x *PeerSetRequest) GetName() string {
@@ -25495,7 +25742,7 @@ type PeerRequest struct {
 
 func (x *PeerRequest) Reset() {
 	*x = PeerRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25507,7 +25754,7 @@ func (x *PeerRequest) String() string {
 func (*PeerRequest) ProtoMessage() {}
 
 func (x *PeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[392]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25520,7 +25767,7 @@ func (x *PeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRequest.ProtoReflect.Descriptor instead.
 func (*PeerRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{392}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
 }
 
 func (x *PeerRequest) GetName() string {
@@ -25550,7 +25797,7 @@ type ReplicaInfo struct {
 
 func (x *ReplicaInfo) Reset() {
 	*x = ReplicaInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25562,7 +25809,7 @@ func (x *ReplicaInfo) String() string {
 func (*ReplicaInfo) ProtoMessage() {}
 
 func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[393]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25575,7 +25822,7 @@ func (x *ReplicaInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{393}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
 }
 
 func (x *ReplicaInfo) GetMachine() string {
@@ -25663,7 +25910,7 @@ type ReplicaListRequest struct {
 
 func (x *ReplicaListRequest) Reset() {
 	*x = ReplicaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25675,7 +25922,7 @@ func (x *ReplicaListRequest) String() string {
 func (*ReplicaListRequest) ProtoMessage() {}
 
 func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[394]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25688,7 +25935,7 @@ func (x *ReplicaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{394}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
 }
 
 type ReplicaListResponse struct {
@@ -25701,7 +25948,7 @@ type ReplicaListResponse struct {
 
 func (x *ReplicaListResponse) Reset() {
 	*x = ReplicaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25713,7 +25960,7 @@ func (x *ReplicaListResponse) String() string {
 func (*ReplicaListResponse) ProtoMessage() {}
 
 func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[395]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25726,7 +25973,7 @@ func (x *ReplicaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaListResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{395}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
 }
 
 func (x *ReplicaListResponse) GetReplicas() []*ReplicaInfo {
@@ -25753,7 +26000,7 @@ type ReplicaRequest struct {
 
 func (x *ReplicaRequest) Reset() {
 	*x = ReplicaRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25765,7 +26012,7 @@ func (x *ReplicaRequest) String() string {
 func (*ReplicaRequest) ProtoMessage() {}
 
 func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[396]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25778,7 +26025,7 @@ func (x *ReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{396}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
 }
 
 func (x *ReplicaRequest) GetMachine() string {
@@ -25807,7 +26054,7 @@ type ReplicaPointInfo struct {
 
 func (x *ReplicaPointInfo) Reset() {
 	*x = ReplicaPointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25819,7 +26066,7 @@ func (x *ReplicaPointInfo) String() string {
 func (*ReplicaPointInfo) ProtoMessage() {}
 
 func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[397]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25832,7 +26079,7 @@ func (x *ReplicaPointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointInfo.ProtoReflect.Descriptor instead.
 func (*ReplicaPointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{397}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
 }
 
 func (x *ReplicaPointInfo) GetId() string {
@@ -25872,7 +26119,7 @@ type ReplicaPointsResponse struct {
 
 func (x *ReplicaPointsResponse) Reset() {
 	*x = ReplicaPointsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25884,7 +26131,7 @@ func (x *ReplicaPointsResponse) String() string {
 func (*ReplicaPointsResponse) ProtoMessage() {}
 
 func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[398]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25897,7 +26144,7 @@ func (x *ReplicaPointsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaPointsResponse.ProtoReflect.Descriptor instead.
 func (*ReplicaPointsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{398}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
 }
 
 func (x *ReplicaPointsResponse) GetPoints() []*ReplicaPointInfo {
@@ -25919,7 +26166,7 @@ type ReplicaEnableRequest struct {
 
 func (x *ReplicaEnableRequest) Reset() {
 	*x = ReplicaEnableRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25931,7 +26178,7 @@ func (x *ReplicaEnableRequest) String() string {
 func (*ReplicaEnableRequest) ProtoMessage() {}
 
 func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[399]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25944,7 +26191,7 @@ func (x *ReplicaEnableRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnableRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaEnableRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{399}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
 }
 
 func (x *ReplicaEnableRequest) GetMachine() string {
@@ -25988,7 +26235,7 @@ type ReplicaFailoverRequest struct {
 
 func (x *ReplicaFailoverRequest) Reset() {
 	*x = ReplicaFailoverRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26000,7 +26247,7 @@ func (x *ReplicaFailoverRequest) String() string {
 func (*ReplicaFailoverRequest) ProtoMessage() {}
 
 func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[400]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26013,7 +26260,7 @@ func (x *ReplicaFailoverRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaFailoverRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaFailoverRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{400}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
 }
 
 func (x *ReplicaFailoverRequest) GetMachine() string {
@@ -26064,7 +26311,7 @@ type ReplicaTestRequest struct {
 
 func (x *ReplicaTestRequest) Reset() {
 	*x = ReplicaTestRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26076,7 +26323,7 @@ func (x *ReplicaTestRequest) String() string {
 func (*ReplicaTestRequest) ProtoMessage() {}
 
 func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[401]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26089,7 +26336,7 @@ func (x *ReplicaTestRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTestRequest.ProtoReflect.Descriptor instead.
 func (*ReplicaTestRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{401}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
 }
 
 func (x *ReplicaTestRequest) GetMachine() string {
@@ -26143,7 +26390,7 @@ type ReplicaUpdate struct {
 
 func (x *ReplicaUpdate) Reset() {
 	*x = ReplicaUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26155,7 +26402,7 @@ func (x *ReplicaUpdate) String() string {
 func (*ReplicaUpdate) ProtoMessage() {}
 
 func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[402]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26168,7 +26415,7 @@ func (x *ReplicaUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaUpdate.ProtoReflect.Descriptor instead.
 func (*ReplicaUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{402}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
 }
 
 func (x *ReplicaUpdate) GetStep() string {
@@ -26239,7 +26486,7 @@ type CheckpointInfo struct {
 
 func (x *CheckpointInfo) Reset() {
 	*x = CheckpointInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26251,7 +26498,7 @@ func (x *CheckpointInfo) String() string {
 func (*CheckpointInfo) ProtoMessage() {}
 
 func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[403]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26264,7 +26511,7 @@ func (x *CheckpointInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointInfo.ProtoReflect.Descriptor instead.
 func (*CheckpointInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{403}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
 }
 
 func (x *CheckpointInfo) GetId() uint64 {
@@ -26346,7 +26593,7 @@ type CheckpointListRequest struct {
 
 func (x *CheckpointListRequest) Reset() {
 	*x = CheckpointListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26358,7 +26605,7 @@ func (x *CheckpointListRequest) String() string {
 func (*CheckpointListRequest) ProtoMessage() {}
 
 func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[404]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26371,7 +26618,7 @@ func (x *CheckpointListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{404}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
 }
 
 func (x *CheckpointListRequest) GetName() string {
@@ -26396,7 +26643,7 @@ type CheckpointListResponse struct {
 
 func (x *CheckpointListResponse) Reset() {
 	*x = CheckpointListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26408,7 +26655,7 @@ func (x *CheckpointListResponse) String() string {
 func (*CheckpointListResponse) ProtoMessage() {}
 
 func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[405]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26421,7 +26668,7 @@ func (x *CheckpointListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointListResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{405}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
 }
 
 func (x *CheckpointListResponse) GetName() string {
@@ -26485,7 +26732,7 @@ type CheckpointCreateRequest struct {
 
 func (x *CheckpointCreateRequest) Reset() {
 	*x = CheckpointCreateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26497,7 +26744,7 @@ func (x *CheckpointCreateRequest) String() string {
 func (*CheckpointCreateRequest) ProtoMessage() {}
 
 func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[406]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26510,7 +26757,7 @@ func (x *CheckpointCreateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreateRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointCreateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{406}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
 }
 
 func (x *CheckpointCreateRequest) GetName() string {
@@ -26553,7 +26800,7 @@ type CheckpointRevertRequest struct {
 
 func (x *CheckpointRevertRequest) Reset() {
 	*x = CheckpointRevertRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26565,7 +26812,7 @@ func (x *CheckpointRevertRequest) String() string {
 func (*CheckpointRevertRequest) ProtoMessage() {}
 
 func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[407]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26578,7 +26825,7 @@ func (x *CheckpointRevertRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{407}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
 }
 
 func (x *CheckpointRevertRequest) GetName() string {
@@ -26620,7 +26867,7 @@ type CheckpointRevertResponse struct {
 
 func (x *CheckpointRevertResponse) Reset() {
 	*x = CheckpointRevertResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26632,7 +26879,7 @@ func (x *CheckpointRevertResponse) String() string {
 func (*CheckpointRevertResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[408]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26645,7 +26892,7 @@ func (x *CheckpointRevertResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{408}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
 }
 
 func (x *CheckpointRevertResponse) GetCheckpoint() string {
@@ -26680,7 +26927,7 @@ type CheckpointDeleteRequest struct {
 
 func (x *CheckpointDeleteRequest) Reset() {
 	*x = CheckpointDeleteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26692,7 +26939,7 @@ func (x *CheckpointDeleteRequest) String() string {
 func (*CheckpointDeleteRequest) ProtoMessage() {}
 
 func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[409]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26705,7 +26952,7 @@ func (x *CheckpointDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{409}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
 }
 
 func (x *CheckpointDeleteRequest) GetName() string {
@@ -26739,7 +26986,7 @@ type CheckpointDeleteResponse struct {
 
 func (x *CheckpointDeleteResponse) Reset() {
 	*x = CheckpointDeleteResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26751,7 +26998,7 @@ func (x *CheckpointDeleteResponse) String() string {
 func (*CheckpointDeleteResponse) ProtoMessage() {}
 
 func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[410]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26764,7 +27011,7 @@ func (x *CheckpointDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDeleteResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{410}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
 }
 
 func (x *CheckpointDeleteResponse) GetDeleted() []string {
@@ -26790,7 +27037,7 @@ type VmDiscardStateRequest struct {
 
 func (x *VmDiscardStateRequest) Reset() {
 	*x = VmDiscardStateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26802,7 +27049,7 @@ func (x *VmDiscardStateRequest) String() string {
 func (*VmDiscardStateRequest) ProtoMessage() {}
 
 func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[411]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26815,7 +27062,7 @@ func (x *VmDiscardStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateRequest.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{411}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
 }
 
 func (x *VmDiscardStateRequest) GetName() string {
@@ -26834,7 +27081,7 @@ type VmDiscardStateResponse struct {
 
 func (x *VmDiscardStateResponse) Reset() {
 	*x = VmDiscardStateResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26846,7 +27093,7 @@ func (x *VmDiscardStateResponse) String() string {
 func (*VmDiscardStateResponse) ProtoMessage() {}
 
 func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[412]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26859,7 +27106,7 @@ func (x *VmDiscardStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiscardStateResponse.ProtoReflect.Descriptor instead.
 func (*VmDiscardStateResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{412}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
 }
 
 func (x *VmDiscardStateResponse) GetGroup() *GroupInfo {
@@ -26879,7 +27126,7 @@ type VmMoveRequest struct {
 
 func (x *VmMoveRequest) Reset() {
 	*x = VmMoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26891,7 +27138,7 @@ func (x *VmMoveRequest) String() string {
 func (*VmMoveRequest) ProtoMessage() {}
 
 func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[413]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26904,7 +27151,7 @@ func (x *VmMoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveRequest.ProtoReflect.Descriptor instead.
 func (*VmMoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{413}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
 }
 
 func (x *VmMoveRequest) GetName() string {
@@ -26930,7 +27177,7 @@ type VmMoveResponse struct {
 
 func (x *VmMoveResponse) Reset() {
 	*x = VmMoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26942,7 +27189,7 @@ func (x *VmMoveResponse) String() string {
 func (*VmMoveResponse) ProtoMessage() {}
 
 func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[414]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -26955,7 +27202,7 @@ func (x *VmMoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMoveResponse.ProtoReflect.Descriptor instead.
 func (*VmMoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{414}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
 }
 
 func (x *VmMoveResponse) GetGroup() *GroupInfo {
@@ -26977,7 +27224,7 @@ type VmMediumRequest struct {
 
 func (x *VmMediumRequest) Reset() {
 	*x = VmMediumRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -26989,7 +27236,7 @@ func (x *VmMediumRequest) String() string {
 func (*VmMediumRequest) ProtoMessage() {}
 
 func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[415]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27002,7 +27249,7 @@ func (x *VmMediumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumRequest.ProtoReflect.Descriptor instead.
 func (*VmMediumRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{415}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
 }
 
 func (x *VmMediumRequest) GetName() string {
@@ -27043,7 +27290,7 @@ type VmMediumResponse struct {
 
 func (x *VmMediumResponse) Reset() {
 	*x = VmMediumResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27055,7 +27302,7 @@ func (x *VmMediumResponse) String() string {
 func (*VmMediumResponse) ProtoMessage() {}
 
 func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[416]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27068,7 +27315,7 @@ func (x *VmMediumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmMediumResponse.ProtoReflect.Descriptor instead.
 func (*VmMediumResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{416}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
 }
 
 func (x *VmMediumResponse) GetRunning() bool {
@@ -27105,7 +27352,7 @@ type VmChangeRequest struct {
 
 func (x *VmChangeRequest) Reset() {
 	*x = VmChangeRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27117,7 +27364,7 @@ func (x *VmChangeRequest) String() string {
 func (*VmChangeRequest) ProtoMessage() {}
 
 func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[417]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27130,7 +27377,7 @@ func (x *VmChangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeRequest.ProtoReflect.Descriptor instead.
 func (*VmChangeRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{417}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
 }
 
 func (x *VmChangeRequest) GetName() string {
@@ -27292,7 +27539,7 @@ type VmSet struct {
 
 func (x *VmSet) Reset() {
 	*x = VmSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27304,7 +27551,7 @@ func (x *VmSet) String() string {
 func (*VmSet) ProtoMessage() {}
 
 func (x *VmSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[418]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27317,7 +27564,7 @@ func (x *VmSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSet.ProtoReflect.Descriptor instead.
 func (*VmSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{418}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
 }
 
 func (x *VmSet) GetMemoryMib() int64 {
@@ -27422,7 +27669,7 @@ type VmSetHardware struct {
 
 func (x *VmSetHardware) Reset() {
 	*x = VmSetHardware{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27434,7 +27681,7 @@ func (x *VmSetHardware) String() string {
 func (*VmSetHardware) ProtoMessage() {}
 
 func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[419]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27447,7 +27694,7 @@ func (x *VmSetHardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSetHardware.ProtoReflect.Descriptor instead.
 func (*VmSetHardware) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{419}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
 }
 
 func (x *VmSetHardware) GetFirmware() string {
@@ -27526,7 +27773,7 @@ type SecureBootCertificates struct {
 
 func (x *SecureBootCertificates) Reset() {
 	*x = SecureBootCertificates{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27538,7 +27785,7 @@ func (x *SecureBootCertificates) String() string {
 func (*SecureBootCertificates) ProtoMessage() {}
 
 func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[420]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27551,7 +27798,7 @@ func (x *SecureBootCertificates) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecureBootCertificates.ProtoReflect.Descriptor instead.
 func (*SecureBootCertificates) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{420}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
 }
 
 func (x *SecureBootCertificates) GetDb() []string {
@@ -27591,7 +27838,7 @@ type VmTags struct {
 
 func (x *VmTags) Reset() {
 	*x = VmTags{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27603,7 +27850,7 @@ func (x *VmTags) String() string {
 func (*VmTags) ProtoMessage() {}
 
 func (x *VmTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[421]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27616,7 +27863,7 @@ func (x *VmTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmTags.ProtoReflect.Descriptor instead.
 func (*VmTags) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{421}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
 }
 
 func (x *VmTags) GetAll() []string {
@@ -27642,7 +27889,7 @@ type VmDiskAdd struct {
 
 func (x *VmDiskAdd) Reset() {
 	*x = VmDiskAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27654,7 +27901,7 @@ func (x *VmDiskAdd) String() string {
 func (*VmDiskAdd) ProtoMessage() {}
 
 func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[422]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27667,7 +27914,7 @@ func (x *VmDiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskAdd.ProtoReflect.Descriptor instead.
 func (*VmDiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{422}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
 }
 
 func (x *VmDiskAdd) GetPath() string {
@@ -27739,7 +27986,7 @@ type VmDiskSet struct {
 
 func (x *VmDiskSet) Reset() {
 	*x = VmDiskSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27751,7 +27998,7 @@ func (x *VmDiskSet) String() string {
 func (*VmDiskSet) ProtoMessage() {}
 
 func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[423]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27764,7 +28011,7 @@ func (x *VmDiskSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskSet.ProtoReflect.Descriptor instead.
 func (*VmDiskSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{423}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
 }
 
 func (x *VmDiskSet) GetDisk() string {
@@ -27812,7 +28059,7 @@ type VmDiskGrow struct {
 
 func (x *VmDiskGrow) Reset() {
 	*x = VmDiskGrow{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27824,7 +28071,7 @@ func (x *VmDiskGrow) String() string {
 func (*VmDiskGrow) ProtoMessage() {}
 
 func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[424]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27837,7 +28084,7 @@ func (x *VmDiskGrow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskGrow.ProtoReflect.Descriptor instead.
 func (*VmDiskGrow) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{424}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
 }
 
 func (x *VmDiskGrow) GetDisk() string {
@@ -27864,7 +28111,7 @@ type VmDiskRemove struct {
 
 func (x *VmDiskRemove) Reset() {
 	*x = VmDiskRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27876,7 +28123,7 @@ func (x *VmDiskRemove) String() string {
 func (*VmDiskRemove) ProtoMessage() {}
 
 func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[425]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27889,7 +28136,7 @@ func (x *VmDiskRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskRemove.ProtoReflect.Descriptor instead.
 func (*VmDiskRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{425}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
 }
 
 func (x *VmDiskRemove) GetDisk() string {
@@ -27918,7 +28165,7 @@ type VmCardAdd struct {
 
 func (x *VmCardAdd) Reset() {
 	*x = VmCardAdd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27930,7 +28177,7 @@ func (x *VmCardAdd) String() string {
 func (*VmCardAdd) ProtoMessage() {}
 
 func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[426]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -27943,7 +28190,7 @@ func (x *VmCardAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardAdd.ProtoReflect.Descriptor instead.
 func (*VmCardAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{426}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
 }
 
 func (x *VmCardAdd) GetNetwork() string {
@@ -27986,7 +28233,7 @@ type VmCardSet struct {
 
 func (x *VmCardSet) Reset() {
 	*x = VmCardSet{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -27998,7 +28245,7 @@ func (x *VmCardSet) String() string {
 func (*VmCardSet) ProtoMessage() {}
 
 func (x *VmCardSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[427]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28011,7 +28258,7 @@ func (x *VmCardSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardSet.ProtoReflect.Descriptor instead.
 func (*VmCardSet) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{427}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
 }
 
 func (x *VmCardSet) GetCard() string {
@@ -28051,7 +28298,7 @@ type VmCardRemove struct {
 
 func (x *VmCardRemove) Reset() {
 	*x = VmCardRemove{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28063,7 +28310,7 @@ func (x *VmCardRemove) String() string {
 func (*VmCardRemove) ProtoMessage() {}
 
 func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[428]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28076,7 +28323,7 @@ func (x *VmCardRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardRemove.ProtoReflect.Descriptor instead.
 func (*VmCardRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{428}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
 }
 
 func (x *VmCardRemove) GetCard() string {
@@ -28101,7 +28348,7 @@ type VmChangeResponse struct {
 
 func (x *VmChangeResponse) Reset() {
 	*x = VmChangeResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28113,7 +28360,7 @@ func (x *VmChangeResponse) String() string {
 func (*VmChangeResponse) ProtoMessage() {}
 
 func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[429]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28126,7 +28373,7 @@ func (x *VmChangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmChangeResponse.ProtoReflect.Descriptor instead.
 func (*VmChangeResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{429}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
 }
 
 func (x *VmChangeResponse) GetRunning() bool {
@@ -28190,7 +28437,7 @@ type VmDifference struct {
 
 func (x *VmDifference) Reset() {
 	*x = VmDifference{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28202,7 +28449,7 @@ func (x *VmDifference) String() string {
 func (*VmDifference) ProtoMessage() {}
 
 func (x *VmDifference) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[430]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28215,7 +28462,7 @@ func (x *VmDifference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDifference.ProtoReflect.Descriptor instead.
 func (*VmDifference) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{430}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
 }
 
 func (x *VmDifference) GetSetting() string {
@@ -28255,7 +28502,7 @@ type VmDiskInfo struct {
 
 func (x *VmDiskInfo) Reset() {
 	*x = VmDiskInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28267,7 +28514,7 @@ func (x *VmDiskInfo) String() string {
 func (*VmDiskInfo) ProtoMessage() {}
 
 func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[431]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28280,7 +28527,7 @@ func (x *VmDiskInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmDiskInfo.ProtoReflect.Descriptor instead.
 func (*VmDiskInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{431}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
 }
 
 func (x *VmDiskInfo) GetPath() string {
@@ -28351,7 +28598,7 @@ type VmCardInfo struct {
 
 func (x *VmCardInfo) Reset() {
 	*x = VmCardInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28363,7 +28610,7 @@ func (x *VmCardInfo) String() string {
 func (*VmCardInfo) ProtoMessage() {}
 
 func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[432]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28376,7 +28623,7 @@ func (x *VmCardInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmCardInfo.ProtoReflect.Descriptor instead.
 func (*VmCardInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{432}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
 }
 
 func (x *VmCardInfo) GetMac() string {
@@ -28423,7 +28670,7 @@ type MediumInfo struct {
 
 func (x *MediumInfo) Reset() {
 	*x = MediumInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28435,7 +28682,7 @@ func (x *MediumInfo) String() string {
 func (*MediumInfo) ProtoMessage() {}
 
 func (x *MediumInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[433]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28448,7 +28695,7 @@ func (x *MediumInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumInfo.ProtoReflect.Descriptor instead.
 func (*MediumInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{433}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
 }
 
 func (x *MediumInfo) GetName() string {
@@ -28511,7 +28758,7 @@ type MediaAddRequest struct {
 
 func (x *MediaAddRequest) Reset() {
 	*x = MediaAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28523,7 +28770,7 @@ func (x *MediaAddRequest) String() string {
 func (*MediaAddRequest) ProtoMessage() {}
 
 func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[434]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28536,7 +28783,7 @@ func (x *MediaAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddRequest.ProtoReflect.Descriptor instead.
 func (*MediaAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{434}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
 }
 
 func (x *MediaAddRequest) GetStart() *MediumStart {
@@ -28572,7 +28819,7 @@ type MediumStart struct {
 
 func (x *MediumStart) Reset() {
 	*x = MediumStart{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28584,7 +28831,7 @@ func (x *MediumStart) String() string {
 func (*MediumStart) ProtoMessage() {}
 
 func (x *MediumStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[435]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28597,7 +28844,7 @@ func (x *MediumStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumStart.ProtoReflect.Descriptor instead.
 func (*MediumStart) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{435}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
 }
 
 func (x *MediumStart) GetName() string {
@@ -28638,7 +28885,7 @@ type MediumEnd struct {
 
 func (x *MediumEnd) Reset() {
 	*x = MediumEnd{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28650,7 +28897,7 @@ func (x *MediumEnd) String() string {
 func (*MediumEnd) ProtoMessage() {}
 
 func (x *MediumEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[436]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28663,7 +28910,7 @@ func (x *MediumEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediumEnd.ProtoReflect.Descriptor instead.
 func (*MediumEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{436}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
 }
 
 func (x *MediumEnd) GetSize() int64 {
@@ -28689,7 +28936,7 @@ type MediaAddResponse struct {
 
 func (x *MediaAddResponse) Reset() {
 	*x = MediaAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28701,7 +28948,7 @@ func (x *MediaAddResponse) String() string {
 func (*MediaAddResponse) ProtoMessage() {}
 
 func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[437]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28714,7 +28961,7 @@ func (x *MediaAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaAddResponse.ProtoReflect.Descriptor instead.
 func (*MediaAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{437}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
 }
 
 func (x *MediaAddResponse) GetMedium() *MediumInfo {
@@ -28743,7 +28990,7 @@ type UploadInfo struct {
 
 func (x *UploadInfo) Reset() {
 	*x = UploadInfo{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28755,7 +29002,7 @@ func (x *UploadInfo) String() string {
 func (*UploadInfo) ProtoMessage() {}
 
 func (x *UploadInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[438]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28768,7 +29015,7 @@ func (x *UploadInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadInfo.ProtoReflect.Descriptor instead.
 func (*UploadInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{438}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
 }
 
 func (x *UploadInfo) GetId() string {
@@ -28848,7 +29095,7 @@ type UploadWriteRequest struct {
 
 func (x *UploadWriteRequest) Reset() {
 	*x = UploadWriteRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28860,7 +29107,7 @@ func (x *UploadWriteRequest) String() string {
 func (*UploadWriteRequest) ProtoMessage() {}
 
 func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[439]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28873,7 +29120,7 @@ func (x *UploadWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadWriteRequest.ProtoReflect.Descriptor instead.
 func (*UploadWriteRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{439}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
 }
 
 func (x *UploadWriteRequest) GetId() string {
@@ -28930,7 +29177,7 @@ type UploadFinishRequest struct {
 
 func (x *UploadFinishRequest) Reset() {
 	*x = UploadFinishRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -28942,7 +29189,7 @@ func (x *UploadFinishRequest) String() string {
 func (*UploadFinishRequest) ProtoMessage() {}
 
 func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[440]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -28955,7 +29202,7 @@ func (x *UploadFinishRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadFinishRequest.ProtoReflect.Descriptor instead.
 func (*UploadFinishRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{440}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
 }
 
 func (x *UploadFinishRequest) GetId() string {
@@ -28994,7 +29241,7 @@ type UploadListRequest struct {
 
 func (x *UploadListRequest) Reset() {
 	*x = UploadListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29006,7 +29253,7 @@ func (x *UploadListRequest) String() string {
 func (*UploadListRequest) ProtoMessage() {}
 
 func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[441]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29019,7 +29266,7 @@ func (x *UploadListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListRequest.ProtoReflect.Descriptor instead.
 func (*UploadListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{441}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
 }
 
 type UploadListResponse struct {
@@ -29031,7 +29278,7 @@ type UploadListResponse struct {
 
 func (x *UploadListResponse) Reset() {
 	*x = UploadListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29043,7 +29290,7 @@ func (x *UploadListResponse) String() string {
 func (*UploadListResponse) ProtoMessage() {}
 
 func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[442]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29056,7 +29303,7 @@ func (x *UploadListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadListResponse.ProtoReflect.Descriptor instead.
 func (*UploadListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{442}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
 }
 
 func (x *UploadListResponse) GetUploads() []*UploadInfo {
@@ -29076,7 +29323,7 @@ type UploadCancelRequest struct {
 
 func (x *UploadCancelRequest) Reset() {
 	*x = UploadCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29088,7 +29335,7 @@ func (x *UploadCancelRequest) String() string {
 func (*UploadCancelRequest) ProtoMessage() {}
 
 func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[443]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29101,7 +29348,7 @@ func (x *UploadCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelRequest.ProtoReflect.Descriptor instead.
 func (*UploadCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{443}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
 }
 
 func (x *UploadCancelRequest) GetId() string {
@@ -29126,7 +29373,7 @@ type UploadCancelResponse struct {
 
 func (x *UploadCancelResponse) Reset() {
 	*x = UploadCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29138,7 +29385,7 @@ func (x *UploadCancelResponse) String() string {
 func (*UploadCancelResponse) ProtoMessage() {}
 
 func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[444]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29151,7 +29398,7 @@ func (x *UploadCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UploadCancelResponse.ProtoReflect.Descriptor instead.
 func (*UploadCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{444}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
 }
 
 type MediaListRequest struct {
@@ -29162,7 +29409,7 @@ type MediaListRequest struct {
 
 func (x *MediaListRequest) Reset() {
 	*x = MediaListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29174,7 +29421,7 @@ func (x *MediaListRequest) String() string {
 func (*MediaListRequest) ProtoMessage() {}
 
 func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[445]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29187,7 +29434,7 @@ func (x *MediaListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListRequest.ProtoReflect.Descriptor instead.
 func (*MediaListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{445}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
 }
 
 type MediaListResponse struct {
@@ -29200,7 +29447,7 @@ type MediaListResponse struct {
 
 func (x *MediaListResponse) Reset() {
 	*x = MediaListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29212,7 +29459,7 @@ func (x *MediaListResponse) String() string {
 func (*MediaListResponse) ProtoMessage() {}
 
 func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[446]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29225,7 +29472,7 @@ func (x *MediaListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaListResponse.ProtoReflect.Descriptor instead.
 func (*MediaListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{446}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
 }
 
 func (x *MediaListResponse) GetMedia() []*MediumInfo {
@@ -29252,7 +29499,7 @@ type MediaRemoveRequest struct {
 
 func (x *MediaRemoveRequest) Reset() {
 	*x = MediaRemoveRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29264,7 +29511,7 @@ func (x *MediaRemoveRequest) String() string {
 func (*MediaRemoveRequest) ProtoMessage() {}
 
 func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[447]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29277,7 +29524,7 @@ func (x *MediaRemoveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveRequest.ProtoReflect.Descriptor instead.
 func (*MediaRemoveRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{447}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
 }
 
 func (x *MediaRemoveRequest) GetName() string {
@@ -29303,7 +29550,7 @@ type MediaRemoveResponse struct {
 
 func (x *MediaRemoveResponse) Reset() {
 	*x = MediaRemoveResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29315,7 +29562,7 @@ func (x *MediaRemoveResponse) String() string {
 func (*MediaRemoveResponse) ProtoMessage() {}
 
 func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[448]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29328,7 +29575,7 @@ func (x *MediaRemoveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MediaRemoveResponse.ProtoReflect.Descriptor instead.
 func (*MediaRemoveResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{448}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
 }
 
 func (x *MediaRemoveResponse) GetMedium() *MediumInfo {
@@ -29347,7 +29594,7 @@ type VmScreenshotRequest struct {
 
 func (x *VmScreenshotRequest) Reset() {
 	*x = VmScreenshotRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29359,7 +29606,7 @@ func (x *VmScreenshotRequest) String() string {
 func (*VmScreenshotRequest) ProtoMessage() {}
 
 func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[449]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29372,7 +29619,7 @@ func (x *VmScreenshotRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotRequest.ProtoReflect.Descriptor instead.
 func (*VmScreenshotRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{449}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
 }
 
 func (x *VmScreenshotRequest) GetName() string {
@@ -29391,7 +29638,7 @@ type VmScreenshotResponse struct {
 
 func (x *VmScreenshotResponse) Reset() {
 	*x = VmScreenshotResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29403,7 +29650,7 @@ func (x *VmScreenshotResponse) String() string {
 func (*VmScreenshotResponse) ProtoMessage() {}
 
 func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[450]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29416,7 +29663,7 @@ func (x *VmScreenshotResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmScreenshotResponse.ProtoReflect.Descriptor instead.
 func (*VmScreenshotResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{450}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
 }
 
 func (x *VmScreenshotResponse) GetPng() []byte {
@@ -29436,7 +29683,7 @@ type VmSendKeysRequest struct {
 
 func (x *VmSendKeysRequest) Reset() {
 	*x = VmSendKeysRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29448,7 +29695,7 @@ func (x *VmSendKeysRequest) String() string {
 func (*VmSendKeysRequest) ProtoMessage() {}
 
 func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[451]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29461,7 +29708,7 @@ func (x *VmSendKeysRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysRequest.ProtoReflect.Descriptor instead.
 func (*VmSendKeysRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{451}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
 }
 
 func (x *VmSendKeysRequest) GetName() string {
@@ -29486,7 +29733,7 @@ type VmSendKeysResponse struct {
 
 func (x *VmSendKeysResponse) Reset() {
 	*x = VmSendKeysResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29498,7 +29745,7 @@ func (x *VmSendKeysResponse) String() string {
 func (*VmSendKeysResponse) ProtoMessage() {}
 
 func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[452]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29511,7 +29758,7 @@ func (x *VmSendKeysResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmSendKeysResponse.ProtoReflect.Descriptor instead.
 func (*VmSendKeysResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{452}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
 }
 
 type VmShowRequest struct {
@@ -29525,7 +29772,7 @@ type VmShowRequest struct {
 
 func (x *VmShowRequest) Reset() {
 	*x = VmShowRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29537,7 +29784,7 @@ func (x *VmShowRequest) String() string {
 func (*VmShowRequest) ProtoMessage() {}
 
 func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[453]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29550,7 +29797,7 @@ func (x *VmShowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowRequest.ProtoReflect.Descriptor instead.
 func (*VmShowRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{453}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
 }
 
 func (x *VmShowRequest) GetName() string {
@@ -29594,7 +29841,7 @@ type VmShowResponse struct {
 
 func (x *VmShowResponse) Reset() {
 	*x = VmShowResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29606,7 +29853,7 @@ func (x *VmShowResponse) String() string {
 func (*VmShowResponse) ProtoMessage() {}
 
 func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[454]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29619,7 +29866,7 @@ func (x *VmShowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VmShowResponse.ProtoReflect.Descriptor instead.
 func (*VmShowResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{454}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
 }
 
 func (x *VmShowResponse) GetGroup() *GroupInfo {
@@ -29717,7 +29964,7 @@ type Chunk struct {
 
 func (x *Chunk) Reset() {
 	*x = Chunk{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29729,7 +29976,7 @@ func (x *Chunk) String() string {
 func (*Chunk) ProtoMessage() {}
 
 func (x *Chunk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[455]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29742,7 +29989,7 @@ func (x *Chunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Chunk.ProtoReflect.Descriptor instead.
 func (*Chunk) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{455}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
 }
 
 func (x *Chunk) GetName() string {
@@ -29776,7 +30023,7 @@ type QuickMigrateRequest struct {
 
 func (x *QuickMigrateRequest) Reset() {
 	*x = QuickMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29788,7 +30035,7 @@ func (x *QuickMigrateRequest) String() string {
 func (*QuickMigrateRequest) ProtoMessage() {}
 
 func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[456]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29801,7 +30048,7 @@ func (x *QuickMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuickMigrateRequest.ProtoReflect.Descriptor instead.
 func (*QuickMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{456}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
 }
 
 func (x *QuickMigrateRequest) GetVm() string {
@@ -29830,7 +30077,7 @@ type LiveMigrateRequest struct {
 
 func (x *LiveMigrateRequest) Reset() {
 	*x = LiveMigrateRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29842,7 +30089,7 @@ func (x *LiveMigrateRequest) String() string {
 func (*LiveMigrateRequest) ProtoMessage() {}
 
 func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[457]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29855,7 +30102,7 @@ func (x *LiveMigrateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LiveMigrateRequest.ProtoReflect.Descriptor instead.
 func (*LiveMigrateRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{457}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
 }
 
 func (x *LiveMigrateRequest) GetVm() string {
@@ -29901,7 +30148,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29913,7 +30160,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[458]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -29926,7 +30173,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{458}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -29982,7 +30229,7 @@ type MigrationFactsRequest struct {
 
 func (x *MigrationFactsRequest) Reset() {
 	*x = MigrationFactsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -29994,7 +30241,7 @@ func (x *MigrationFactsRequest) String() string {
 func (*MigrationFactsRequest) ProtoMessage() {}
 
 func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[459]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30007,7 +30254,7 @@ func (x *MigrationFactsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsRequest.ProtoReflect.Descriptor instead.
 func (*MigrationFactsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{459}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
 }
 
 func (x *MigrationFactsRequest) GetNetworks() []string {
@@ -30053,7 +30300,7 @@ type MigrationFactsResponse struct {
 
 func (x *MigrationFactsResponse) Reset() {
 	*x = MigrationFactsResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30065,7 +30312,7 @@ func (x *MigrationFactsResponse) String() string {
 func (*MigrationFactsResponse) ProtoMessage() {}
 
 func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[460]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30078,7 +30325,7 @@ func (x *MigrationFactsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFactsResponse.ProtoReflect.Descriptor instead.
 func (*MigrationFactsResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{460}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
 }
 
 func (x *MigrationFactsResponse) GetName() string {
@@ -30191,7 +30438,7 @@ type CpuVerdict struct {
 
 func (x *CpuVerdict) Reset() {
 	*x = CpuVerdict{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30203,7 +30450,7 @@ func (x *CpuVerdict) String() string {
 func (*CpuVerdict) ProtoMessage() {}
 
 func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[461]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30216,7 +30463,7 @@ func (x *CpuVerdict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuVerdict.ProtoReflect.Descriptor instead.
 func (*CpuVerdict) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{461}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
 }
 
 func (x *CpuVerdict) GetKnown() bool {
@@ -30251,7 +30498,7 @@ type MigrationCheckRequest struct {
 
 func (x *MigrationCheckRequest) Reset() {
 	*x = MigrationCheckRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30263,7 +30510,7 @@ func (x *MigrationCheckRequest) String() string {
 func (*MigrationCheckRequest) ProtoMessage() {}
 
 func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[462]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30276,7 +30523,7 @@ func (x *MigrationCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCheckRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{462}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
 }
 
 func (x *MigrationCheckRequest) GetVm() string {
@@ -30319,7 +30566,7 @@ type MigrationCheckResponse struct {
 
 func (x *MigrationCheckResponse) Reset() {
 	*x = MigrationCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30331,7 +30578,7 @@ func (x *MigrationCheckResponse) String() string {
 func (*MigrationCheckResponse) ProtoMessage() {}
 
 func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[463]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30344,7 +30591,7 @@ func (x *MigrationCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCheckResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{463}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
 }
 
 func (x *MigrationCheckResponse) GetVm() string {
@@ -30435,7 +30682,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30447,7 +30694,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[464]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30460,7 +30707,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{464}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
 }
 
 func (x *MigrationFinding) GetSeverity() string {
@@ -30492,7 +30739,7 @@ type MigrationListRequest struct {
 
 func (x *MigrationListRequest) Reset() {
 	*x = MigrationListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30504,7 +30751,7 @@ func (x *MigrationListRequest) String() string {
 func (*MigrationListRequest) ProtoMessage() {}
 
 func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[465]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30517,7 +30764,7 @@ func (x *MigrationListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListRequest.ProtoReflect.Descriptor instead.
 func (*MigrationListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{465}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
 }
 
 type MigrationListResponse struct {
@@ -30529,7 +30776,7 @@ type MigrationListResponse struct {
 
 func (x *MigrationListResponse) Reset() {
 	*x = MigrationListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30541,7 +30788,7 @@ func (x *MigrationListResponse) String() string {
 func (*MigrationListResponse) ProtoMessage() {}
 
 func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[466]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30554,7 +30801,7 @@ func (x *MigrationListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationListResponse.ProtoReflect.Descriptor instead.
 func (*MigrationListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{466}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
 }
 
 func (x *MigrationListResponse) GetMoves() []*MigrationUpdate {
@@ -30573,7 +30820,7 @@ type MigrationCancelRequest struct {
 
 func (x *MigrationCancelRequest) Reset() {
 	*x = MigrationCancelRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30585,7 +30832,7 @@ func (x *MigrationCancelRequest) String() string {
 func (*MigrationCancelRequest) ProtoMessage() {}
 
 func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[467]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30598,7 +30845,7 @@ func (x *MigrationCancelRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelRequest.ProtoReflect.Descriptor instead.
 func (*MigrationCancelRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{467}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
 }
 
 func (x *MigrationCancelRequest) GetVm() string {
@@ -30616,7 +30863,7 @@ type MigrationCancelResponse struct {
 
 func (x *MigrationCancelResponse) Reset() {
 	*x = MigrationCancelResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30628,7 +30875,7 @@ func (x *MigrationCancelResponse) String() string {
 func (*MigrationCancelResponse) ProtoMessage() {}
 
 func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[468]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30641,7 +30888,7 @@ func (x *MigrationCancelResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancelResponse.ProtoReflect.Descriptor instead.
 func (*MigrationCancelResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{468}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
 }
 
 type MigrationSettings struct {
@@ -30656,7 +30903,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30668,7 +30915,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[469]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30681,7 +30928,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{469}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -30724,7 +30971,7 @@ type MigrationSetRequest struct {
 
 func (x *MigrationSetRequest) Reset() {
 	*x = MigrationSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30736,7 +30983,7 @@ func (x *MigrationSetRequest) String() string {
 func (*MigrationSetRequest) ProtoMessage() {}
 
 func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[470]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30749,7 +30996,7 @@ func (x *MigrationSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetRequest.ProtoReflect.Descriptor instead.
 func (*MigrationSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{470}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
 }
 
 func (x *MigrationSetRequest) GetOut() uint32 {
@@ -30789,7 +31036,7 @@ type MigrationSetResponse struct {
 
 func (x *MigrationSetResponse) Reset() {
 	*x = MigrationSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30801,7 +31048,7 @@ func (x *MigrationSetResponse) String() string {
 func (*MigrationSetResponse) ProtoMessage() {}
 
 func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[471]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30814,7 +31061,7 @@ func (x *MigrationSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSetResponse.ProtoReflect.Descriptor instead.
 func (*MigrationSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{471}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
 }
 
 func (x *MigrationSetResponse) GetSettings() *MigrationSettings {
@@ -30856,7 +31103,7 @@ type MigrationUpdate struct {
 
 func (x *MigrationUpdate) Reset() {
 	*x = MigrationUpdate{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -30868,7 +31115,7 @@ func (x *MigrationUpdate) String() string {
 func (*MigrationUpdate) ProtoMessage() {}
 
 func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[472]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -30881,7 +31128,7 @@ func (x *MigrationUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationUpdate.ProtoReflect.Descriptor instead.
 func (*MigrationUpdate) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{472}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
 }
 
 func (x *MigrationUpdate) GetId() uint64 {
@@ -31062,7 +31309,7 @@ type EventAddRequest struct {
 
 func (x *EventAddRequest) Reset() {
 	*x = EventAddRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31074,7 +31321,7 @@ func (x *EventAddRequest) String() string {
 func (*EventAddRequest) ProtoMessage() {}
 
 func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[473]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31087,7 +31334,7 @@ func (x *EventAddRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddRequest.ProtoReflect.Descriptor instead.
 func (*EventAddRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{473}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
 }
 
 func (x *EventAddRequest) GetText() string {
@@ -31112,7 +31359,7 @@ type EventAddResponse struct {
 
 func (x *EventAddResponse) Reset() {
 	*x = EventAddResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31124,7 +31371,7 @@ func (x *EventAddResponse) String() string {
 func (*EventAddResponse) ProtoMessage() {}
 
 func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[474]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31137,7 +31384,7 @@ func (x *EventAddResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventAddResponse.ProtoReflect.Descriptor instead.
 func (*EventAddResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{474}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
 }
 
 type LogCollectRequest struct {
@@ -31151,7 +31398,7 @@ type LogCollectRequest struct {
 
 func (x *LogCollectRequest) Reset() {
 	*x = LogCollectRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31163,7 +31410,7 @@ func (x *LogCollectRequest) String() string {
 func (*LogCollectRequest) ProtoMessage() {}
 
 func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[475]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31176,7 +31423,7 @@ func (x *LogCollectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogCollectRequest.ProtoReflect.Descriptor instead.
 func (*LogCollectRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{475}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
 }
 
 func (x *LogCollectRequest) GetNode() string {
@@ -31211,7 +31458,7 @@ type LogPiece struct {
 
 func (x *LogPiece) Reset() {
 	*x = LogPiece{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31223,7 +31470,7 @@ func (x *LogPiece) String() string {
 func (*LogPiece) ProtoMessage() {}
 
 func (x *LogPiece) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[476]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31236,7 +31483,7 @@ func (x *LogPiece) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogPiece.ProtoReflect.Descriptor instead.
 func (*LogPiece) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{476}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
 }
 
 func (x *LogPiece) GetFile() string {
@@ -31276,7 +31523,7 @@ type EventsRequest struct {
 
 func (x *EventsRequest) Reset() {
 	*x = EventsRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31288,7 +31535,7 @@ func (x *EventsRequest) String() string {
 func (*EventsRequest) ProtoMessage() {}
 
 func (x *EventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[477]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31301,7 +31548,7 @@ func (x *EventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventsRequest.ProtoReflect.Descriptor instead.
 func (*EventsRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{477}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
 }
 
 func (x *EventsRequest) GetFollow() bool {
@@ -31368,7 +31615,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31380,7 +31627,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[478]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31393,7 +31640,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{478}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
 }
 
 func (x *Event) GetId() uint64 {
@@ -31457,7 +31704,7 @@ type CheckpointRevertCheckResponse struct {
 
 func (x *CheckpointRevertCheckResponse) Reset() {
 	*x = CheckpointRevertCheckResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31469,7 +31716,7 @@ func (x *CheckpointRevertCheckResponse) String() string {
 func (*CheckpointRevertCheckResponse) ProtoMessage() {}
 
 func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[479]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31482,7 +31729,7 @@ func (x *CheckpointRevertCheckResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevertCheckResponse.ProtoReflect.Descriptor instead.
 func (*CheckpointRevertCheckResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{479}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
 }
 
 func (x *CheckpointRevertCheckResponse) GetCheckpoint() string {
@@ -31532,7 +31779,7 @@ type TrashEntry struct {
 
 func (x *TrashEntry) Reset() {
 	*x = TrashEntry{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31544,7 +31791,7 @@ func (x *TrashEntry) String() string {
 func (*TrashEntry) ProtoMessage() {}
 
 func (x *TrashEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[480]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31557,7 +31804,7 @@ func (x *TrashEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEntry.ProtoReflect.Descriptor instead.
 func (*TrashEntry) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{480}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
 }
 
 func (x *TrashEntry) GetId() string {
@@ -31639,7 +31886,7 @@ type TrashListRequest struct {
 
 func (x *TrashListRequest) Reset() {
 	*x = TrashListRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31651,7 +31898,7 @@ func (x *TrashListRequest) String() string {
 func (*TrashListRequest) ProtoMessage() {}
 
 func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[481]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31664,7 +31911,7 @@ func (x *TrashListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListRequest.ProtoReflect.Descriptor instead.
 func (*TrashListRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{481}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
 }
 
 func (x *TrashListRequest) GetVolume() string {
@@ -31685,7 +31932,7 @@ type TrashListResponse struct {
 
 func (x *TrashListResponse) Reset() {
 	*x = TrashListResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31697,7 +31944,7 @@ func (x *TrashListResponse) String() string {
 func (*TrashListResponse) ProtoMessage() {}
 
 func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[482]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31710,7 +31957,7 @@ func (x *TrashListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashListResponse.ProtoReflect.Descriptor instead.
 func (*TrashListResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{482}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
 }
 
 func (x *TrashListResponse) GetEntries() []*TrashEntry {
@@ -31741,13 +31988,14 @@ type TrashRestoreRequest struct {
 	NewName       string                 `protobuf:"bytes,3,opt,name=new_name,json=newName,proto3" json:"new_name,omitempty"` // restore a VM under this name
 	Replace       bool                   `protobuf:"varint,4,opt,name=replace,proto3" json:"replace,omitempty"`               // move a conflicting VM to the trash
 	Check         bool                   `protobuf:"varint,5,opt,name=check,proto3" json:"check,omitempty"`                   // dry run: only validate the request and report what would be replaced
+	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                 // chooses the owner; unset: the called node if the VM fits there
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TrashRestoreRequest) Reset() {
 	*x = TrashRestoreRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31759,7 +32007,7 @@ func (x *TrashRestoreRequest) String() string {
 func (*TrashRestoreRequest) ProtoMessage() {}
 
 func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[483]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31772,7 +32020,7 @@ func (x *TrashRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreRequest.ProtoReflect.Descriptor instead.
 func (*TrashRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{483}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
 }
 
 func (x *TrashRestoreRequest) GetEntry() string {
@@ -31810,6 +32058,13 @@ func (x *TrashRestoreRequest) GetCheck() bool {
 	return false
 }
 
+func (x *TrashRestoreRequest) GetPlace() *StartPlace {
+	if x != nil {
+		return x.Place
+	}
+	return nil
+}
+
 type TrashRestoreResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Entry         *TrashEntry            `protobuf:"bytes,1,opt,name=entry,proto3" json:"entry,omitempty"`
@@ -31825,7 +32080,7 @@ type TrashRestoreResponse struct {
 
 func (x *TrashRestoreResponse) Reset() {
 	*x = TrashRestoreResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31837,7 +32092,7 @@ func (x *TrashRestoreResponse) String() string {
 func (*TrashRestoreResponse) ProtoMessage() {}
 
 func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[484]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31850,7 +32105,7 @@ func (x *TrashRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashRestoreResponse.ProtoReflect.Descriptor instead.
 func (*TrashRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{484}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
 }
 
 func (x *TrashRestoreResponse) GetEntry() *TrashEntry {
@@ -31912,7 +32167,7 @@ type TrashEmptyRequest struct {
 
 func (x *TrashEmptyRequest) Reset() {
 	*x = TrashEmptyRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31924,7 +32179,7 @@ func (x *TrashEmptyRequest) String() string {
 func (*TrashEmptyRequest) ProtoMessage() {}
 
 func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[485]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31937,7 +32192,7 @@ func (x *TrashEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyRequest.ProtoReflect.Descriptor instead.
 func (*TrashEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{485}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
 }
 
 func (x *TrashEmptyRequest) GetEntries() []string {
@@ -31963,7 +32218,7 @@ type TrashEmptyResponse struct {
 
 func (x *TrashEmptyResponse) Reset() {
 	*x = TrashEmptyResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -31975,7 +32230,7 @@ func (x *TrashEmptyResponse) String() string {
 func (*TrashEmptyResponse) ProtoMessage() {}
 
 func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[486]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -31988,7 +32243,7 @@ func (x *TrashEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashEmptyResponse.ProtoReflect.Descriptor instead.
 func (*TrashEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{486}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
 }
 
 func (x *TrashEmptyResponse) GetDeleted() []*TrashEntry {
@@ -32007,7 +32262,7 @@ type TrashSetRequest struct {
 
 func (x *TrashSetRequest) Reset() {
 	*x = TrashSetRequest{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32019,7 +32274,7 @@ func (x *TrashSetRequest) String() string {
 func (*TrashSetRequest) ProtoMessage() {}
 
 func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[487]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32032,7 +32287,7 @@ func (x *TrashSetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetRequest.ProtoReflect.Descriptor instead.
 func (*TrashSetRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{487}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
 }
 
 func (x *TrashSetRequest) GetKeepMs() int64 {
@@ -32051,7 +32306,7 @@ type TrashSetResponse struct {
 
 func (x *TrashSetResponse) Reset() {
 	*x = TrashSetResponse{}
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -32063,7 +32318,7 @@ func (x *TrashSetResponse) String() string {
 func (*TrashSetResponse) ProtoMessage() {}
 
 func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_api_apipb_api_proto_msgTypes[488]
+	mi := &file_cluster_api_apipb_api_proto_msgTypes[489]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -32076,7 +32331,7 @@ func (x *TrashSetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSetResponse.ProtoReflect.Descriptor instead.
 func (*TrashSetResponse) Descriptor() ([]byte, []int) {
-	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{488}
+	return file_cluster_api_apipb_api_proto_rawDescGZIP(), []int{489}
 }
 
 func (x *TrashSetResponse) GetKeepMs() int64 {
@@ -32611,16 +32866,19 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x11NodeRemoveRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\"(\n" +
 	"\x12NodeRemoveResponse\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\"\x86\x01\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\"\xbe\x01\n" +
 	"\x10NodeDrainRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\x12\x14\n" +
 	"\x05force\x18\x02 \x01(\tR\x05force\x12\x14\n" +
 	"\x05check\x18\x03 \x01(\bR\x05check\x12\x1a\n" +
 	"\bshutdown\x18\x04 \x01(\bR\bshutdown\x12\x10\n" +
-	"\x03why\x18\x05 \x01(\tR\x03why\"V\n" +
+	"\x03why\x18\x05 \x01(\tR\x03why\x12\x1c\n" +
+	"\twithin_ms\x18\xd0\x0f \x01(\x03R\bwithinMs\x12\x18\n" +
+	"\aleft_ms\x18\xd1\x0f \x01(\x03R\x06leftMs\"\x80\x01\n" +
 	"\x11NodeDrainResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12-\n" +
-	"\x04plan\x18\x02 \x03(\v2\x19.quorate.api.v1.DrainItemR\x04plan\"\x86\x01\n" +
+	"\x04plan\x18\x02 \x03(\v2\x19.quorate.api.v1.DrainItemR\x04plan\x12(\n" +
+	"\x0fknows_deadlines\x18\xd0\x0f \x01(\bR\x0eknowsDeadlines\"\x86\x01\n" +
 	"\tDrainItem\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x10\n" +
@@ -32971,7 +33229,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04boot\x18\x03 \x01(\bR\x04boot\x12!\n" +
 	"\fconsole_text\x18\x04 \x01(\tR\vconsoleText\x12\x17\n" +
 	"\aboot_ms\x18\x05 \x01(\x03R\x06bootMs\x12\x1c\n" +
-	"\x06volume\x18\x06 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\xd2\x02\n" +
+	"\x06volume\x18\x06 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\"\xc5\x03\n" +
 	"\x14BackupRestoreRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x19\n" +
@@ -32983,7 +33241,10 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"after_stop\x18\xc8\v \x01(\bR\tafterStop\x121\n" +
 	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\x12\x13\n" +
-	"\x04disk\x18\xed\x0e \x01(\tR\x04disk\"\xba\x01\n" +
+	"\x04disk\x18\xed\x0e \x01(\tR\x04disk\x121\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12#\n" +
+	"\fdisconnected\x18\xd1\x0f \x01(\bR\fdisconnected\x12\x19\n" +
+	"\anetwork\x18\xd2\x0f \x01(\tR\anetwork\"\xba\x01\n" +
 	"\x13BackupAttachRequest\x122\n" +
 	"\x05point\x18\x01 \x01(\v2\x1c.quorate.api.v1.BackupChoiceR\x05point\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1e\n" +
@@ -33015,7 +33276,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x13BackupUnlockRequest\x12\x1e\n" +
 	"\amachine\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\amachine\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x16\n" +
-	"\x14BackupUnlockResponse\"\xaf\x03\n" +
+	"\x14BackupUnlockResponse\"\x82\x04\n" +
 	"\fBackupUpdate\x12\x14\n" +
 	"\x05phase\x18\x01 \x01(\tR\x05phase\x125\n" +
 	"\x05point\x18\x02 \x01(\v2\x1f.quorate.api.v1.BackupPointInfoR\x05point\x12\x12\n" +
@@ -33032,7 +33293,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\astarted\x18\xec\x0e \x01(\bR\astarted\x12 \n" +
 	"\vempty_disks\x18\xed\x0e \x03(\tR\n" +
 	"emptyDisks\x12\x13\n" +
-	"\x04disk\x18\xee\x0e \x01(\tR\x04disk\"+\n" +
+	"\x04disk\x18\xee\x0e \x01(\tR\x04disk\x12\x1b\n" +
+	"\bisolated\x18\xd0\x0f \x01(\bR\bisolated\x12\x13\n" +
+	"\x04twin\x18\xd1\x0f \x01(\tR\x04twin\x12\x1f\n" +
+	"\n" +
+	"overcommit\x18\xd2\x0f \x01(\tR\n" +
+	"overcommit\"+\n" +
 	"\x0fFenceNowRequest\x12\x18\n" +
 	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\"<\n" +
 	"\x10FenceNowResponse\x12\x12\n" +
@@ -33541,7 +33807,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04disk\x18\x01 \x01(\tR\x04disk\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
 	"\x04host\x18\x03 \x01(\tR\x04host\x12\x14\n" +
-	"\x05share\x18n \x01(\tR\x05share\"\xc1\b\n" +
+	"\x05share\x18n \x01(\tR\x05share\"\xd5\t\n" +
 	"\bNodeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -33574,7 +33840,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"disk_fault\x18\x94\n" +
 	" \x01(\tR\tdiskFault\x12\x19\n" +
-	"\abridges\x18\x88\x0e \x03(\tR\abridges:\xd3\x01ҵ\x181name state reason vote address coordinates groupsڵ\x18\x99\x01* id epoch addresses version accelerator accelerator_note memory_mib cpus cpu_model site drain? returning? quarantined_until_ms? watchdog? down_since_ms?\"o\n" +
+	"\abridges\x18\x88\x0e \x03(\tR\abridges\x12)\n" +
+	"\x10memory_limit_mib\x18\xd0\x0f \x01(\x04R\x0ememoryLimitMib\x12)\n" +
+	"\x10memory_given_mib\x18\xd1\x0f \x01(\x04R\x0ememoryGivenMib\x12\x1c\n" +
+	"\tcpu_limit\x18\xd2\x0f \x01(\x04R\bcpuLimit\x12\x1e\n" +
+	"\n" +
+	"cpus_given\x18\xd3\x0f \x01(\x04R\tcpusGiven:\xd3\x01ҵ\x181name state reason vote address coordinates groupsڵ\x18\x99\x01* id epoch addresses version accelerator accelerator_note memory_mib cpus cpu_model site drain? returning? quarantined_until_ms? watchdog? down_since_ms?\"o\n" +
 	"\fWatchdogInfo\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x1d\n" +
 	"\n" +
@@ -33625,7 +33896,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"PauseCount\x12\x18\n" +
 	"\bup_to_ms\x18\x01 \x01(\x03R\x06upToMs\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\rR\x05count\"\x80\n" +
+	"\x05count\x18\x02 \x01(\rR\x05count\"\xb4\n" +
 	"\n" +
 	"\tGroupInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
@@ -33666,7 +33937,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fmachine_type\x18\xd4\f \x01(\tR\vmachineType\x12-\n" +
 	"\x12machine_type_fault\x18\xd5\f \x01(\tR\x10machineTypeFault\x12(\n" +
 	"\x0fmissing_devices\x18\xd6\f \x03(\tR\x0emissingDevices\x12(\n" +
-	"\x0fdevices_pending\x18\xd7\f \x01(\bR\x0edevicesPending:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
+	"\x0fdevices_pending\x18\xd7\f \x01(\bR\x0edevicesPending\x122\n" +
+	"\x15stop_timeout_is_short\x18\xd0\x0f \x01(\bR\x12stopTimeoutIsShort:\xbb\x01ҵ\x18\"name type state detail owner epochڵ\x18\x1a* policy resources? watch?\xe2\xb5\x18s* desired migrating_to volume memory_mib cpus ended saved_ms saved_bytes saved_fault storage_to tags? guest? watch?\"\xce\x01\n" +
 	"\tWatchInfo\x12/\n" +
 	"\x05items\x18\x01 \x03(\v2\x19.quorate.api.v1.WatchItemR\x05items\x12\x19\n" +
 	"\bafter_ms\x18\x02 \x01(\x03R\aafterMs\x12\x16\n" +
@@ -34006,7 +34278,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x06folder\x18\x01 \x01(\tR\x06folder\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x1e\n" +
 	"\n" +
-	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\xd1\x04\n" +
+	"cloud_init\x18\xaa\x06 \x01(\bR\tcloudInit\"\x84\x05\n" +
 	"\x0fVmImportRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x14\n" +
@@ -34026,10 +34298,11 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\tboot_disk\x18\xc5\f \x01(\tR\bbootDisk\x121\n" +
 	"\x05start\x18\xec\x0e \x01(\v2\x1a.quorate.api.v1.EarlyStartR\x05start\x12\x17\n" +
 	"\x06remote\x18\xed\x0e \x01(\tR\x06remote\x12\"\n" +
-	"\fremote_mount\x18\xee\x0e \x01(\tR\vremoteMount\"=\n" +
+	"\fremote_mount\x18\xee\x0e \x01(\tR\vremoteMount\x121\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"=\n" +
 	"\rImportNetwork\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x18\n" +
-	"\anetwork\x18\x02 \x01(\tR\anetwork\"\xda\x05\n" +
+	"\anetwork\x18\x02 \x01(\tR\anetwork\"\xf5\x05\n" +
 	"\x10VmImportResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06volume\x18\x02 \x01(\tR\x06volume\x12\x16\n" +
@@ -34053,7 +34326,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\asockets\x18\xc2\f \x01(\x05R\asockets\x12\x13\n" +
 	"\x04boot\x18\xc3\f \x01(\tR\x04boot\x12\x19\n" +
 	"\astarted\x18\xec\x0e \x01(\bR\astarted\x12$\n" +
-	"\rappliance_vms\x18\xc4\f \x03(\tR\fapplianceVms:\xa8\x01ҵ\x18\xa3\x01name volume folder source memory_mib cpus os firmware secure_boot tpm disks networks=cards not_taken_over=left needs uuid clock sockets boot appliance_vms started?\"v\n" +
+	"\rappliance_vms\x18\xc4\f \x03(\tR\fapplianceVms\x12\x19\n" +
+	"\awarning\x18\xd0\x0f \x01(\tR\awarning:\xa8\x01ҵ\x18\xa3\x01name volume folder source memory_mib cpus os firmware secure_boot tpm disks networks=cards not_taken_over=left needs uuid clock sockets boot appliance_vms started?\"v\n" +
 	"\fImportedDisk\x12\x12\n" +
 	"\x04file\x18\x01 \x01(\tR\x04file\x12\x12\n" +
 	"\x04size\x18\x02 \x01(\x03R\x04size\x12\x10\n" +
@@ -34068,11 +34342,12 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\xbc\x05 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\"J\n" +
 	"\x18VmCreateProgressResponse\x12\x17\n" +
 	"\x06copied\x18\xbc\x05 \x01(\x03R\x06copied\x12\x15\n" +
-	"\x05total\x18\xbd\x05 \x01(\x03R\x05total\"i\n" +
+	"\x05total\x18\xbd\x05 \x01(\x03R\x05total\"\x9c\x01\n" +
 	"\fVmAddRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12!\n" +
-	"\fnew_identity\x18\x03 \x01(\bR\vnewIdentity\"@\n" +
+	"\fnew_identity\x18\x03 \x01(\bR\vnewIdentity\x121\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"@\n" +
 	"\rVmAddResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"Q\n" +
 	"\x0fVmRemoveRequest\x12\x18\n" +
@@ -34113,12 +34388,22 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x19\n" +
 	"\bnew_name\x18\x02 \x01(\tR\anewName\"*\n" +
 	"\x10VmRenameResponse\x12\x16\n" +
-	"\x06folder\x18\x01 \x01(\tR\x06folder\">\n" +
+	"\x06folder\x18\x01 \x01(\tR\x06folder\"S\n" +
+	"\n" +
+	"StartPlace\x12\x18\n" +
+	"\x04node\x18\x01 \x01(\tB\x04\x80\xb5\x18\x02R\x04node\x12\x12\n" +
+	"\x04best\x18\x02 \x01(\bR\x04best\x12\x17\n" +
+	"\aif_fits\x18\x03 \x01(\bR\x06ifFits\"\x88\x01\n" +
 	"\x0eVmStartRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x12\n" +
-	"\x04wait\x18\x02 \x01(\bR\x04wait\"B\n" +
+	"\x04wait\x18\x02 \x01(\bR\x04wait\x121\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\x12\x15\n" +
+	"\x05check\x18\xd1\x0f \x01(\bR\x05check\"\x85\x01\n" +
 	"\x0fVmStartResponse\x12/\n" +
-	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\"^\n" +
+	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x13\n" +
+	"\x04node\x18\xd0\x0f \x01(\tR\x04node\x12\x11\n" +
+	"\x03why\x18\xd1\x0f \x01(\tR\x03why\x12\x19\n" +
+	"\awarning\x18\xd2\x0f \x01(\tR\awarning\"^\n" +
 	"\x10VmControlRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x1c\n" +
 	"\toperation\x18\x02 \x01(\tR\toperation\x12\x12\n" +
@@ -34129,7 +34414,7 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fGuestDetails\x12\x1b\n" +
 	"\thost_name\x18\x01 \x01(\tR\bhostName\x12\x16\n" +
 	"\x06system\x18\x02 \x01(\tR\x06system\x12\x1c\n" +
-	"\taddresses\x18\x03 \x03(\tR\taddresses\"\xa3\x01\n" +
+	"\taddresses\x18\x03 \x03(\tR\taddresses\"\xc1\x01\n" +
 	"\rVmStopRequest\x12\x18\n" +
 	"\x04name\x18\x01 \x01(\tB\x04\x80\xb5\x18\x03R\x04name\x12\x12\n" +
 	"\x04hard\x18\x02 \x01(\bR\x04hard\x12\x12\n" +
@@ -34137,7 +34422,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\n" +
 	"timeout_ms\x18\xbc\x05 \x01(\x03R\ttimeoutMs\x12\x16\n" +
 	"\x06ask_ms\x18\xbd\x05 \x01(\x03R\x05askMs\x12\x18\n" +
-	"\await_ms\x18\xbe\x05 \x01(\x03R\x06waitMs\"a\n" +
+	"\await_ms\x18\xbe\x05 \x01(\x03R\x06waitMs\x12\x1c\n" +
+	"\tnever_cut\x18\xd0\x0f \x01(\bR\bneverCut\"a\n" +
 	"\x0eVmStopResponse\x12/\n" +
 	"\x05group\x18\x01 \x01(\v2\x19.quorate.api.v1.GroupInfoR\x05group\x12\x1e\n" +
 	"\n" +
@@ -34714,13 +35000,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\akeep_ms\x18\x02 \x01(\x03R\x06keepMs\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x03 \x03(\tR\n" +
-	"unreadable\"\x94\x01\n" +
+	"unreadable\"\xc7\x01\n" +
 	"\x13TrashRestoreRequest\x12\x14\n" +
 	"\x05entry\x18\x01 \x01(\tR\x05entry\x12\x1c\n" +
 	"\x06volume\x18\x02 \x01(\tB\x04\x80\xb5\x18\x05R\x06volume\x12\x19\n" +
 	"\bnew_name\x18\x03 \x01(\tR\anewName\x12\x18\n" +
 	"\areplace\x18\x04 \x01(\bR\areplace\x12\x14\n" +
-	"\x05check\x18\x05 \x01(\bR\x05check\"\x9e\x02\n" +
+	"\x05check\x18\x05 \x01(\bR\x05check\x121\n" +
+	"\x05place\x18\xd0\x0f \x01(\v2\x1a.quorate.api.v1.StartPlaceR\x05place\"\x9e\x02\n" +
 	"\x14TrashRestoreResponse\x120\n" +
 	"\x05entry\x18\x01 \x01(\v2\x1a.quorate.api.v1.TrashEntryR\x05entry\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x1a\n" +
@@ -35061,7 +35348,7 @@ func file_cluster_api_apipb_api_proto_rawDescGZIP() []byte {
 	return file_cluster_api_apipb_api_proto_rawDescData
 }
 
-var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 501)
+var file_cluster_api_apipb_api_proto_msgTypes = make([]protoimpl.MessageInfo, 502)
 var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*QuorumLost)(nil),                    // 0: quorate.api.v1.QuorumLost
 	(*ChallengeRequest)(nil),              // 1: quorate.api.v1.ChallengeRequest
@@ -35441,130 +35728,131 @@ var file_cluster_api_apipb_api_proto_goTypes = []any{
 	(*VmTemplateResponse)(nil),            // 375: quorate.api.v1.VmTemplateResponse
 	(*VmRenameRequest)(nil),               // 376: quorate.api.v1.VmRenameRequest
 	(*VmRenameResponse)(nil),              // 377: quorate.api.v1.VmRenameResponse
-	(*VmStartRequest)(nil),                // 378: quorate.api.v1.VmStartRequest
-	(*VmStartResponse)(nil),               // 379: quorate.api.v1.VmStartResponse
-	(*VmControlRequest)(nil),              // 380: quorate.api.v1.VmControlRequest
-	(*VmControlResponse)(nil),             // 381: quorate.api.v1.VmControlResponse
-	(*GuestDetails)(nil),                  // 382: quorate.api.v1.GuestDetails
-	(*VmStopRequest)(nil),                 // 383: quorate.api.v1.VmStopRequest
-	(*VmStopResponse)(nil),                // 384: quorate.api.v1.VmStopResponse
-	(*VmSaveRequest)(nil),                 // 385: quorate.api.v1.VmSaveRequest
-	(*VmSaveResponse)(nil),                // 386: quorate.api.v1.VmSaveResponse
-	(*PeerInfo)(nil),                      // 387: quorate.api.v1.PeerInfo
-	(*PeerEnrollRequest)(nil),             // 388: quorate.api.v1.PeerEnrollRequest
-	(*PeerEnrollResponse)(nil),            // 389: quorate.api.v1.PeerEnrollResponse
-	(*PeerAddRequest)(nil),                // 390: quorate.api.v1.PeerAddRequest
-	(*PeerSetRequest)(nil),                // 391: quorate.api.v1.PeerSetRequest
-	(*PeerRequest)(nil),                   // 392: quorate.api.v1.PeerRequest
-	(*ReplicaInfo)(nil),                   // 393: quorate.api.v1.ReplicaInfo
-	(*ReplicaListRequest)(nil),            // 394: quorate.api.v1.ReplicaListRequest
-	(*ReplicaListResponse)(nil),           // 395: quorate.api.v1.ReplicaListResponse
-	(*ReplicaRequest)(nil),                // 396: quorate.api.v1.ReplicaRequest
-	(*ReplicaPointInfo)(nil),              // 397: quorate.api.v1.ReplicaPointInfo
-	(*ReplicaPointsResponse)(nil),         // 398: quorate.api.v1.ReplicaPointsResponse
-	(*ReplicaEnableRequest)(nil),          // 399: quorate.api.v1.ReplicaEnableRequest
-	(*ReplicaFailoverRequest)(nil),        // 400: quorate.api.v1.ReplicaFailoverRequest
-	(*ReplicaTestRequest)(nil),            // 401: quorate.api.v1.ReplicaTestRequest
-	(*ReplicaUpdate)(nil),                 // 402: quorate.api.v1.ReplicaUpdate
-	(*CheckpointInfo)(nil),                // 403: quorate.api.v1.CheckpointInfo
-	(*CheckpointListRequest)(nil),         // 404: quorate.api.v1.CheckpointListRequest
-	(*CheckpointListResponse)(nil),        // 405: quorate.api.v1.CheckpointListResponse
-	(*CheckpointCreateRequest)(nil),       // 406: quorate.api.v1.CheckpointCreateRequest
-	(*CheckpointRevertRequest)(nil),       // 407: quorate.api.v1.CheckpointRevertRequest
-	(*CheckpointRevertResponse)(nil),      // 408: quorate.api.v1.CheckpointRevertResponse
-	(*CheckpointDeleteRequest)(nil),       // 409: quorate.api.v1.CheckpointDeleteRequest
-	(*CheckpointDeleteResponse)(nil),      // 410: quorate.api.v1.CheckpointDeleteResponse
-	(*VmDiscardStateRequest)(nil),         // 411: quorate.api.v1.VmDiscardStateRequest
-	(*VmDiscardStateResponse)(nil),        // 412: quorate.api.v1.VmDiscardStateResponse
-	(*VmMoveRequest)(nil),                 // 413: quorate.api.v1.VmMoveRequest
-	(*VmMoveResponse)(nil),                // 414: quorate.api.v1.VmMoveResponse
-	(*VmMediumRequest)(nil),               // 415: quorate.api.v1.VmMediumRequest
-	(*VmMediumResponse)(nil),              // 416: quorate.api.v1.VmMediumResponse
-	(*VmChangeRequest)(nil),               // 417: quorate.api.v1.VmChangeRequest
-	(*VmSet)(nil),                         // 418: quorate.api.v1.VmSet
-	(*VmSetHardware)(nil),                 // 419: quorate.api.v1.VmSetHardware
-	(*SecureBootCertificates)(nil),        // 420: quorate.api.v1.SecureBootCertificates
-	(*VmTags)(nil),                        // 421: quorate.api.v1.VmTags
-	(*VmDiskAdd)(nil),                     // 422: quorate.api.v1.VmDiskAdd
-	(*VmDiskSet)(nil),                     // 423: quorate.api.v1.VmDiskSet
-	(*VmDiskGrow)(nil),                    // 424: quorate.api.v1.VmDiskGrow
-	(*VmDiskRemove)(nil),                  // 425: quorate.api.v1.VmDiskRemove
-	(*VmCardAdd)(nil),                     // 426: quorate.api.v1.VmCardAdd
-	(*VmCardSet)(nil),                     // 427: quorate.api.v1.VmCardSet
-	(*VmCardRemove)(nil),                  // 428: quorate.api.v1.VmCardRemove
-	(*VmChangeResponse)(nil),              // 429: quorate.api.v1.VmChangeResponse
-	(*VmDifference)(nil),                  // 430: quorate.api.v1.VmDifference
-	(*VmDiskInfo)(nil),                    // 431: quorate.api.v1.VmDiskInfo
-	(*VmCardInfo)(nil),                    // 432: quorate.api.v1.VmCardInfo
-	(*MediumInfo)(nil),                    // 433: quorate.api.v1.MediumInfo
-	(*MediaAddRequest)(nil),               // 434: quorate.api.v1.MediaAddRequest
-	(*MediumStart)(nil),                   // 435: quorate.api.v1.MediumStart
-	(*MediumEnd)(nil),                     // 436: quorate.api.v1.MediumEnd
-	(*MediaAddResponse)(nil),              // 437: quorate.api.v1.MediaAddResponse
-	(*UploadInfo)(nil),                    // 438: quorate.api.v1.UploadInfo
-	(*UploadWriteRequest)(nil),            // 439: quorate.api.v1.UploadWriteRequest
-	(*UploadFinishRequest)(nil),           // 440: quorate.api.v1.UploadFinishRequest
-	(*UploadListRequest)(nil),             // 441: quorate.api.v1.UploadListRequest
-	(*UploadListResponse)(nil),            // 442: quorate.api.v1.UploadListResponse
-	(*UploadCancelRequest)(nil),           // 443: quorate.api.v1.UploadCancelRequest
-	(*UploadCancelResponse)(nil),          // 444: quorate.api.v1.UploadCancelResponse
-	(*MediaListRequest)(nil),              // 445: quorate.api.v1.MediaListRequest
-	(*MediaListResponse)(nil),             // 446: quorate.api.v1.MediaListResponse
-	(*MediaRemoveRequest)(nil),            // 447: quorate.api.v1.MediaRemoveRequest
-	(*MediaRemoveResponse)(nil),           // 448: quorate.api.v1.MediaRemoveResponse
-	(*VmScreenshotRequest)(nil),           // 449: quorate.api.v1.VmScreenshotRequest
-	(*VmScreenshotResponse)(nil),          // 450: quorate.api.v1.VmScreenshotResponse
-	(*VmSendKeysRequest)(nil),             // 451: quorate.api.v1.VmSendKeysRequest
-	(*VmSendKeysResponse)(nil),            // 452: quorate.api.v1.VmSendKeysResponse
-	(*VmShowRequest)(nil),                 // 453: quorate.api.v1.VmShowRequest
-	(*VmShowResponse)(nil),                // 454: quorate.api.v1.VmShowResponse
-	(*Chunk)(nil),                         // 455: quorate.api.v1.Chunk
-	(*QuickMigrateRequest)(nil),           // 456: quorate.api.v1.QuickMigrateRequest
-	(*LiveMigrateRequest)(nil),            // 457: quorate.api.v1.LiveMigrateRequest
-	(*MigrationOptions)(nil),              // 458: quorate.api.v1.MigrationOptions
-	(*MigrationFactsRequest)(nil),         // 459: quorate.api.v1.MigrationFactsRequest
-	(*MigrationFactsResponse)(nil),        // 460: quorate.api.v1.MigrationFactsResponse
-	(*CpuVerdict)(nil),                    // 461: quorate.api.v1.CpuVerdict
-	(*MigrationCheckRequest)(nil),         // 462: quorate.api.v1.MigrationCheckRequest
-	(*MigrationCheckResponse)(nil),        // 463: quorate.api.v1.MigrationCheckResponse
-	(*MigrationFinding)(nil),              // 464: quorate.api.v1.MigrationFinding
-	(*MigrationListRequest)(nil),          // 465: quorate.api.v1.MigrationListRequest
-	(*MigrationListResponse)(nil),         // 466: quorate.api.v1.MigrationListResponse
-	(*MigrationCancelRequest)(nil),        // 467: quorate.api.v1.MigrationCancelRequest
-	(*MigrationCancelResponse)(nil),       // 468: quorate.api.v1.MigrationCancelResponse
-	(*MigrationSettings)(nil),             // 469: quorate.api.v1.MigrationSettings
-	(*MigrationSetRequest)(nil),           // 470: quorate.api.v1.MigrationSetRequest
-	(*MigrationSetResponse)(nil),          // 471: quorate.api.v1.MigrationSetResponse
-	(*MigrationUpdate)(nil),               // 472: quorate.api.v1.MigrationUpdate
-	(*EventAddRequest)(nil),               // 473: quorate.api.v1.EventAddRequest
-	(*EventAddResponse)(nil),              // 474: quorate.api.v1.EventAddResponse
-	(*LogCollectRequest)(nil),             // 475: quorate.api.v1.LogCollectRequest
-	(*LogPiece)(nil),                      // 476: quorate.api.v1.LogPiece
-	(*EventsRequest)(nil),                 // 477: quorate.api.v1.EventsRequest
-	(*Event)(nil),                         // 478: quorate.api.v1.Event
-	(*CheckpointRevertCheckResponse)(nil), // 479: quorate.api.v1.CheckpointRevertCheckResponse
-	(*TrashEntry)(nil),                    // 480: quorate.api.v1.TrashEntry
-	(*TrashListRequest)(nil),              // 481: quorate.api.v1.TrashListRequest
-	(*TrashListResponse)(nil),             // 482: quorate.api.v1.TrashListResponse
-	(*TrashRestoreRequest)(nil),           // 483: quorate.api.v1.TrashRestoreRequest
-	(*TrashRestoreResponse)(nil),          // 484: quorate.api.v1.TrashRestoreResponse
-	(*TrashEmptyRequest)(nil),             // 485: quorate.api.v1.TrashEmptyRequest
-	(*TrashEmptyResponse)(nil),            // 486: quorate.api.v1.TrashEmptyResponse
-	(*TrashSetRequest)(nil),               // 487: quorate.api.v1.TrashSetRequest
-	(*TrashSetResponse)(nil),              // 488: quorate.api.v1.TrashSetResponse
-	nil,                                   // 489: quorate.api.v1.NodeDescription.DisksEntry
-	nil,                                   // 490: quorate.api.v1.ProbedInterface.DivertedEntry
-	nil,                                   // 491: quorate.api.v1.LoadResponse.MachinesEntry
-	nil,                                   // 492: quorate.api.v1.LoadResponse.TrafficEntry
-	nil,                                   // 493: quorate.api.v1.FenceInfo.OptionsEntry
-	nil,                                   // 494: quorate.api.v1.FenceSetRequest.OptionsEntry
-	nil,                                   // 495: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	nil,                                   // 496: quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	nil,                                   // 497: quorate.api.v1.ResourceInfo.SettingsEntry
-	nil,                                   // 498: quorate.api.v1.ResourceSetRequest.SettingsEntry
-	nil,                                   // 499: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	nil,                                   // 500: quorate.api.v1.MigrationFactsResponse.FilesEntry
-	(*descriptorpb.MessageOptions)(nil),   // 501: google.protobuf.MessageOptions
+	(*StartPlace)(nil),                    // 378: quorate.api.v1.StartPlace
+	(*VmStartRequest)(nil),                // 379: quorate.api.v1.VmStartRequest
+	(*VmStartResponse)(nil),               // 380: quorate.api.v1.VmStartResponse
+	(*VmControlRequest)(nil),              // 381: quorate.api.v1.VmControlRequest
+	(*VmControlResponse)(nil),             // 382: quorate.api.v1.VmControlResponse
+	(*GuestDetails)(nil),                  // 383: quorate.api.v1.GuestDetails
+	(*VmStopRequest)(nil),                 // 384: quorate.api.v1.VmStopRequest
+	(*VmStopResponse)(nil),                // 385: quorate.api.v1.VmStopResponse
+	(*VmSaveRequest)(nil),                 // 386: quorate.api.v1.VmSaveRequest
+	(*VmSaveResponse)(nil),                // 387: quorate.api.v1.VmSaveResponse
+	(*PeerInfo)(nil),                      // 388: quorate.api.v1.PeerInfo
+	(*PeerEnrollRequest)(nil),             // 389: quorate.api.v1.PeerEnrollRequest
+	(*PeerEnrollResponse)(nil),            // 390: quorate.api.v1.PeerEnrollResponse
+	(*PeerAddRequest)(nil),                // 391: quorate.api.v1.PeerAddRequest
+	(*PeerSetRequest)(nil),                // 392: quorate.api.v1.PeerSetRequest
+	(*PeerRequest)(nil),                   // 393: quorate.api.v1.PeerRequest
+	(*ReplicaInfo)(nil),                   // 394: quorate.api.v1.ReplicaInfo
+	(*ReplicaListRequest)(nil),            // 395: quorate.api.v1.ReplicaListRequest
+	(*ReplicaListResponse)(nil),           // 396: quorate.api.v1.ReplicaListResponse
+	(*ReplicaRequest)(nil),                // 397: quorate.api.v1.ReplicaRequest
+	(*ReplicaPointInfo)(nil),              // 398: quorate.api.v1.ReplicaPointInfo
+	(*ReplicaPointsResponse)(nil),         // 399: quorate.api.v1.ReplicaPointsResponse
+	(*ReplicaEnableRequest)(nil),          // 400: quorate.api.v1.ReplicaEnableRequest
+	(*ReplicaFailoverRequest)(nil),        // 401: quorate.api.v1.ReplicaFailoverRequest
+	(*ReplicaTestRequest)(nil),            // 402: quorate.api.v1.ReplicaTestRequest
+	(*ReplicaUpdate)(nil),                 // 403: quorate.api.v1.ReplicaUpdate
+	(*CheckpointInfo)(nil),                // 404: quorate.api.v1.CheckpointInfo
+	(*CheckpointListRequest)(nil),         // 405: quorate.api.v1.CheckpointListRequest
+	(*CheckpointListResponse)(nil),        // 406: quorate.api.v1.CheckpointListResponse
+	(*CheckpointCreateRequest)(nil),       // 407: quorate.api.v1.CheckpointCreateRequest
+	(*CheckpointRevertRequest)(nil),       // 408: quorate.api.v1.CheckpointRevertRequest
+	(*CheckpointRevertResponse)(nil),      // 409: quorate.api.v1.CheckpointRevertResponse
+	(*CheckpointDeleteRequest)(nil),       // 410: quorate.api.v1.CheckpointDeleteRequest
+	(*CheckpointDeleteResponse)(nil),      // 411: quorate.api.v1.CheckpointDeleteResponse
+	(*VmDiscardStateRequest)(nil),         // 412: quorate.api.v1.VmDiscardStateRequest
+	(*VmDiscardStateResponse)(nil),        // 413: quorate.api.v1.VmDiscardStateResponse
+	(*VmMoveRequest)(nil),                 // 414: quorate.api.v1.VmMoveRequest
+	(*VmMoveResponse)(nil),                // 415: quorate.api.v1.VmMoveResponse
+	(*VmMediumRequest)(nil),               // 416: quorate.api.v1.VmMediumRequest
+	(*VmMediumResponse)(nil),              // 417: quorate.api.v1.VmMediumResponse
+	(*VmChangeRequest)(nil),               // 418: quorate.api.v1.VmChangeRequest
+	(*VmSet)(nil),                         // 419: quorate.api.v1.VmSet
+	(*VmSetHardware)(nil),                 // 420: quorate.api.v1.VmSetHardware
+	(*SecureBootCertificates)(nil),        // 421: quorate.api.v1.SecureBootCertificates
+	(*VmTags)(nil),                        // 422: quorate.api.v1.VmTags
+	(*VmDiskAdd)(nil),                     // 423: quorate.api.v1.VmDiskAdd
+	(*VmDiskSet)(nil),                     // 424: quorate.api.v1.VmDiskSet
+	(*VmDiskGrow)(nil),                    // 425: quorate.api.v1.VmDiskGrow
+	(*VmDiskRemove)(nil),                  // 426: quorate.api.v1.VmDiskRemove
+	(*VmCardAdd)(nil),                     // 427: quorate.api.v1.VmCardAdd
+	(*VmCardSet)(nil),                     // 428: quorate.api.v1.VmCardSet
+	(*VmCardRemove)(nil),                  // 429: quorate.api.v1.VmCardRemove
+	(*VmChangeResponse)(nil),              // 430: quorate.api.v1.VmChangeResponse
+	(*VmDifference)(nil),                  // 431: quorate.api.v1.VmDifference
+	(*VmDiskInfo)(nil),                    // 432: quorate.api.v1.VmDiskInfo
+	(*VmCardInfo)(nil),                    // 433: quorate.api.v1.VmCardInfo
+	(*MediumInfo)(nil),                    // 434: quorate.api.v1.MediumInfo
+	(*MediaAddRequest)(nil),               // 435: quorate.api.v1.MediaAddRequest
+	(*MediumStart)(nil),                   // 436: quorate.api.v1.MediumStart
+	(*MediumEnd)(nil),                     // 437: quorate.api.v1.MediumEnd
+	(*MediaAddResponse)(nil),              // 438: quorate.api.v1.MediaAddResponse
+	(*UploadInfo)(nil),                    // 439: quorate.api.v1.UploadInfo
+	(*UploadWriteRequest)(nil),            // 440: quorate.api.v1.UploadWriteRequest
+	(*UploadFinishRequest)(nil),           // 441: quorate.api.v1.UploadFinishRequest
+	(*UploadListRequest)(nil),             // 442: quorate.api.v1.UploadListRequest
+	(*UploadListResponse)(nil),            // 443: quorate.api.v1.UploadListResponse
+	(*UploadCancelRequest)(nil),           // 444: quorate.api.v1.UploadCancelRequest
+	(*UploadCancelResponse)(nil),          // 445: quorate.api.v1.UploadCancelResponse
+	(*MediaListRequest)(nil),              // 446: quorate.api.v1.MediaListRequest
+	(*MediaListResponse)(nil),             // 447: quorate.api.v1.MediaListResponse
+	(*MediaRemoveRequest)(nil),            // 448: quorate.api.v1.MediaRemoveRequest
+	(*MediaRemoveResponse)(nil),           // 449: quorate.api.v1.MediaRemoveResponse
+	(*VmScreenshotRequest)(nil),           // 450: quorate.api.v1.VmScreenshotRequest
+	(*VmScreenshotResponse)(nil),          // 451: quorate.api.v1.VmScreenshotResponse
+	(*VmSendKeysRequest)(nil),             // 452: quorate.api.v1.VmSendKeysRequest
+	(*VmSendKeysResponse)(nil),            // 453: quorate.api.v1.VmSendKeysResponse
+	(*VmShowRequest)(nil),                 // 454: quorate.api.v1.VmShowRequest
+	(*VmShowResponse)(nil),                // 455: quorate.api.v1.VmShowResponse
+	(*Chunk)(nil),                         // 456: quorate.api.v1.Chunk
+	(*QuickMigrateRequest)(nil),           // 457: quorate.api.v1.QuickMigrateRequest
+	(*LiveMigrateRequest)(nil),            // 458: quorate.api.v1.LiveMigrateRequest
+	(*MigrationOptions)(nil),              // 459: quorate.api.v1.MigrationOptions
+	(*MigrationFactsRequest)(nil),         // 460: quorate.api.v1.MigrationFactsRequest
+	(*MigrationFactsResponse)(nil),        // 461: quorate.api.v1.MigrationFactsResponse
+	(*CpuVerdict)(nil),                    // 462: quorate.api.v1.CpuVerdict
+	(*MigrationCheckRequest)(nil),         // 463: quorate.api.v1.MigrationCheckRequest
+	(*MigrationCheckResponse)(nil),        // 464: quorate.api.v1.MigrationCheckResponse
+	(*MigrationFinding)(nil),              // 465: quorate.api.v1.MigrationFinding
+	(*MigrationListRequest)(nil),          // 466: quorate.api.v1.MigrationListRequest
+	(*MigrationListResponse)(nil),         // 467: quorate.api.v1.MigrationListResponse
+	(*MigrationCancelRequest)(nil),        // 468: quorate.api.v1.MigrationCancelRequest
+	(*MigrationCancelResponse)(nil),       // 469: quorate.api.v1.MigrationCancelResponse
+	(*MigrationSettings)(nil),             // 470: quorate.api.v1.MigrationSettings
+	(*MigrationSetRequest)(nil),           // 471: quorate.api.v1.MigrationSetRequest
+	(*MigrationSetResponse)(nil),          // 472: quorate.api.v1.MigrationSetResponse
+	(*MigrationUpdate)(nil),               // 473: quorate.api.v1.MigrationUpdate
+	(*EventAddRequest)(nil),               // 474: quorate.api.v1.EventAddRequest
+	(*EventAddResponse)(nil),              // 475: quorate.api.v1.EventAddResponse
+	(*LogCollectRequest)(nil),             // 476: quorate.api.v1.LogCollectRequest
+	(*LogPiece)(nil),                      // 477: quorate.api.v1.LogPiece
+	(*EventsRequest)(nil),                 // 478: quorate.api.v1.EventsRequest
+	(*Event)(nil),                         // 479: quorate.api.v1.Event
+	(*CheckpointRevertCheckResponse)(nil), // 480: quorate.api.v1.CheckpointRevertCheckResponse
+	(*TrashEntry)(nil),                    // 481: quorate.api.v1.TrashEntry
+	(*TrashListRequest)(nil),              // 482: quorate.api.v1.TrashListRequest
+	(*TrashListResponse)(nil),             // 483: quorate.api.v1.TrashListResponse
+	(*TrashRestoreRequest)(nil),           // 484: quorate.api.v1.TrashRestoreRequest
+	(*TrashRestoreResponse)(nil),          // 485: quorate.api.v1.TrashRestoreResponse
+	(*TrashEmptyRequest)(nil),             // 486: quorate.api.v1.TrashEmptyRequest
+	(*TrashEmptyResponse)(nil),            // 487: quorate.api.v1.TrashEmptyResponse
+	(*TrashSetRequest)(nil),               // 488: quorate.api.v1.TrashSetRequest
+	(*TrashSetResponse)(nil),              // 489: quorate.api.v1.TrashSetResponse
+	nil,                                   // 490: quorate.api.v1.NodeDescription.DisksEntry
+	nil,                                   // 491: quorate.api.v1.ProbedInterface.DivertedEntry
+	nil,                                   // 492: quorate.api.v1.LoadResponse.MachinesEntry
+	nil,                                   // 493: quorate.api.v1.LoadResponse.TrafficEntry
+	nil,                                   // 494: quorate.api.v1.FenceInfo.OptionsEntry
+	nil,                                   // 495: quorate.api.v1.FenceSetRequest.OptionsEntry
+	nil,                                   // 496: quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	nil,                                   // 497: quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	nil,                                   // 498: quorate.api.v1.ResourceInfo.SettingsEntry
+	nil,                                   // 499: quorate.api.v1.ResourceSetRequest.SettingsEntry
+	nil,                                   // 500: quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	nil,                                   // 501: quorate.api.v1.MigrationFactsResponse.FilesEntry
+	(*descriptorpb.MessageOptions)(nil),   // 502: google.protobuf.MessageOptions
 }
 var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	5,   // 0: quorate.api.v1.NodeDescription.addresses:type_name -> quorate.api.v1.Address
@@ -35572,7 +35860,7 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	9,   // 2: quorate.api.v1.NodeDescription.bridges:type_name -> quorate.api.v1.Bridges
 	207, // 3: quorate.api.v1.NodeDescription.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
 	8,   // 4: quorate.api.v1.NodeDescription.fuse_limits:type_name -> quorate.api.v1.FuseLimits
-	489, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
+	490, // 5: quorate.api.v1.NodeDescription.disks:type_name -> quorate.api.v1.NodeDescription.DisksEntry
 	10,  // 6: quorate.api.v1.Bridges.bridges:type_name -> quorate.api.v1.Bridge
 	15,  // 7: quorate.api.v1.JoinRequest.peers:type_name -> quorate.api.v1.Peer
 	17,  // 8: quorate.api.v1.SanDiscoverRequest.chap:type_name -> quorate.api.v1.Chap
@@ -35587,18 +35875,18 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	47,  // 17: quorate.api.v1.SurveyResponse.programs:type_name -> quorate.api.v1.Program
 	40,  // 18: quorate.api.v1.SurveyResponse.bridges:type_name -> quorate.api.v1.SurveyedBridge
 	39,  // 19: quorate.api.v1.SurveyResponse.qemu:type_name -> quorate.api.v1.QemuBuild
-	420, // 20: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	421, // 20: quorate.api.v1.SurveyResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
 	43,  // 21: quorate.api.v1.ProbeVlansResponse.interfaces:type_name -> quorate.api.v1.ProbedInterface
 	44,  // 22: quorate.api.v1.ProbedInterface.received:type_name -> quorate.api.v1.ReceivedProbes
-	490, // 23: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
-	472, // 24: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	491, // 23: quorate.api.v1.ProbedInterface.diverted:type_name -> quorate.api.v1.ProbedInterface.DivertedEntry
+	473, // 24: quorate.api.v1.MigrationsResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
 	59,  // 25: quorate.api.v1.ValidateUpdate.check:type_name -> quorate.api.v1.Check
 	60,  // 26: quorate.api.v1.ValidateUpdate.report:type_name -> quorate.api.v1.Report
 	59,  // 27: quorate.api.v1.Report.checks:type_name -> quorate.api.v1.Check
 	64,  // 28: quorate.api.v1.NodeSetRequest.classes:type_name -> quorate.api.v1.ClassList
 	74,  // 29: quorate.api.v1.LoadResponse.used:type_name -> quorate.api.v1.Use
-	491, // 30: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
-	492, // 31: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
+	492, // 30: quorate.api.v1.LoadResponse.machines:type_name -> quorate.api.v1.LoadResponse.MachinesEntry
+	493, // 31: quorate.api.v1.LoadResponse.traffic:type_name -> quorate.api.v1.LoadResponse.TrafficEntry
 	70,  // 32: quorate.api.v1.VmUsageResponse.machines:type_name -> quorate.api.v1.VmUsageInfo
 	74,  // 33: quorate.api.v1.VmUsageInfo.use:type_name -> quorate.api.v1.Use
 	67,  // 34: quorate.api.v1.VmUsageInfo.traffic:type_name -> quorate.api.v1.VmTraffic
@@ -35610,9 +35898,9 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	81,  // 40: quorate.api.v1.BalanceTestRequest.settings:type_name -> quorate.api.v1.BalanceSetRequest
 	86,  // 41: quorate.api.v1.BalanceTestResponse.moves:type_name -> quorate.api.v1.BalanceMove
 	94,  // 42: quorate.api.v1.NodeDrainResponse.plan:type_name -> quorate.api.v1.DrainItem
-	493, // 43: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
+	494, // 43: quorate.api.v1.FenceInfo.options:type_name -> quorate.api.v1.FenceInfo.OptionsEntry
 	98,  // 44: quorate.api.v1.FenceListResponse.nodes:type_name -> quorate.api.v1.FenceInfo
-	494, // 45: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
+	495, // 45: quorate.api.v1.FenceSetRequest.options:type_name -> quorate.api.v1.FenceSetRequest.OptionsEntry
 	104, // 46: quorate.api.v1.FenceTestResponse.results:type_name -> quorate.api.v1.PowerState
 	105, // 47: quorate.api.v1.NotifyListResponse.targets:type_name -> quorate.api.v1.NotifyInfo
 	113, // 48: quorate.api.v1.NotifyTestResponse.results:type_name -> quorate.api.v1.SentTest
@@ -35634,585 +35922,590 @@ var file_cluster_api_apipb_api_proto_depIdxs = []int32{
 	155, // 64: quorate.api.v1.BackupVerifyRequest.point:type_name -> quorate.api.v1.BackupChoice
 	155, // 65: quorate.api.v1.BackupRestoreRequest.point:type_name -> quorate.api.v1.BackupChoice
 	166, // 66: quorate.api.v1.BackupRestoreRequest.start:type_name -> quorate.api.v1.EarlyStart
-	155, // 67: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
-	151, // 68: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
-	151, // 69: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
-	104, // 70: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
-	180, // 71: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	183, // 72: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
-	186, // 73: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	283, // 74: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	284, // 75: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	287, // 76: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
-	289, // 77: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
-	290, // 78: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
-	294, // 79: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
-	320, // 80: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
-	213, // 81: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
-	207, // 82: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
-	186, // 83: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
-	319, // 84: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
-	312, // 85: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
-	78,  // 86: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
-	136, // 87: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
-	393, // 88: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	387, // 89: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	192, // 90: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
-	191, // 91: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
-	180, // 92: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
-	195, // 93: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
-	195, // 94: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
-	194, // 95: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
-	194, // 96: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
-	294, // 97: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	319, // 98: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
-	319, // 99: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
-	294, // 100: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
-	203, // 101: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
-	206, // 102: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
-	208, // 103: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
-	495, // 104: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
-	207, // 105: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
-	214, // 106: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
-	283, // 107: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
-	220, // 108: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
-	221, // 109: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
-	233, // 110: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	233, // 111: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	234, // 112: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
-	233, // 113: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	233, // 114: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	234, // 115: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
-	229, // 116: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
-	250, // 117: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
-	233, // 118: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	249, // 119: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
-	249, // 120: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
-	233, // 121: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
-	233, // 122: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
-	496, // 123: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
-	269, // 124: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
-	233, // 125: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
-	278, // 126: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
-	279, // 127: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
-	213, // 128: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
-	286, // 129: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
-	285, // 130: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
-	5,   // 131: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
-	95,  // 132: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
-	288, // 133: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
-	292, // 134: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
-	291, // 135: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
-	293, // 136: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
-	307, // 137: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
-	297, // 138: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
-	295, // 139: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
-	382, // 140: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
-	296, // 141: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
-	497, // 142: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
-	294, // 143: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 144: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	498, // 145: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
-	303, // 146: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
-	294, // 147: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
-	311, // 148: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
-	312, // 149: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
-	315, // 150: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
-	316, // 151: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
-	317, // 152: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
-	318, // 153: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
-	284, // 154: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
-	289, // 155: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
-	290, // 156: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	333, // 157: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
-	290, // 158: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	290, // 159: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	290, // 160: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	350, // 161: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
-	290, // 162: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	290, // 163: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
-	357, // 164: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	356, // 165: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	360, // 166: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
-	357, // 167: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
-	166, // 168: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
-	362, // 169: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
-	363, // 170: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
-	294, // 171: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
-	356, // 172: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
-	294, // 173: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 174: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 175: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 176: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	393, // 177: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
-	387, // 178: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
-	397, // 179: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
-	166, // 180: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
-	166, // 181: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
-	397, // 182: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
-	294, // 183: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
-	403, // 184: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
-	294, // 185: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 186: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
-	294, // 187: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
-	418, // 188: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
-	422, // 189: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
-	423, // 190: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
-	424, // 191: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
-	425, // 192: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
-	426, // 193: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
-	427, // 194: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
-	428, // 195: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
-	421, // 196: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
-	419, // 197: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
-	430, // 198: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
-	435, // 199: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
-	436, // 200: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
-	433, // 201: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	438, // 202: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
-	433, // 203: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
-	433, // 204: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
-	294, // 205: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
-	431, // 206: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
-	432, // 207: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
-	430, // 208: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
-	420, // 209: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
-	458, // 210: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	461, // 211: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
-	499, // 212: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
-	500, // 213: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
-	464, // 214: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
-	472, // 215: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
-	458, // 216: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
-	458, // 217: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
-	469, // 218: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
-	480, // 219: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
-	480, // 220: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
-	480, // 221: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
-	74,  // 222: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
-	67,  // 223: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
-	501, // 224: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
-	501, // 225: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
-	501, // 226: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
-	1,   // 227: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
-	3,   // 228: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
-	247, // 229: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
-	235, // 230: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
-	237, // 231: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
-	238, // 232: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
-	239, // 233: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
-	241, // 234: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
-	243, // 235: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
-	245, // 236: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
-	251, // 237: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
-	253, // 238: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
-	254, // 239: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
-	256, // 240: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
-	257, // 241: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
-	259, // 242: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
-	6,   // 243: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
-	12,  // 244: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
-	14,  // 245: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
-	18,  // 246: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
-	22,  // 247: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
-	24,  // 248: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
-	26,  // 249: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
-	28,  // 250: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
-	30,  // 251: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
-	34,  // 252: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
-	37,  // 253: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
-	41,  // 254: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
-	32,  // 255: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
-	48,  // 256: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
-	65,  // 257: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
-	50,  // 258: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
-	459, // 259: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
-	462, // 260: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
-	331, // 261: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
-	344, // 262: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
-	346, // 263: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
-	340, // 264: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
-	172, // 265: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
-	114, // 266: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
-	149, // 267: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
-	125, // 268: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
-	272, // 269: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
-	274, // 270: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
-	164, // 271: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
-	55,  // 272: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
-	57,  // 273: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
-	61,  // 274: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
-	62,  // 275: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
-	63,  // 276: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
-	90,  // 277: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
-	92,  // 278: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
-	96,  // 279: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
-	174, // 280: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
-	99,  // 281: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
-	101, // 282: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
-	102, // 283: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
-	170, // 284: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
-	176, // 285: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
-	178, // 286: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
-	181, // 287: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
-	184, // 288: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
-	187, // 289: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
-	193, // 290: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
-	298, // 291: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
-	300, // 292: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
-	302, // 293: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
-	305, // 294: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
-	197, // 295: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
-	199, // 296: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
-	201, // 297: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
-	204, // 298: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
-	308, // 299: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
-	309, // 300: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
-	80,  // 301: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
-	81,  // 302: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
-	84,  // 303: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
-	87,  // 304: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
-	75,  // 305: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
-	76,  // 306: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
-	77,  // 307: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
-	313, // 308: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
-	189, // 309: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
-	321, // 310: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
-	322, // 311: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
-	325, // 312: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
-	327, // 313: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
-	329, // 314: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
-	331, // 315: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
-	353, // 316: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
-	334, // 317: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
-	342, // 318: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
-	336, // 319: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
-	348, // 320: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
-	338, // 321: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
-	351, // 322: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
-	355, // 323: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
-	359, // 324: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
-	364, // 325: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
-	366, // 326: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
-	368, // 327: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
-	370, // 328: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
-	372, // 329: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
-	374, // 330: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
-	376, // 331: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
-	378, // 332: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
-	383, // 333: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
-	380, // 334: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
-	385, // 335: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
-	411, // 336: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
-	388, // 337: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
-	390, // 338: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
-	391, // 339: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
-	392, // 340: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
-	392, // 341: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
-	394, // 342: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
-	396, // 343: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
-	399, // 344: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
-	396, // 345: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
-	396, // 346: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
-	400, // 347: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
-	401, // 348: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
-	404, // 349: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
-	406, // 350: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
-	407, // 351: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
-	407, // 352: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
-	481, // 353: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
-	483, // 354: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
-	485, // 355: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
-	487, // 356: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
-	409, // 357: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
-	413, // 358: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
-	453, // 359: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
-	415, // 360: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
-	417, // 361: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
-	434, // 362: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
-	445, // 363: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
-	447, // 364: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
-	449, // 365: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
-	451, // 366: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
-	52,  // 367: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
-	455, // 368: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
-	455, // 369: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
-	457, // 370: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
-	456, // 371: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
-	462, // 372: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
-	465, // 373: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
-	467, // 374: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
-	470, // 375: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
-	140, // 376: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
-	142, // 377: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
-	142, // 378: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
-	106, // 379: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
-	108, // 380: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
-	109, // 381: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
-	111, // 382: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
-	119, // 383: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
-	121, // 384: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
-	122, // 385: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
-	123, // 386: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
-	128, // 387: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
-	130, // 388: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
-	134, // 389: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
-	137, // 390: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
-	144, // 391: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
-	145, // 392: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
-	147, // 393: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
-	153, // 394: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
-	156, // 395: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
-	157, // 396: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
-	159, // 397: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
-	160, // 398: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
-	161, // 399: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
-	167, // 400: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
-	162, // 401: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
-	131, // 402: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
-	132, // 403: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
-	477, // 404: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
-	473, // 405: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
-	475, // 406: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
-	281, // 407: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
-	209, // 408: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
-	211, // 409: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
-	215, // 410: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
-	217, // 411: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
-	218, // 412: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
-	222, // 413: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
-	224, // 414: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
-	226, // 415: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
-	227, // 416: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
-	228, // 417: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
-	230, // 418: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
-	231, // 419: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
-	261, // 420: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
-	263, // 421: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
-	265, // 422: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
-	267, // 423: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
-	270, // 424: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
-	276, // 425: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
-	280, // 426: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
-	71,  // 427: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
-	68,  // 428: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
-	435, // 429: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
-	439, // 430: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
-	440, // 431: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
-	441, // 432: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
-	443, // 433: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
-	2,   // 434: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
-	4,   // 435: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
-	248, // 436: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
-	236, // 437: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
-	234, // 438: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
-	234, // 439: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
-	240, // 440: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
-	242, // 441: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
-	244, // 442: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
-	246, // 443: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
-	252, // 444: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
-	249, // 445: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
-	255, // 446: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
-	249, // 447: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
-	258, // 448: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
-	260, // 449: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
-	7,   // 450: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
-	13,  // 451: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
-	16,  // 452: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
-	19,  // 453: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
-	23,  // 454: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
-	25,  // 455: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
-	27,  // 456: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
-	29,  // 457: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
-	31,  // 458: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
-	35,  // 459: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
-	38,  // 460: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
-	42,  // 461: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
-	33,  // 462: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
-	49,  // 463: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
-	66,  // 464: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
-	51,  // 465: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
-	460, // 466: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
-	463, // 467: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
-	332, // 468: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
-	345, // 469: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
-	347, // 470: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
-	341, // 471: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
-	173, // 472: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
-	115, // 473: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
-	150, // 474: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
-	126, // 475: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
-	273, // 476: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
-	275, // 477: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
-	165, // 478: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
-	56,  // 479: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
-	58,  // 480: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
-	54,  // 481: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
-	54,  // 482: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
-	89,  // 483: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
-	91,  // 484: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
-	93,  // 485: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
-	97,  // 486: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
-	175, // 487: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
-	100, // 488: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
-	98,  // 489: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
-	103, // 490: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
-	171, // 491: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
-	177, // 492: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
-	179, // 493: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
-	182, // 494: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
-	185, // 495: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
-	188, // 496: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
-	196, // 497: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
-	299, // 498: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
-	301, // 499: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
-	304, // 500: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
-	306, // 501: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
-	198, // 502: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
-	200, // 503: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
-	202, // 504: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
-	205, // 505: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
-	310, // 506: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
-	310, // 507: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
-	82,  // 508: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
-	82,  // 509: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
-	85,  // 510: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
-	88,  // 511: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
-	78,  // 512: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
-	78,  // 513: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
-	78,  // 514: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
-	314, // 515: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
-	190, // 516: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
-	324, // 517: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
-	323, // 518: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
-	326, // 519: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
-	328, // 520: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
-	330, // 521: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
-	332, // 522: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
-	354, // 523: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
-	335, // 524: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
-	343, // 525: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
-	337, // 526: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
-	349, // 527: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
-	339, // 528: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
-	352, // 529: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
-	358, // 530: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
-	361, // 531: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
-	365, // 532: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
-	367, // 533: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
-	369, // 534: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
-	371, // 535: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
-	373, // 536: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
-	375, // 537: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
-	377, // 538: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
-	379, // 539: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
-	384, // 540: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
-	381, // 541: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
-	386, // 542: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
-	412, // 543: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
-	389, // 544: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
-	387, // 545: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
-	387, // 546: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
-	387, // 547: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
-	387, // 548: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
-	395, // 549: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
-	398, // 550: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
-	393, // 551: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
-	393, // 552: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
-	393, // 553: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
-	402, // 554: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
-	402, // 555: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
-	405, // 556: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
-	403, // 557: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
-	408, // 558: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
-	479, // 559: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
-	482, // 560: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
-	484, // 561: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
-	486, // 562: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
-	488, // 563: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
-	410, // 564: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
-	414, // 565: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
-	454, // 566: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
-	416, // 567: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
-	429, // 568: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
-	437, // 569: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
-	446, // 570: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
-	448, // 571: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
-	450, // 572: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
-	452, // 573: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
-	53,  // 574: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
-	455, // 575: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
-	455, // 576: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
-	472, // 577: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	472, // 578: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
-	463, // 579: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
-	466, // 580: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
-	468, // 581: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
-	471, // 582: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
-	141, // 583: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
-	143, // 584: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
-	143, // 585: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
-	107, // 586: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
-	105, // 587: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
-	110, // 588: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
-	112, // 589: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
-	120, // 590: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
-	116, // 591: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
-	116, // 592: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
-	124, // 593: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
-	129, // 594: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
-	127, // 595: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
-	135, // 596: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
-	138, // 597: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
-	146, // 598: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
-	146, // 599: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
-	148, // 600: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
-	154, // 601: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
-	151, // 602: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
-	158, // 603: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
-	151, // 604: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
-	169, // 605: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
-	169, // 606: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
-	168, // 607: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
-	163, // 608: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
-	133, // 609: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
-	133, // 610: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
-	478, // 611: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
-	474, // 612: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
-	476, // 613: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
-	282, // 614: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
-	210, // 615: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
-	212, // 616: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
-	216, // 617: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
-	219, // 618: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
-	219, // 619: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
-	223, // 620: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
-	225, // 621: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
-	54,  // 622: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
-	54,  // 623: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
-	229, // 624: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
-	229, // 625: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
-	232, // 626: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
-	262, // 627: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
-	264, // 628: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
-	266, // 629: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
-	268, // 630: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
-	271, // 631: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
-	277, // 632: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
-	54,  // 633: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
-	72,  // 634: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
-	69,  // 635: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
-	438, // 636: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
-	438, // 637: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
-	437, // 638: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
-	442, // 639: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
-	444, // 640: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
-	434, // [434:641] is the sub-list for method output_type
-	227, // [227:434] is the sub-list for method input_type
-	227, // [227:227] is the sub-list for extension type_name
-	224, // [224:227] is the sub-list for extension extendee
-	0,   // [0:224] is the sub-list for field type_name
+	378, // 67: quorate.api.v1.BackupRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	155, // 68: quorate.api.v1.BackupAttachRequest.point:type_name -> quorate.api.v1.BackupChoice
+	151, // 69: quorate.api.v1.BackupAttachResponse.point:type_name -> quorate.api.v1.BackupPointInfo
+	151, // 70: quorate.api.v1.BackupUpdate.point:type_name -> quorate.api.v1.BackupPointInfo
+	104, // 71: quorate.api.v1.TestPowerResponse.results:type_name -> quorate.api.v1.PowerState
+	180, // 72: quorate.api.v1.ShutdownResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	183, // 73: quorate.api.v1.ShutdownPlanResponse.waves:type_name -> quorate.api.v1.ShutdownWave
+	186, // 74: quorate.api.v1.DisarmResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	283, // 75: quorate.api.v1.StatusResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	284, // 76: quorate.api.v1.StatusResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	287, // 77: quorate.api.v1.StatusResponse.nodes:type_name -> quorate.api.v1.NodeInfo
+	289, // 78: quorate.api.v1.StatusResponse.disks:type_name -> quorate.api.v1.DiskInfo
+	290, // 79: quorate.api.v1.StatusResponse.volumes:type_name -> quorate.api.v1.VolumeInfo
+	294, // 80: quorate.api.v1.StatusResponse.groups:type_name -> quorate.api.v1.GroupInfo
+	320, // 81: quorate.api.v1.StatusResponse.profile:type_name -> quorate.api.v1.Profile
+	213, // 82: quorate.api.v1.StatusResponse.networks:type_name -> quorate.api.v1.NetworkInfo
+	207, // 83: quorate.api.v1.StatusResponse.virtual_networks:type_name -> quorate.api.v1.VirtualNetworkInfo
+	186, // 84: quorate.api.v1.StatusResponse.disarmed:type_name -> quorate.api.v1.DisarmInfo
+	319, // 85: quorate.api.v1.StatusResponse.rules:type_name -> quorate.api.v1.RuleInfo
+	312, // 86: quorate.api.v1.StatusResponse.shortages:type_name -> quorate.api.v1.ShortageInfo
+	78,  // 87: quorate.api.v1.StatusResponse.update:type_name -> quorate.api.v1.UpdateInfo
+	136, // 88: quorate.api.v1.StatusResponse.backups:type_name -> quorate.api.v1.BackupStanding
+	394, // 89: quorate.api.v1.StatusResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	388, // 90: quorate.api.v1.StatusResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	192, // 91: quorate.api.v1.StatusResponse.problems:type_name -> quorate.api.v1.ProblemInfo
+	191, // 92: quorate.api.v1.StatusResponse.san_paths:type_name -> quorate.api.v1.SanPathInfo
+	180, // 93: quorate.api.v1.StatusResponse.shutdown:type_name -> quorate.api.v1.ShutdownInfo
+	195, // 94: quorate.api.v1.GroupSetRequest.preferred:type_name -> quorate.api.v1.NodeNames
+	195, // 95: quorate.api.v1.GroupSetRequest.possible:type_name -> quorate.api.v1.NodeNames
+	194, // 96: quorate.api.v1.GroupSetRequest.after:type_name -> quorate.api.v1.GroupNames
+	194, // 97: quorate.api.v1.GroupSetRequest.watch:type_name -> quorate.api.v1.GroupNames
+	294, // 98: quorate.api.v1.GroupSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	319, // 99: quorate.api.v1.RuleSetRequest.rule:type_name -> quorate.api.v1.RuleInfo
+	319, // 100: quorate.api.v1.RuleSetResponse.rule:type_name -> quorate.api.v1.RuleInfo
+	294, // 101: quorate.api.v1.ExplainResponse.group:type_name -> quorate.api.v1.GroupInfo
+	203, // 102: quorate.api.v1.ExplainResponse.nodes:type_name -> quorate.api.v1.NodeVerdict
+	206, // 103: quorate.api.v1.PlanResponse.items:type_name -> quorate.api.v1.PlanItem
+	208, // 104: quorate.api.v1.VirtualNetworkInfo.nodes:type_name -> quorate.api.v1.VirtualNetworkNode
+	496, // 105: quorate.api.v1.VirtualNetworkSetRequest.nodes:type_name -> quorate.api.v1.VirtualNetworkSetRequest.NodesEntry
+	207, // 106: quorate.api.v1.VirtualNetworkSetResponse.network:type_name -> quorate.api.v1.VirtualNetworkInfo
+	214, // 107: quorate.api.v1.NetworkInfo.addresses:type_name -> quorate.api.v1.NetworkAddress
+	283, // 108: quorate.api.v1.ClusterSetResponse.cluster:type_name -> quorate.api.v1.ClusterInfo
+	220, // 109: quorate.api.v1.ClusterCpuResponse.nodes:type_name -> quorate.api.v1.CpuNode
+	221, // 110: quorate.api.v1.ClusterCpuResponse.machines:type_name -> quorate.api.v1.CpuMachine
+	233, // 111: quorate.api.v1.UserAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	233, // 112: quorate.api.v1.AccountInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	234, // 113: quorate.api.v1.AccountListResponse.accounts:type_name -> quorate.api.v1.AccountInfo
+	233, // 114: quorate.api.v1.AccountAddRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	233, // 115: quorate.api.v1.AccountSetRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	234, // 116: quorate.api.v1.OwnAccountResponse.account:type_name -> quorate.api.v1.AccountInfo
+	229, // 117: quorate.api.v1.LoginResponse.access:type_name -> quorate.api.v1.ConfigExportResponse
+	250, // 118: quorate.api.v1.DirectoryInfo.groups:type_name -> quorate.api.v1.DirectoryGroupInfo
+	233, // 119: quorate.api.v1.DirectoryGroupInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	249, // 120: quorate.api.v1.DirectoryListResponse.directories:type_name -> quorate.api.v1.DirectoryInfo
+	249, // 121: quorate.api.v1.DirectorySetRequest.directory:type_name -> quorate.api.v1.DirectoryInfo
+	233, // 122: quorate.api.v1.DirectoryGrantRequest.grants:type_name -> quorate.api.v1.GrantInfo
+	233, // 123: quorate.api.v1.DirectoryLookupResponse.grants:type_name -> quorate.api.v1.GrantInfo
+	497, // 124: quorate.api.v1.SignInReportRequest.used_steps:type_name -> quorate.api.v1.SignInReportRequest.UsedStepsEntry
+	269, // 125: quorate.api.v1.ConfigListResponse.administrators:type_name -> quorate.api.v1.AdministratorInfo
+	233, // 126: quorate.api.v1.AdministratorInfo.grants:type_name -> quorate.api.v1.GrantInfo
+	278, // 127: quorate.api.v1.TrustInfo.authorities:type_name -> quorate.api.v1.AuthorityInfo
+	279, // 128: quorate.api.v1.TrustInfo.nodes:type_name -> quorate.api.v1.TrustNode
+	213, // 129: quorate.api.v1.NetworkSetResponse.network:type_name -> quorate.api.v1.NetworkInfo
+	286, // 130: quorate.api.v1.QuorumInfo.witness:type_name -> quorate.api.v1.Witness
+	285, // 131: quorate.api.v1.QuorumInfo.votes:type_name -> quorate.api.v1.Vote
+	5,   // 132: quorate.api.v1.NodeInfo.addresses:type_name -> quorate.api.v1.Address
+	95,  // 133: quorate.api.v1.NodeInfo.drain:type_name -> quorate.api.v1.DrainInfo
+	288, // 134: quorate.api.v1.NodeInfo.watchdog:type_name -> quorate.api.v1.WatchdogInfo
+	292, // 135: quorate.api.v1.VolumeInfo.on:type_name -> quorate.api.v1.VolumeOnNode
+	291, // 136: quorate.api.v1.VolumeInfo.unmap:type_name -> quorate.api.v1.VolumeUnmapInfo
+	293, // 137: quorate.api.v1.VolumeOnNode.pause_counts:type_name -> quorate.api.v1.PauseCount
+	307, // 138: quorate.api.v1.GroupInfo.policy:type_name -> quorate.api.v1.PolicyInfo
+	297, // 139: quorate.api.v1.GroupInfo.resources:type_name -> quorate.api.v1.ResourceInfo
+	295, // 140: quorate.api.v1.GroupInfo.watch:type_name -> quorate.api.v1.WatchInfo
+	383, // 141: quorate.api.v1.GroupInfo.guest:type_name -> quorate.api.v1.GuestDetails
+	296, // 142: quorate.api.v1.WatchInfo.items:type_name -> quorate.api.v1.WatchItem
+	498, // 143: quorate.api.v1.ResourceInfo.settings:type_name -> quorate.api.v1.ResourceInfo.SettingsEntry
+	294, // 144: quorate.api.v1.GroupCreateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 145: quorate.api.v1.GroupMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	499, // 146: quorate.api.v1.ResourceSetRequest.settings:type_name -> quorate.api.v1.ResourceSetRequest.SettingsEntry
+	303, // 147: quorate.api.v1.ResourceSetRequest.needs:type_name -> quorate.api.v1.Needs
+	294, // 148: quorate.api.v1.ResourceSetResponse.group:type_name -> quorate.api.v1.GroupInfo
+	311, // 149: quorate.api.v1.PlacementInfo.nodes:type_name -> quorate.api.v1.RoomInfo
+	312, // 150: quorate.api.v1.PlacementInfo.shortages:type_name -> quorate.api.v1.ShortageInfo
+	315, // 151: quorate.api.v1.FailoverListResponse.failovers:type_name -> quorate.api.v1.FailoverInfo
+	316, // 152: quorate.api.v1.FailoverInfo.proofs:type_name -> quorate.api.v1.FailoverProofInfo
+	317, // 153: quorate.api.v1.FailoverInfo.groups:type_name -> quorate.api.v1.FailoverGroupInfo
+	318, // 154: quorate.api.v1.FailoverInfo.parts:type_name -> quorate.api.v1.FailoverPartInfo
+	284, // 155: quorate.api.v1.QuorumSetResponse.quorum:type_name -> quorate.api.v1.QuorumInfo
+	289, // 156: quorate.api.v1.DiskAddResponse.added:type_name -> quorate.api.v1.DiskInfo
+	290, // 157: quorate.api.v1.CsvAddResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	333, // 158: quorate.api.v1.CsvCheckResponse.findings:type_name -> quorate.api.v1.VolumeFinding
+	290, // 159: quorate.api.v1.CsvMaintenanceResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	290, // 160: quorate.api.v1.CsvSetResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	290, // 161: quorate.api.v1.CsvUnmapResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	350, // 162: quorate.api.v1.CsvTrafficResponse.traffic:type_name -> quorate.api.v1.VolumeTraffic
+	290, // 163: quorate.api.v1.CsvGrowResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	290, // 164: quorate.api.v1.CsvMoveResponse.volume:type_name -> quorate.api.v1.VolumeInfo
+	357, // 165: quorate.api.v1.VmCreateRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	356, // 166: quorate.api.v1.VmCreateRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	360, // 167: quorate.api.v1.VmImportRequest.networks:type_name -> quorate.api.v1.ImportNetwork
+	357, // 168: quorate.api.v1.VmImportRequest.hardware:type_name -> quorate.api.v1.VmHardware
+	166, // 169: quorate.api.v1.VmImportRequest.start:type_name -> quorate.api.v1.EarlyStart
+	378, // 170: quorate.api.v1.VmImportRequest.place:type_name -> quorate.api.v1.StartPlace
+	362, // 171: quorate.api.v1.VmImportResponse.disks:type_name -> quorate.api.v1.ImportedDisk
+	363, // 172: quorate.api.v1.VmImportResponse.cards:type_name -> quorate.api.v1.ImportedCard
+	378, // 173: quorate.api.v1.VmAddRequest.place:type_name -> quorate.api.v1.StartPlace
+	294, // 174: quorate.api.v1.VmAddResponse.group:type_name -> quorate.api.v1.GroupInfo
+	356, // 175: quorate.api.v1.VmCloneRequest.cloud_init:type_name -> quorate.api.v1.CloudInit
+	378, // 176: quorate.api.v1.VmStartRequest.place:type_name -> quorate.api.v1.StartPlace
+	294, // 177: quorate.api.v1.VmStartResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 178: quorate.api.v1.VmControlResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 179: quorate.api.v1.VmStopResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 180: quorate.api.v1.VmSaveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	394, // 181: quorate.api.v1.ReplicaListResponse.replicas:type_name -> quorate.api.v1.ReplicaInfo
+	388, // 182: quorate.api.v1.ReplicaListResponse.peers:type_name -> quorate.api.v1.PeerInfo
+	398, // 183: quorate.api.v1.ReplicaPointsResponse.points:type_name -> quorate.api.v1.ReplicaPointInfo
+	166, // 184: quorate.api.v1.ReplicaFailoverRequest.start:type_name -> quorate.api.v1.EarlyStart
+	166, // 185: quorate.api.v1.ReplicaTestRequest.start:type_name -> quorate.api.v1.EarlyStart
+	398, // 186: quorate.api.v1.ReplicaUpdate.point:type_name -> quorate.api.v1.ReplicaPointInfo
+	294, // 187: quorate.api.v1.ReplicaUpdate.group:type_name -> quorate.api.v1.GroupInfo
+	404, // 188: quorate.api.v1.CheckpointListResponse.checkpoints:type_name -> quorate.api.v1.CheckpointInfo
+	294, // 189: quorate.api.v1.CheckpointRevertResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 190: quorate.api.v1.VmDiscardStateResponse.group:type_name -> quorate.api.v1.GroupInfo
+	294, // 191: quorate.api.v1.VmMoveResponse.group:type_name -> quorate.api.v1.GroupInfo
+	419, // 192: quorate.api.v1.VmChangeRequest.set:type_name -> quorate.api.v1.VmSet
+	423, // 193: quorate.api.v1.VmChangeRequest.add_disk:type_name -> quorate.api.v1.VmDiskAdd
+	424, // 194: quorate.api.v1.VmChangeRequest.set_disk:type_name -> quorate.api.v1.VmDiskSet
+	425, // 195: quorate.api.v1.VmChangeRequest.grow_disk:type_name -> quorate.api.v1.VmDiskGrow
+	426, // 196: quorate.api.v1.VmChangeRequest.remove_disk:type_name -> quorate.api.v1.VmDiskRemove
+	427, // 197: quorate.api.v1.VmChangeRequest.add_card:type_name -> quorate.api.v1.VmCardAdd
+	428, // 198: quorate.api.v1.VmChangeRequest.set_card:type_name -> quorate.api.v1.VmCardSet
+	429, // 199: quorate.api.v1.VmChangeRequest.remove_card:type_name -> quorate.api.v1.VmCardRemove
+	422, // 200: quorate.api.v1.VmSet.tags:type_name -> quorate.api.v1.VmTags
+	420, // 201: quorate.api.v1.VmSet.hardware:type_name -> quorate.api.v1.VmSetHardware
+	431, // 202: quorate.api.v1.VmChangeResponse.waits:type_name -> quorate.api.v1.VmDifference
+	436, // 203: quorate.api.v1.MediaAddRequest.start:type_name -> quorate.api.v1.MediumStart
+	437, // 204: quorate.api.v1.MediaAddRequest.end:type_name -> quorate.api.v1.MediumEnd
+	434, // 205: quorate.api.v1.MediaAddResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	439, // 206: quorate.api.v1.UploadListResponse.uploads:type_name -> quorate.api.v1.UploadInfo
+	434, // 207: quorate.api.v1.MediaListResponse.media:type_name -> quorate.api.v1.MediumInfo
+	434, // 208: quorate.api.v1.MediaRemoveResponse.medium:type_name -> quorate.api.v1.MediumInfo
+	294, // 209: quorate.api.v1.VmShowResponse.group:type_name -> quorate.api.v1.GroupInfo
+	432, // 210: quorate.api.v1.VmShowResponse.disks:type_name -> quorate.api.v1.VmDiskInfo
+	433, // 211: quorate.api.v1.VmShowResponse.cards:type_name -> quorate.api.v1.VmCardInfo
+	431, // 212: quorate.api.v1.VmShowResponse.waits:type_name -> quorate.api.v1.VmDifference
+	421, // 213: quorate.api.v1.VmShowResponse.certificates:type_name -> quorate.api.v1.SecureBootCertificates
+	459, // 214: quorate.api.v1.LiveMigrateRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	462, // 215: quorate.api.v1.MigrationFactsResponse.cpu:type_name -> quorate.api.v1.CpuVerdict
+	500, // 216: quorate.api.v1.MigrationFactsResponse.network_notes:type_name -> quorate.api.v1.MigrationFactsResponse.NetworkNotesEntry
+	501, // 217: quorate.api.v1.MigrationFactsResponse.files:type_name -> quorate.api.v1.MigrationFactsResponse.FilesEntry
+	465, // 218: quorate.api.v1.MigrationCheckResponse.findings:type_name -> quorate.api.v1.MigrationFinding
+	473, // 219: quorate.api.v1.MigrationListResponse.moves:type_name -> quorate.api.v1.MigrationUpdate
+	459, // 220: quorate.api.v1.MigrationSettings.options:type_name -> quorate.api.v1.MigrationOptions
+	459, // 221: quorate.api.v1.MigrationSetRequest.options:type_name -> quorate.api.v1.MigrationOptions
+	470, // 222: quorate.api.v1.MigrationSetResponse.settings:type_name -> quorate.api.v1.MigrationSettings
+	481, // 223: quorate.api.v1.TrashListResponse.entries:type_name -> quorate.api.v1.TrashEntry
+	378, // 224: quorate.api.v1.TrashRestoreRequest.place:type_name -> quorate.api.v1.StartPlace
+	481, // 225: quorate.api.v1.TrashRestoreResponse.entry:type_name -> quorate.api.v1.TrashEntry
+	481, // 226: quorate.api.v1.TrashEmptyResponse.deleted:type_name -> quorate.api.v1.TrashEntry
+	74,  // 227: quorate.api.v1.LoadResponse.MachinesEntry.value:type_name -> quorate.api.v1.Use
+	67,  // 228: quorate.api.v1.LoadResponse.TrafficEntry.value:type_name -> quorate.api.v1.VmTraffic
+	502, // 229: quorate.api.v1.json:extendee -> google.protobuf.MessageOptions
+	502, // 230: quorate.api.v1.json_detail:extendee -> google.protobuf.MessageOptions
+	502, // 231: quorate.api.v1.json_machine:extendee -> google.protobuf.MessageOptions
+	1,   // 232: quorate.api.v1.EnrolmentService.Challenge:input_type -> quorate.api.v1.ChallengeRequest
+	3,   // 233: quorate.api.v1.EnrolmentService.Open:input_type -> quorate.api.v1.OpenRequest
+	247, // 234: quorate.api.v1.LoginService.Login:input_type -> quorate.api.v1.LoginRequest
+	235, // 235: quorate.api.v1.AccountService.AccountList:input_type -> quorate.api.v1.AccountListRequest
+	237, // 236: quorate.api.v1.AccountService.AccountAdd:input_type -> quorate.api.v1.AccountAddRequest
+	238, // 237: quorate.api.v1.AccountService.AccountSet:input_type -> quorate.api.v1.AccountSetRequest
+	239, // 238: quorate.api.v1.AccountService.AccountRemove:input_type -> quorate.api.v1.AccountRemoveRequest
+	241, // 239: quorate.api.v1.AccountService.OwnAccount:input_type -> quorate.api.v1.OwnAccountRequest
+	243, // 240: quorate.api.v1.AccountService.OwnPasswordSet:input_type -> quorate.api.v1.OwnPasswordSetRequest
+	245, // 241: quorate.api.v1.AccountService.OwnSecondFactorSet:input_type -> quorate.api.v1.OwnSecondFactorSetRequest
+	251, // 242: quorate.api.v1.AccountService.DirectoryList:input_type -> quorate.api.v1.DirectoryListRequest
+	253, // 243: quorate.api.v1.AccountService.DirectorySet:input_type -> quorate.api.v1.DirectorySetRequest
+	254, // 244: quorate.api.v1.AccountService.DirectoryRemove:input_type -> quorate.api.v1.DirectoryRemoveRequest
+	256, // 245: quorate.api.v1.AccountService.DirectoryGrant:input_type -> quorate.api.v1.DirectoryGrantRequest
+	257, // 246: quorate.api.v1.AccountService.DirectoryLookup:input_type -> quorate.api.v1.DirectoryLookupRequest
+	259, // 247: quorate.api.v1.AccountService.SignInReport:input_type -> quorate.api.v1.SignInReportRequest
+	6,   // 248: quorate.api.v1.NodeService.Describe:input_type -> quorate.api.v1.DescribeRequest
+	12,  // 249: quorate.api.v1.NodeService.Enroll:input_type -> quorate.api.v1.EnrollRequest
+	14,  // 250: quorate.api.v1.NodeService.Join:input_type -> quorate.api.v1.JoinRequest
+	18,  // 251: quorate.api.v1.NodeService.SanDiscover:input_type -> quorate.api.v1.SanDiscoverRequest
+	22,  // 252: quorate.api.v1.NodeService.SanLogin:input_type -> quorate.api.v1.SanLoginRequest
+	24,  // 253: quorate.api.v1.NodeService.SanList:input_type -> quorate.api.v1.SanListRequest
+	26,  // 254: quorate.api.v1.NodeService.ProbeLun:input_type -> quorate.api.v1.ProbeLunRequest
+	28,  // 255: quorate.api.v1.NodeService.ProbeShare:input_type -> quorate.api.v1.ProbeShareRequest
+	30,  // 256: quorate.api.v1.NodeService.ProbeUnit:input_type -> quorate.api.v1.ProbeUnitRequest
+	34,  // 257: quorate.api.v1.NodeService.Reach:input_type -> quorate.api.v1.ReachRequest
+	37,  // 258: quorate.api.v1.NodeService.Survey:input_type -> quorate.api.v1.SurveyRequest
+	41,  // 259: quorate.api.v1.NodeService.ProbeVlans:input_type -> quorate.api.v1.ProbeVlansRequest
+	32,  // 260: quorate.api.v1.NodeService.Standing:input_type -> quorate.api.v1.StandingRequest
+	48,  // 261: quorate.api.v1.NodeService.Migrations:input_type -> quorate.api.v1.MigrationsRequest
+	65,  // 262: quorate.api.v1.NodeService.Load:input_type -> quorate.api.v1.LoadRequest
+	50,  // 263: quorate.api.v1.NodeService.StorageProgress:input_type -> quorate.api.v1.StorageProgressRequest
+	460, // 264: quorate.api.v1.NodeService.MigrationFacts:input_type -> quorate.api.v1.MigrationFactsRequest
+	463, // 265: quorate.api.v1.NodeService.CheckMove:input_type -> quorate.api.v1.MigrationCheckRequest
+	331, // 266: quorate.api.v1.NodeService.CheckVolume:input_type -> quorate.api.v1.CsvCheckRequest
+	344, // 267: quorate.api.v1.NodeService.AnswerDirectory:input_type -> quorate.api.v1.AnswerDirectoryRequest
+	346, // 268: quorate.api.v1.NodeService.GrowVolume:input_type -> quorate.api.v1.GrowVolumeRequest
+	340, // 269: quorate.api.v1.NodeService.TestUnmap:input_type -> quorate.api.v1.TestUnmapRequest
+	172, // 270: quorate.api.v1.NodeService.TestPower:input_type -> quorate.api.v1.TestPowerRequest
+	114, // 271: quorate.api.v1.NodeService.SendTest:input_type -> quorate.api.v1.SendTestRequest
+	149, // 272: quorate.api.v1.NodeService.BackupProgress:input_type -> quorate.api.v1.BackupProgressRequest
+	125, // 273: quorate.api.v1.NodeService.BackupReach:input_type -> quorate.api.v1.BackupReachRequest
+	272, // 274: quorate.api.v1.NodeService.Certify:input_type -> quorate.api.v1.CertifyRequest
+	274, // 275: quorate.api.v1.NodeService.Secret:input_type -> quorate.api.v1.SecretRequest
+	164, // 276: quorate.api.v1.NodeService.ImportRead:input_type -> quorate.api.v1.ImportReadRequest
+	55,  // 277: quorate.api.v1.ClusterService.Version:input_type -> quorate.api.v1.VersionRequest
+	57,  // 278: quorate.api.v1.ClusterService.Validate:input_type -> quorate.api.v1.ValidateRequest
+	61,  // 279: quorate.api.v1.ClusterService.Create:input_type -> quorate.api.v1.CreateRequest
+	62,  // 280: quorate.api.v1.ClusterService.NodeAdd:input_type -> quorate.api.v1.NodeAddRequest
+	63,  // 281: quorate.api.v1.ClusterService.NodeSet:input_type -> quorate.api.v1.NodeSetRequest
+	90,  // 282: quorate.api.v1.ClusterService.NodeRemove:input_type -> quorate.api.v1.NodeRemoveRequest
+	92,  // 283: quorate.api.v1.ClusterService.NodeDrain:input_type -> quorate.api.v1.NodeDrainRequest
+	96,  // 284: quorate.api.v1.ClusterService.NodeResume:input_type -> quorate.api.v1.NodeResumeRequest
+	174, // 285: quorate.api.v1.ClusterService.QuarantineClear:input_type -> quorate.api.v1.QuarantineClearRequest
+	99,  // 286: quorate.api.v1.ClusterService.FenceList:input_type -> quorate.api.v1.FenceListRequest
+	101, // 287: quorate.api.v1.ClusterService.FenceSet:input_type -> quorate.api.v1.FenceSetRequest
+	102, // 288: quorate.api.v1.ClusterService.FenceTest:input_type -> quorate.api.v1.FenceTestRequest
+	170, // 289: quorate.api.v1.ClusterService.FenceNow:input_type -> quorate.api.v1.FenceNowRequest
+	176, // 290: quorate.api.v1.ClusterService.Shutdown:input_type -> quorate.api.v1.ShutdownRequest
+	178, // 291: quorate.api.v1.ClusterService.ShutdownCancel:input_type -> quorate.api.v1.ShutdownCancelRequest
+	181, // 292: quorate.api.v1.ClusterService.ShutdownPlan:input_type -> quorate.api.v1.ShutdownPlanRequest
+	184, // 293: quorate.api.v1.ClusterService.Disarm:input_type -> quorate.api.v1.DisarmRequest
+	187, // 294: quorate.api.v1.ClusterService.Arm:input_type -> quorate.api.v1.ArmRequest
+	193, // 295: quorate.api.v1.ClusterService.GroupSet:input_type -> quorate.api.v1.GroupSetRequest
+	298, // 296: quorate.api.v1.ClusterService.GroupCreate:input_type -> quorate.api.v1.GroupCreateRequest
+	300, // 297: quorate.api.v1.ClusterService.GroupMove:input_type -> quorate.api.v1.GroupMoveRequest
+	302, // 298: quorate.api.v1.ClusterService.ResourceSet:input_type -> quorate.api.v1.ResourceSetRequest
+	305, // 299: quorate.api.v1.ClusterService.ResourceRemove:input_type -> quorate.api.v1.ResourceRemoveRequest
+	197, // 300: quorate.api.v1.ClusterService.RuleSet:input_type -> quorate.api.v1.RuleSetRequest
+	199, // 301: quorate.api.v1.ClusterService.RuleRemove:input_type -> quorate.api.v1.RuleRemoveRequest
+	201, // 302: quorate.api.v1.ClusterService.Explain:input_type -> quorate.api.v1.ExplainRequest
+	204, // 303: quorate.api.v1.ClusterService.Plan:input_type -> quorate.api.v1.PlanRequest
+	308, // 304: quorate.api.v1.ClusterService.PlacementSet:input_type -> quorate.api.v1.PlacementSetRequest
+	309, // 305: quorate.api.v1.ClusterService.PlacementShow:input_type -> quorate.api.v1.PlacementShowRequest
+	80,  // 306: quorate.api.v1.ClusterService.BalanceShow:input_type -> quorate.api.v1.BalanceShowRequest
+	81,  // 307: quorate.api.v1.ClusterService.BalanceSet:input_type -> quorate.api.v1.BalanceSetRequest
+	84,  // 308: quorate.api.v1.ClusterService.BalanceRun:input_type -> quorate.api.v1.BalanceRunRequest
+	87,  // 309: quorate.api.v1.ClusterService.BalanceTest:input_type -> quorate.api.v1.BalanceTestRequest
+	75,  // 310: quorate.api.v1.ClusterService.UpdateRun:input_type -> quorate.api.v1.UpdateRunRequest
+	76,  // 311: quorate.api.v1.ClusterService.UpdateShow:input_type -> quorate.api.v1.UpdateShowRequest
+	77,  // 312: quorate.api.v1.ClusterService.UpdateCancel:input_type -> quorate.api.v1.UpdateCancelRequest
+	313, // 313: quorate.api.v1.ClusterService.FailoverList:input_type -> quorate.api.v1.FailoverListRequest
+	189, // 314: quorate.api.v1.ClusterService.Status:input_type -> quorate.api.v1.StatusRequest
+	321, // 315: quorate.api.v1.ClusterService.QuorumSet:input_type -> quorate.api.v1.QuorumSetRequest
+	322, // 316: quorate.api.v1.ClusterService.QuorumForce:input_type -> quorate.api.v1.QuorumForceRequest
+	325, // 317: quorate.api.v1.ClusterService.DiskAdd:input_type -> quorate.api.v1.DiskAddRequest
+	327, // 318: quorate.api.v1.ClusterService.CsvEnable:input_type -> quorate.api.v1.CsvEnableRequest
+	329, // 319: quorate.api.v1.ClusterService.CsvAdd:input_type -> quorate.api.v1.CsvAddRequest
+	331, // 320: quorate.api.v1.ClusterService.CsvCheck:input_type -> quorate.api.v1.CsvCheckRequest
+	353, // 321: quorate.api.v1.ClusterService.CsvMove:input_type -> quorate.api.v1.CsvMoveRequest
+	334, // 322: quorate.api.v1.ClusterService.CsvMaintenance:input_type -> quorate.api.v1.CsvMaintenanceRequest
+	342, // 323: quorate.api.v1.ClusterService.CsvRemove:input_type -> quorate.api.v1.CsvRemoveRequest
+	336, // 324: quorate.api.v1.ClusterService.CsvSet:input_type -> quorate.api.v1.CsvSetRequest
+	348, // 325: quorate.api.v1.ClusterService.CsvTraffic:input_type -> quorate.api.v1.CsvTrafficRequest
+	338, // 326: quorate.api.v1.ClusterService.CsvUnmap:input_type -> quorate.api.v1.CsvUnmapRequest
+	351, // 327: quorate.api.v1.ClusterService.CsvGrow:input_type -> quorate.api.v1.CsvGrowRequest
+	355, // 328: quorate.api.v1.ClusterService.VmCreate:input_type -> quorate.api.v1.VmCreateRequest
+	359, // 329: quorate.api.v1.ClusterService.VmImport:input_type -> quorate.api.v1.VmImportRequest
+	364, // 330: quorate.api.v1.ClusterService.VmCreateProgress:input_type -> quorate.api.v1.VmCreateProgressRequest
+	366, // 331: quorate.api.v1.ClusterService.VmAdd:input_type -> quorate.api.v1.VmAddRequest
+	368, // 332: quorate.api.v1.ClusterService.VmRemove:input_type -> quorate.api.v1.VmRemoveRequest
+	370, // 333: quorate.api.v1.ClusterService.VmDelete:input_type -> quorate.api.v1.VmDeleteRequest
+	372, // 334: quorate.api.v1.ClusterService.VmClone:input_type -> quorate.api.v1.VmCloneRequest
+	374, // 335: quorate.api.v1.ClusterService.VmTemplate:input_type -> quorate.api.v1.VmTemplateRequest
+	376, // 336: quorate.api.v1.ClusterService.VmRename:input_type -> quorate.api.v1.VmRenameRequest
+	379, // 337: quorate.api.v1.ClusterService.VmStart:input_type -> quorate.api.v1.VmStartRequest
+	384, // 338: quorate.api.v1.ClusterService.VmStop:input_type -> quorate.api.v1.VmStopRequest
+	381, // 339: quorate.api.v1.ClusterService.VmControl:input_type -> quorate.api.v1.VmControlRequest
+	386, // 340: quorate.api.v1.ClusterService.VmSave:input_type -> quorate.api.v1.VmSaveRequest
+	412, // 341: quorate.api.v1.ClusterService.VmDiscardState:input_type -> quorate.api.v1.VmDiscardStateRequest
+	389, // 342: quorate.api.v1.ClusterService.PeerEnroll:input_type -> quorate.api.v1.PeerEnrollRequest
+	391, // 343: quorate.api.v1.ClusterService.PeerAdd:input_type -> quorate.api.v1.PeerAddRequest
+	392, // 344: quorate.api.v1.ClusterService.PeerSet:input_type -> quorate.api.v1.PeerSetRequest
+	393, // 345: quorate.api.v1.ClusterService.PeerRemove:input_type -> quorate.api.v1.PeerRequest
+	393, // 346: quorate.api.v1.ClusterService.PeerConfirm:input_type -> quorate.api.v1.PeerRequest
+	395, // 347: quorate.api.v1.ClusterService.ReplicaList:input_type -> quorate.api.v1.ReplicaListRequest
+	397, // 348: quorate.api.v1.ClusterService.ReplicaPoints:input_type -> quorate.api.v1.ReplicaRequest
+	400, // 349: quorate.api.v1.ClusterService.ReplicaEnable:input_type -> quorate.api.v1.ReplicaEnableRequest
+	397, // 350: quorate.api.v1.ClusterService.ReplicaDisable:input_type -> quorate.api.v1.ReplicaRequest
+	397, // 351: quorate.api.v1.ClusterService.ReplicaSync:input_type -> quorate.api.v1.ReplicaRequest
+	401, // 352: quorate.api.v1.ClusterService.ReplicaFailover:input_type -> quorate.api.v1.ReplicaFailoverRequest
+	402, // 353: quorate.api.v1.ClusterService.ReplicaTest:input_type -> quorate.api.v1.ReplicaTestRequest
+	405, // 354: quorate.api.v1.ClusterService.CheckpointList:input_type -> quorate.api.v1.CheckpointListRequest
+	407, // 355: quorate.api.v1.ClusterService.CheckpointCreate:input_type -> quorate.api.v1.CheckpointCreateRequest
+	408, // 356: quorate.api.v1.ClusterService.CheckpointRevert:input_type -> quorate.api.v1.CheckpointRevertRequest
+	408, // 357: quorate.api.v1.ClusterService.CheckpointRevertCheck:input_type -> quorate.api.v1.CheckpointRevertRequest
+	482, // 358: quorate.api.v1.ClusterService.TrashList:input_type -> quorate.api.v1.TrashListRequest
+	484, // 359: quorate.api.v1.ClusterService.TrashRestore:input_type -> quorate.api.v1.TrashRestoreRequest
+	486, // 360: quorate.api.v1.ClusterService.TrashEmpty:input_type -> quorate.api.v1.TrashEmptyRequest
+	488, // 361: quorate.api.v1.ClusterService.TrashSet:input_type -> quorate.api.v1.TrashSetRequest
+	410, // 362: quorate.api.v1.ClusterService.CheckpointDelete:input_type -> quorate.api.v1.CheckpointDeleteRequest
+	414, // 363: quorate.api.v1.ClusterService.VmMove:input_type -> quorate.api.v1.VmMoveRequest
+	454, // 364: quorate.api.v1.ClusterService.VmShow:input_type -> quorate.api.v1.VmShowRequest
+	416, // 365: quorate.api.v1.ClusterService.VmMedium:input_type -> quorate.api.v1.VmMediumRequest
+	418, // 366: quorate.api.v1.ClusterService.VmChange:input_type -> quorate.api.v1.VmChangeRequest
+	435, // 367: quorate.api.v1.ClusterService.MediaAdd:input_type -> quorate.api.v1.MediaAddRequest
+	446, // 368: quorate.api.v1.ClusterService.MediaList:input_type -> quorate.api.v1.MediaListRequest
+	448, // 369: quorate.api.v1.ClusterService.MediaRemove:input_type -> quorate.api.v1.MediaRemoveRequest
+	450, // 370: quorate.api.v1.ClusterService.VmScreenshot:input_type -> quorate.api.v1.VmScreenshotRequest
+	452, // 371: quorate.api.v1.ClusterService.VmSendKeys:input_type -> quorate.api.v1.VmSendKeysRequest
+	52,  // 372: quorate.api.v1.ClusterService.VmMoveStorage:input_type -> quorate.api.v1.VmMoveStorageRequest
+	456, // 373: quorate.api.v1.ClusterService.VmConsole:input_type -> quorate.api.v1.Chunk
+	456, // 374: quorate.api.v1.ClusterService.VmVnc:input_type -> quorate.api.v1.Chunk
+	458, // 375: quorate.api.v1.ClusterService.LiveMigrate:input_type -> quorate.api.v1.LiveMigrateRequest
+	457, // 376: quorate.api.v1.ClusterService.QuickMigrate:input_type -> quorate.api.v1.QuickMigrateRequest
+	463, // 377: quorate.api.v1.ClusterService.MigrationCheck:input_type -> quorate.api.v1.MigrationCheckRequest
+	466, // 378: quorate.api.v1.ClusterService.MigrationList:input_type -> quorate.api.v1.MigrationListRequest
+	468, // 379: quorate.api.v1.ClusterService.MigrationCancel:input_type -> quorate.api.v1.MigrationCancelRequest
+	471, // 380: quorate.api.v1.ClusterService.MigrationSet:input_type -> quorate.api.v1.MigrationSetRequest
+	140, // 381: quorate.api.v1.ClusterService.TaskList:input_type -> quorate.api.v1.TaskListRequest
+	142, // 382: quorate.api.v1.ClusterService.TaskShow:input_type -> quorate.api.v1.TaskRequest
+	142, // 383: quorate.api.v1.ClusterService.TaskCancel:input_type -> quorate.api.v1.TaskRequest
+	106, // 384: quorate.api.v1.ClusterService.NotifyList:input_type -> quorate.api.v1.NotifyListRequest
+	108, // 385: quorate.api.v1.ClusterService.NotifyAdd:input_type -> quorate.api.v1.NotifyAddRequest
+	109, // 386: quorate.api.v1.ClusterService.NotifyRemove:input_type -> quorate.api.v1.NotifyRemoveRequest
+	111, // 387: quorate.api.v1.ClusterService.NotifyTest:input_type -> quorate.api.v1.NotifyTestRequest
+	119, // 388: quorate.api.v1.ClusterService.BackupTargetList:input_type -> quorate.api.v1.BackupTargetListRequest
+	121, // 389: quorate.api.v1.ClusterService.BackupTargetAdd:input_type -> quorate.api.v1.BackupTargetAddRequest
+	122, // 390: quorate.api.v1.ClusterService.BackupTargetSet:input_type -> quorate.api.v1.BackupTargetSetRequest
+	123, // 391: quorate.api.v1.ClusterService.BackupTargetRemove:input_type -> quorate.api.v1.BackupTargetRemoveRequest
+	128, // 392: quorate.api.v1.ClusterService.BackupScheduleList:input_type -> quorate.api.v1.BackupScheduleListRequest
+	130, // 393: quorate.api.v1.ClusterService.BackupScheduleSet:input_type -> quorate.api.v1.BackupScheduleSetRequest
+	134, // 394: quorate.api.v1.ClusterService.BackupScheduleRemove:input_type -> quorate.api.v1.BackupScheduleRemoveRequest
+	137, // 395: quorate.api.v1.ClusterService.BackupStatus:input_type -> quorate.api.v1.BackupStatusRequest
+	144, // 396: quorate.api.v1.ClusterService.BackupRun:input_type -> quorate.api.v1.BackupRunRequest
+	145, // 397: quorate.api.v1.ClusterService.BackupJobs:input_type -> quorate.api.v1.BackupJobsRequest
+	147, // 398: quorate.api.v1.ClusterService.BackupCancel:input_type -> quorate.api.v1.BackupCancelRequest
+	153, // 399: quorate.api.v1.ClusterService.BackupList:input_type -> quorate.api.v1.BackupListRequest
+	156, // 400: quorate.api.v1.ClusterService.BackupShow:input_type -> quorate.api.v1.BackupShowRequest
+	157, // 401: quorate.api.v1.ClusterService.BackupFetch:input_type -> quorate.api.v1.BackupFetchRequest
+	159, // 402: quorate.api.v1.ClusterService.BackupRemove:input_type -> quorate.api.v1.BackupRemoveRequest
+	160, // 403: quorate.api.v1.ClusterService.BackupVerify:input_type -> quorate.api.v1.BackupVerifyRequest
+	161, // 404: quorate.api.v1.ClusterService.BackupRestore:input_type -> quorate.api.v1.BackupRestoreRequest
+	167, // 405: quorate.api.v1.ClusterService.BackupUnlock:input_type -> quorate.api.v1.BackupUnlockRequest
+	162, // 406: quorate.api.v1.ClusterService.BackupAttach:input_type -> quorate.api.v1.BackupAttachRequest
+	131, // 407: quorate.api.v1.ClusterService.BackupReport:input_type -> quorate.api.v1.BackupReportRequest
+	132, // 408: quorate.api.v1.ClusterService.BackupReportSet:input_type -> quorate.api.v1.BackupReportSetRequest
+	478, // 409: quorate.api.v1.ClusterService.Events:input_type -> quorate.api.v1.EventsRequest
+	474, // 410: quorate.api.v1.ClusterService.EventAdd:input_type -> quorate.api.v1.EventAddRequest
+	476, // 411: quorate.api.v1.ClusterService.LogCollect:input_type -> quorate.api.v1.LogCollectRequest
+	281, // 412: quorate.api.v1.ClusterService.NetworkSet:input_type -> quorate.api.v1.NetworkSetRequest
+	209, // 413: quorate.api.v1.ClusterService.VirtualNetworkSet:input_type -> quorate.api.v1.VirtualNetworkSetRequest
+	211, // 414: quorate.api.v1.ClusterService.VirtualNetworkRemove:input_type -> quorate.api.v1.VirtualNetworkRemoveRequest
+	215, // 415: quorate.api.v1.ClusterService.ClusterSet:input_type -> quorate.api.v1.ClusterSetRequest
+	217, // 416: quorate.api.v1.ClusterService.ClusterCpu:input_type -> quorate.api.v1.ClusterCpuRequest
+	218, // 417: quorate.api.v1.ClusterService.ClusterCpuSet:input_type -> quorate.api.v1.ClusterCpuSetRequest
+	222, // 418: quorate.api.v1.ClusterService.ClusterUpgrade:input_type -> quorate.api.v1.ClusterUpgradeRequest
+	224, // 419: quorate.api.v1.ClusterService.ClusterBackup:input_type -> quorate.api.v1.ClusterBackupRequest
+	226, // 420: quorate.api.v1.ClusterService.ClusterRestore:input_type -> quorate.api.v1.ClusterRestoreRequest
+	227, // 421: quorate.api.v1.ClusterService.ClusterDestroy:input_type -> quorate.api.v1.ClusterDestroyRequest
+	228, // 422: quorate.api.v1.ClusterService.ConfigExport:input_type -> quorate.api.v1.ConfigExportRequest
+	230, // 423: quorate.api.v1.ClusterService.UserAdd:input_type -> quorate.api.v1.UserAddRequest
+	231, // 424: quorate.api.v1.ClusterService.UserRenew:input_type -> quorate.api.v1.UserRenewRequest
+	261, // 425: quorate.api.v1.ClusterService.ConsoleLogin:input_type -> quorate.api.v1.ConsoleLoginRequest
+	263, // 426: quorate.api.v1.ClusterService.ConsoleRedeem:input_type -> quorate.api.v1.ConsoleRedeemRequest
+	265, // 427: quorate.api.v1.ClusterService.ConsoleSignOut:input_type -> quorate.api.v1.ConsoleSignOutRequest
+	267, // 428: quorate.api.v1.ClusterService.ConfigList:input_type -> quorate.api.v1.ConfigListRequest
+	270, // 429: quorate.api.v1.ClusterService.ConfigRevoke:input_type -> quorate.api.v1.ConfigRevokeRequest
+	276, // 430: quorate.api.v1.ClusterService.TrustShow:input_type -> quorate.api.v1.TrustShowRequest
+	280, // 431: quorate.api.v1.ClusterService.TrustRotate:input_type -> quorate.api.v1.TrustRotateRequest
+	71,  // 432: quorate.api.v1.InventoryService.VmInventory:input_type -> quorate.api.v1.VmInventoryRequest
+	68,  // 433: quorate.api.v1.InventoryService.VmUsage:input_type -> quorate.api.v1.VmUsageRequest
+	436, // 434: quorate.api.v1.UploadService.UploadBegin:input_type -> quorate.api.v1.MediumStart
+	440, // 435: quorate.api.v1.UploadService.UploadWrite:input_type -> quorate.api.v1.UploadWriteRequest
+	441, // 436: quorate.api.v1.UploadService.UploadFinish:input_type -> quorate.api.v1.UploadFinishRequest
+	442, // 437: quorate.api.v1.UploadService.UploadList:input_type -> quorate.api.v1.UploadListRequest
+	444, // 438: quorate.api.v1.UploadService.UploadCancel:input_type -> quorate.api.v1.UploadCancelRequest
+	2,   // 439: quorate.api.v1.EnrolmentService.Challenge:output_type -> quorate.api.v1.ChallengeResponse
+	4,   // 440: quorate.api.v1.EnrolmentService.Open:output_type -> quorate.api.v1.OpenResponse
+	248, // 441: quorate.api.v1.LoginService.Login:output_type -> quorate.api.v1.LoginResponse
+	236, // 442: quorate.api.v1.AccountService.AccountList:output_type -> quorate.api.v1.AccountListResponse
+	234, // 443: quorate.api.v1.AccountService.AccountAdd:output_type -> quorate.api.v1.AccountInfo
+	234, // 444: quorate.api.v1.AccountService.AccountSet:output_type -> quorate.api.v1.AccountInfo
+	240, // 445: quorate.api.v1.AccountService.AccountRemove:output_type -> quorate.api.v1.AccountRemoveResponse
+	242, // 446: quorate.api.v1.AccountService.OwnAccount:output_type -> quorate.api.v1.OwnAccountResponse
+	244, // 447: quorate.api.v1.AccountService.OwnPasswordSet:output_type -> quorate.api.v1.OwnPasswordSetResponse
+	246, // 448: quorate.api.v1.AccountService.OwnSecondFactorSet:output_type -> quorate.api.v1.OwnSecondFactorSetResponse
+	252, // 449: quorate.api.v1.AccountService.DirectoryList:output_type -> quorate.api.v1.DirectoryListResponse
+	249, // 450: quorate.api.v1.AccountService.DirectorySet:output_type -> quorate.api.v1.DirectoryInfo
+	255, // 451: quorate.api.v1.AccountService.DirectoryRemove:output_type -> quorate.api.v1.DirectoryRemoveResponse
+	249, // 452: quorate.api.v1.AccountService.DirectoryGrant:output_type -> quorate.api.v1.DirectoryInfo
+	258, // 453: quorate.api.v1.AccountService.DirectoryLookup:output_type -> quorate.api.v1.DirectoryLookupResponse
+	260, // 454: quorate.api.v1.AccountService.SignInReport:output_type -> quorate.api.v1.SignInReportResponse
+	7,   // 455: quorate.api.v1.NodeService.Describe:output_type -> quorate.api.v1.NodeDescription
+	13,  // 456: quorate.api.v1.NodeService.Enroll:output_type -> quorate.api.v1.EnrollResponse
+	16,  // 457: quorate.api.v1.NodeService.Join:output_type -> quorate.api.v1.JoinResponse
+	19,  // 458: quorate.api.v1.NodeService.SanDiscover:output_type -> quorate.api.v1.SanDiscoverResponse
+	23,  // 459: quorate.api.v1.NodeService.SanLogin:output_type -> quorate.api.v1.SanLoginResponse
+	25,  // 460: quorate.api.v1.NodeService.SanList:output_type -> quorate.api.v1.SanListResponse
+	27,  // 461: quorate.api.v1.NodeService.ProbeLun:output_type -> quorate.api.v1.ProbeLunResponse
+	29,  // 462: quorate.api.v1.NodeService.ProbeShare:output_type -> quorate.api.v1.ProbeShareResponse
+	31,  // 463: quorate.api.v1.NodeService.ProbeUnit:output_type -> quorate.api.v1.ProbeUnitResponse
+	35,  // 464: quorate.api.v1.NodeService.Reach:output_type -> quorate.api.v1.ReachResponse
+	38,  // 465: quorate.api.v1.NodeService.Survey:output_type -> quorate.api.v1.SurveyResponse
+	42,  // 466: quorate.api.v1.NodeService.ProbeVlans:output_type -> quorate.api.v1.ProbeVlansResponse
+	33,  // 467: quorate.api.v1.NodeService.Standing:output_type -> quorate.api.v1.StandingResponse
+	49,  // 468: quorate.api.v1.NodeService.Migrations:output_type -> quorate.api.v1.MigrationsResponse
+	66,  // 469: quorate.api.v1.NodeService.Load:output_type -> quorate.api.v1.LoadResponse
+	51,  // 470: quorate.api.v1.NodeService.StorageProgress:output_type -> quorate.api.v1.StorageProgressResponse
+	461, // 471: quorate.api.v1.NodeService.MigrationFacts:output_type -> quorate.api.v1.MigrationFactsResponse
+	464, // 472: quorate.api.v1.NodeService.CheckMove:output_type -> quorate.api.v1.MigrationCheckResponse
+	332, // 473: quorate.api.v1.NodeService.CheckVolume:output_type -> quorate.api.v1.CsvCheckResponse
+	345, // 474: quorate.api.v1.NodeService.AnswerDirectory:output_type -> quorate.api.v1.AnswerDirectoryResponse
+	347, // 475: quorate.api.v1.NodeService.GrowVolume:output_type -> quorate.api.v1.GrowVolumeResponse
+	341, // 476: quorate.api.v1.NodeService.TestUnmap:output_type -> quorate.api.v1.TestUnmapResponse
+	173, // 477: quorate.api.v1.NodeService.TestPower:output_type -> quorate.api.v1.TestPowerResponse
+	115, // 478: quorate.api.v1.NodeService.SendTest:output_type -> quorate.api.v1.SendTestResponse
+	150, // 479: quorate.api.v1.NodeService.BackupProgress:output_type -> quorate.api.v1.BackupProgressResponse
+	126, // 480: quorate.api.v1.NodeService.BackupReach:output_type -> quorate.api.v1.BackupReachResponse
+	273, // 481: quorate.api.v1.NodeService.Certify:output_type -> quorate.api.v1.CertifyResponse
+	275, // 482: quorate.api.v1.NodeService.Secret:output_type -> quorate.api.v1.SecretResponse
+	165, // 483: quorate.api.v1.NodeService.ImportRead:output_type -> quorate.api.v1.ImportReadResponse
+	56,  // 484: quorate.api.v1.ClusterService.Version:output_type -> quorate.api.v1.VersionResponse
+	58,  // 485: quorate.api.v1.ClusterService.Validate:output_type -> quorate.api.v1.ValidateUpdate
+	54,  // 486: quorate.api.v1.ClusterService.Create:output_type -> quorate.api.v1.Progress
+	54,  // 487: quorate.api.v1.ClusterService.NodeAdd:output_type -> quorate.api.v1.Progress
+	89,  // 488: quorate.api.v1.ClusterService.NodeSet:output_type -> quorate.api.v1.NodeSetResponse
+	91,  // 489: quorate.api.v1.ClusterService.NodeRemove:output_type -> quorate.api.v1.NodeRemoveResponse
+	93,  // 490: quorate.api.v1.ClusterService.NodeDrain:output_type -> quorate.api.v1.NodeDrainResponse
+	97,  // 491: quorate.api.v1.ClusterService.NodeResume:output_type -> quorate.api.v1.NodeResumeResponse
+	175, // 492: quorate.api.v1.ClusterService.QuarantineClear:output_type -> quorate.api.v1.QuarantineClearResponse
+	100, // 493: quorate.api.v1.ClusterService.FenceList:output_type -> quorate.api.v1.FenceListResponse
+	98,  // 494: quorate.api.v1.ClusterService.FenceSet:output_type -> quorate.api.v1.FenceInfo
+	103, // 495: quorate.api.v1.ClusterService.FenceTest:output_type -> quorate.api.v1.FenceTestResponse
+	171, // 496: quorate.api.v1.ClusterService.FenceNow:output_type -> quorate.api.v1.FenceNowResponse
+	177, // 497: quorate.api.v1.ClusterService.Shutdown:output_type -> quorate.api.v1.ShutdownResponse
+	179, // 498: quorate.api.v1.ClusterService.ShutdownCancel:output_type -> quorate.api.v1.ShutdownCancelResponse
+	182, // 499: quorate.api.v1.ClusterService.ShutdownPlan:output_type -> quorate.api.v1.ShutdownPlanResponse
+	185, // 500: quorate.api.v1.ClusterService.Disarm:output_type -> quorate.api.v1.DisarmResponse
+	188, // 501: quorate.api.v1.ClusterService.Arm:output_type -> quorate.api.v1.ArmResponse
+	196, // 502: quorate.api.v1.ClusterService.GroupSet:output_type -> quorate.api.v1.GroupSetResponse
+	299, // 503: quorate.api.v1.ClusterService.GroupCreate:output_type -> quorate.api.v1.GroupCreateResponse
+	301, // 504: quorate.api.v1.ClusterService.GroupMove:output_type -> quorate.api.v1.GroupMoveResponse
+	304, // 505: quorate.api.v1.ClusterService.ResourceSet:output_type -> quorate.api.v1.ResourceSetResponse
+	306, // 506: quorate.api.v1.ClusterService.ResourceRemove:output_type -> quorate.api.v1.ResourceRemoveResponse
+	198, // 507: quorate.api.v1.ClusterService.RuleSet:output_type -> quorate.api.v1.RuleSetResponse
+	200, // 508: quorate.api.v1.ClusterService.RuleRemove:output_type -> quorate.api.v1.RuleRemoveResponse
+	202, // 509: quorate.api.v1.ClusterService.Explain:output_type -> quorate.api.v1.ExplainResponse
+	205, // 510: quorate.api.v1.ClusterService.Plan:output_type -> quorate.api.v1.PlanResponse
+	310, // 511: quorate.api.v1.ClusterService.PlacementSet:output_type -> quorate.api.v1.PlacementInfo
+	310, // 512: quorate.api.v1.ClusterService.PlacementShow:output_type -> quorate.api.v1.PlacementInfo
+	82,  // 513: quorate.api.v1.ClusterService.BalanceShow:output_type -> quorate.api.v1.BalanceInfo
+	82,  // 514: quorate.api.v1.ClusterService.BalanceSet:output_type -> quorate.api.v1.BalanceInfo
+	85,  // 515: quorate.api.v1.ClusterService.BalanceRun:output_type -> quorate.api.v1.BalanceRunResponse
+	88,  // 516: quorate.api.v1.ClusterService.BalanceTest:output_type -> quorate.api.v1.BalanceTestResponse
+	78,  // 517: quorate.api.v1.ClusterService.UpdateRun:output_type -> quorate.api.v1.UpdateInfo
+	78,  // 518: quorate.api.v1.ClusterService.UpdateShow:output_type -> quorate.api.v1.UpdateInfo
+	78,  // 519: quorate.api.v1.ClusterService.UpdateCancel:output_type -> quorate.api.v1.UpdateInfo
+	314, // 520: quorate.api.v1.ClusterService.FailoverList:output_type -> quorate.api.v1.FailoverListResponse
+	190, // 521: quorate.api.v1.ClusterService.Status:output_type -> quorate.api.v1.StatusResponse
+	324, // 522: quorate.api.v1.ClusterService.QuorumSet:output_type -> quorate.api.v1.QuorumSetResponse
+	323, // 523: quorate.api.v1.ClusterService.QuorumForce:output_type -> quorate.api.v1.QuorumForceResponse
+	326, // 524: quorate.api.v1.ClusterService.DiskAdd:output_type -> quorate.api.v1.DiskAddResponse
+	328, // 525: quorate.api.v1.ClusterService.CsvEnable:output_type -> quorate.api.v1.CsvEnableResponse
+	330, // 526: quorate.api.v1.ClusterService.CsvAdd:output_type -> quorate.api.v1.CsvAddResponse
+	332, // 527: quorate.api.v1.ClusterService.CsvCheck:output_type -> quorate.api.v1.CsvCheckResponse
+	354, // 528: quorate.api.v1.ClusterService.CsvMove:output_type -> quorate.api.v1.CsvMoveResponse
+	335, // 529: quorate.api.v1.ClusterService.CsvMaintenance:output_type -> quorate.api.v1.CsvMaintenanceResponse
+	343, // 530: quorate.api.v1.ClusterService.CsvRemove:output_type -> quorate.api.v1.CsvRemoveResponse
+	337, // 531: quorate.api.v1.ClusterService.CsvSet:output_type -> quorate.api.v1.CsvSetResponse
+	349, // 532: quorate.api.v1.ClusterService.CsvTraffic:output_type -> quorate.api.v1.CsvTrafficResponse
+	339, // 533: quorate.api.v1.ClusterService.CsvUnmap:output_type -> quorate.api.v1.CsvUnmapResponse
+	352, // 534: quorate.api.v1.ClusterService.CsvGrow:output_type -> quorate.api.v1.CsvGrowResponse
+	358, // 535: quorate.api.v1.ClusterService.VmCreate:output_type -> quorate.api.v1.VmCreateResponse
+	361, // 536: quorate.api.v1.ClusterService.VmImport:output_type -> quorate.api.v1.VmImportResponse
+	365, // 537: quorate.api.v1.ClusterService.VmCreateProgress:output_type -> quorate.api.v1.VmCreateProgressResponse
+	367, // 538: quorate.api.v1.ClusterService.VmAdd:output_type -> quorate.api.v1.VmAddResponse
+	369, // 539: quorate.api.v1.ClusterService.VmRemove:output_type -> quorate.api.v1.VmRemoveResponse
+	371, // 540: quorate.api.v1.ClusterService.VmDelete:output_type -> quorate.api.v1.VmDeleteResponse
+	373, // 541: quorate.api.v1.ClusterService.VmClone:output_type -> quorate.api.v1.VmCloneResponse
+	375, // 542: quorate.api.v1.ClusterService.VmTemplate:output_type -> quorate.api.v1.VmTemplateResponse
+	377, // 543: quorate.api.v1.ClusterService.VmRename:output_type -> quorate.api.v1.VmRenameResponse
+	380, // 544: quorate.api.v1.ClusterService.VmStart:output_type -> quorate.api.v1.VmStartResponse
+	385, // 545: quorate.api.v1.ClusterService.VmStop:output_type -> quorate.api.v1.VmStopResponse
+	382, // 546: quorate.api.v1.ClusterService.VmControl:output_type -> quorate.api.v1.VmControlResponse
+	387, // 547: quorate.api.v1.ClusterService.VmSave:output_type -> quorate.api.v1.VmSaveResponse
+	413, // 548: quorate.api.v1.ClusterService.VmDiscardState:output_type -> quorate.api.v1.VmDiscardStateResponse
+	390, // 549: quorate.api.v1.ClusterService.PeerEnroll:output_type -> quorate.api.v1.PeerEnrollResponse
+	388, // 550: quorate.api.v1.ClusterService.PeerAdd:output_type -> quorate.api.v1.PeerInfo
+	388, // 551: quorate.api.v1.ClusterService.PeerSet:output_type -> quorate.api.v1.PeerInfo
+	388, // 552: quorate.api.v1.ClusterService.PeerRemove:output_type -> quorate.api.v1.PeerInfo
+	388, // 553: quorate.api.v1.ClusterService.PeerConfirm:output_type -> quorate.api.v1.PeerInfo
+	396, // 554: quorate.api.v1.ClusterService.ReplicaList:output_type -> quorate.api.v1.ReplicaListResponse
+	399, // 555: quorate.api.v1.ClusterService.ReplicaPoints:output_type -> quorate.api.v1.ReplicaPointsResponse
+	394, // 556: quorate.api.v1.ClusterService.ReplicaEnable:output_type -> quorate.api.v1.ReplicaInfo
+	394, // 557: quorate.api.v1.ClusterService.ReplicaDisable:output_type -> quorate.api.v1.ReplicaInfo
+	394, // 558: quorate.api.v1.ClusterService.ReplicaSync:output_type -> quorate.api.v1.ReplicaInfo
+	403, // 559: quorate.api.v1.ClusterService.ReplicaFailover:output_type -> quorate.api.v1.ReplicaUpdate
+	403, // 560: quorate.api.v1.ClusterService.ReplicaTest:output_type -> quorate.api.v1.ReplicaUpdate
+	406, // 561: quorate.api.v1.ClusterService.CheckpointList:output_type -> quorate.api.v1.CheckpointListResponse
+	404, // 562: quorate.api.v1.ClusterService.CheckpointCreate:output_type -> quorate.api.v1.CheckpointInfo
+	409, // 563: quorate.api.v1.ClusterService.CheckpointRevert:output_type -> quorate.api.v1.CheckpointRevertResponse
+	480, // 564: quorate.api.v1.ClusterService.CheckpointRevertCheck:output_type -> quorate.api.v1.CheckpointRevertCheckResponse
+	483, // 565: quorate.api.v1.ClusterService.TrashList:output_type -> quorate.api.v1.TrashListResponse
+	485, // 566: quorate.api.v1.ClusterService.TrashRestore:output_type -> quorate.api.v1.TrashRestoreResponse
+	487, // 567: quorate.api.v1.ClusterService.TrashEmpty:output_type -> quorate.api.v1.TrashEmptyResponse
+	489, // 568: quorate.api.v1.ClusterService.TrashSet:output_type -> quorate.api.v1.TrashSetResponse
+	411, // 569: quorate.api.v1.ClusterService.CheckpointDelete:output_type -> quorate.api.v1.CheckpointDeleteResponse
+	415, // 570: quorate.api.v1.ClusterService.VmMove:output_type -> quorate.api.v1.VmMoveResponse
+	455, // 571: quorate.api.v1.ClusterService.VmShow:output_type -> quorate.api.v1.VmShowResponse
+	417, // 572: quorate.api.v1.ClusterService.VmMedium:output_type -> quorate.api.v1.VmMediumResponse
+	430, // 573: quorate.api.v1.ClusterService.VmChange:output_type -> quorate.api.v1.VmChangeResponse
+	438, // 574: quorate.api.v1.ClusterService.MediaAdd:output_type -> quorate.api.v1.MediaAddResponse
+	447, // 575: quorate.api.v1.ClusterService.MediaList:output_type -> quorate.api.v1.MediaListResponse
+	449, // 576: quorate.api.v1.ClusterService.MediaRemove:output_type -> quorate.api.v1.MediaRemoveResponse
+	451, // 577: quorate.api.v1.ClusterService.VmScreenshot:output_type -> quorate.api.v1.VmScreenshotResponse
+	453, // 578: quorate.api.v1.ClusterService.VmSendKeys:output_type -> quorate.api.v1.VmSendKeysResponse
+	53,  // 579: quorate.api.v1.ClusterService.VmMoveStorage:output_type -> quorate.api.v1.StorageUpdate
+	456, // 580: quorate.api.v1.ClusterService.VmConsole:output_type -> quorate.api.v1.Chunk
+	456, // 581: quorate.api.v1.ClusterService.VmVnc:output_type -> quorate.api.v1.Chunk
+	473, // 582: quorate.api.v1.ClusterService.LiveMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	473, // 583: quorate.api.v1.ClusterService.QuickMigrate:output_type -> quorate.api.v1.MigrationUpdate
+	464, // 584: quorate.api.v1.ClusterService.MigrationCheck:output_type -> quorate.api.v1.MigrationCheckResponse
+	467, // 585: quorate.api.v1.ClusterService.MigrationList:output_type -> quorate.api.v1.MigrationListResponse
+	469, // 586: quorate.api.v1.ClusterService.MigrationCancel:output_type -> quorate.api.v1.MigrationCancelResponse
+	472, // 587: quorate.api.v1.ClusterService.MigrationSet:output_type -> quorate.api.v1.MigrationSetResponse
+	141, // 588: quorate.api.v1.ClusterService.TaskList:output_type -> quorate.api.v1.TaskListResponse
+	143, // 589: quorate.api.v1.ClusterService.TaskShow:output_type -> quorate.api.v1.TaskInfo
+	143, // 590: quorate.api.v1.ClusterService.TaskCancel:output_type -> quorate.api.v1.TaskInfo
+	107, // 591: quorate.api.v1.ClusterService.NotifyList:output_type -> quorate.api.v1.NotifyListResponse
+	105, // 592: quorate.api.v1.ClusterService.NotifyAdd:output_type -> quorate.api.v1.NotifyInfo
+	110, // 593: quorate.api.v1.ClusterService.NotifyRemove:output_type -> quorate.api.v1.NotifyRemoveResponse
+	112, // 594: quorate.api.v1.ClusterService.NotifyTest:output_type -> quorate.api.v1.NotifyTestResponse
+	120, // 595: quorate.api.v1.ClusterService.BackupTargetList:output_type -> quorate.api.v1.BackupTargetListResponse
+	116, // 596: quorate.api.v1.ClusterService.BackupTargetAdd:output_type -> quorate.api.v1.BackupTargetInfo
+	116, // 597: quorate.api.v1.ClusterService.BackupTargetSet:output_type -> quorate.api.v1.BackupTargetInfo
+	124, // 598: quorate.api.v1.ClusterService.BackupTargetRemove:output_type -> quorate.api.v1.BackupTargetRemoveResponse
+	129, // 599: quorate.api.v1.ClusterService.BackupScheduleList:output_type -> quorate.api.v1.BackupScheduleListResponse
+	127, // 600: quorate.api.v1.ClusterService.BackupScheduleSet:output_type -> quorate.api.v1.BackupScheduleInfo
+	135, // 601: quorate.api.v1.ClusterService.BackupScheduleRemove:output_type -> quorate.api.v1.BackupScheduleRemoveResponse
+	138, // 602: quorate.api.v1.ClusterService.BackupStatus:output_type -> quorate.api.v1.BackupStatusResponse
+	146, // 603: quorate.api.v1.ClusterService.BackupRun:output_type -> quorate.api.v1.BackupJobsResponse
+	146, // 604: quorate.api.v1.ClusterService.BackupJobs:output_type -> quorate.api.v1.BackupJobsResponse
+	148, // 605: quorate.api.v1.ClusterService.BackupCancel:output_type -> quorate.api.v1.BackupCancelResponse
+	154, // 606: quorate.api.v1.ClusterService.BackupList:output_type -> quorate.api.v1.BackupListResponse
+	151, // 607: quorate.api.v1.ClusterService.BackupShow:output_type -> quorate.api.v1.BackupPointInfo
+	158, // 608: quorate.api.v1.ClusterService.BackupFetch:output_type -> quorate.api.v1.BackupFetchResponse
+	151, // 609: quorate.api.v1.ClusterService.BackupRemove:output_type -> quorate.api.v1.BackupPointInfo
+	169, // 610: quorate.api.v1.ClusterService.BackupVerify:output_type -> quorate.api.v1.BackupUpdate
+	169, // 611: quorate.api.v1.ClusterService.BackupRestore:output_type -> quorate.api.v1.BackupUpdate
+	168, // 612: quorate.api.v1.ClusterService.BackupUnlock:output_type -> quorate.api.v1.BackupUnlockResponse
+	163, // 613: quorate.api.v1.ClusterService.BackupAttach:output_type -> quorate.api.v1.BackupAttachResponse
+	133, // 614: quorate.api.v1.ClusterService.BackupReport:output_type -> quorate.api.v1.BackupReportResponse
+	133, // 615: quorate.api.v1.ClusterService.BackupReportSet:output_type -> quorate.api.v1.BackupReportResponse
+	479, // 616: quorate.api.v1.ClusterService.Events:output_type -> quorate.api.v1.Event
+	475, // 617: quorate.api.v1.ClusterService.EventAdd:output_type -> quorate.api.v1.EventAddResponse
+	477, // 618: quorate.api.v1.ClusterService.LogCollect:output_type -> quorate.api.v1.LogPiece
+	282, // 619: quorate.api.v1.ClusterService.NetworkSet:output_type -> quorate.api.v1.NetworkSetResponse
+	210, // 620: quorate.api.v1.ClusterService.VirtualNetworkSet:output_type -> quorate.api.v1.VirtualNetworkSetResponse
+	212, // 621: quorate.api.v1.ClusterService.VirtualNetworkRemove:output_type -> quorate.api.v1.VirtualNetworkRemoveResponse
+	216, // 622: quorate.api.v1.ClusterService.ClusterSet:output_type -> quorate.api.v1.ClusterSetResponse
+	219, // 623: quorate.api.v1.ClusterService.ClusterCpu:output_type -> quorate.api.v1.ClusterCpuResponse
+	219, // 624: quorate.api.v1.ClusterService.ClusterCpuSet:output_type -> quorate.api.v1.ClusterCpuResponse
+	223, // 625: quorate.api.v1.ClusterService.ClusterUpgrade:output_type -> quorate.api.v1.ClusterUpgradeResponse
+	225, // 626: quorate.api.v1.ClusterService.ClusterBackup:output_type -> quorate.api.v1.ClusterBackupResponse
+	54,  // 627: quorate.api.v1.ClusterService.ClusterRestore:output_type -> quorate.api.v1.Progress
+	54,  // 628: quorate.api.v1.ClusterService.ClusterDestroy:output_type -> quorate.api.v1.Progress
+	229, // 629: quorate.api.v1.ClusterService.ConfigExport:output_type -> quorate.api.v1.ConfigExportResponse
+	229, // 630: quorate.api.v1.ClusterService.UserAdd:output_type -> quorate.api.v1.ConfigExportResponse
+	232, // 631: quorate.api.v1.ClusterService.UserRenew:output_type -> quorate.api.v1.UserRenewResponse
+	262, // 632: quorate.api.v1.ClusterService.ConsoleLogin:output_type -> quorate.api.v1.ConsoleLoginResponse
+	264, // 633: quorate.api.v1.ClusterService.ConsoleRedeem:output_type -> quorate.api.v1.ConsoleRedeemResponse
+	266, // 634: quorate.api.v1.ClusterService.ConsoleSignOut:output_type -> quorate.api.v1.ConsoleSignOutResponse
+	268, // 635: quorate.api.v1.ClusterService.ConfigList:output_type -> quorate.api.v1.ConfigListResponse
+	271, // 636: quorate.api.v1.ClusterService.ConfigRevoke:output_type -> quorate.api.v1.ConfigRevokeResponse
+	277, // 637: quorate.api.v1.ClusterService.TrustShow:output_type -> quorate.api.v1.TrustInfo
+	54,  // 638: quorate.api.v1.ClusterService.TrustRotate:output_type -> quorate.api.v1.Progress
+	72,  // 639: quorate.api.v1.InventoryService.VmInventory:output_type -> quorate.api.v1.VmInventoryResponse
+	69,  // 640: quorate.api.v1.InventoryService.VmUsage:output_type -> quorate.api.v1.VmUsageResponse
+	439, // 641: quorate.api.v1.UploadService.UploadBegin:output_type -> quorate.api.v1.UploadInfo
+	439, // 642: quorate.api.v1.UploadService.UploadWrite:output_type -> quorate.api.v1.UploadInfo
+	438, // 643: quorate.api.v1.UploadService.UploadFinish:output_type -> quorate.api.v1.MediaAddResponse
+	443, // 644: quorate.api.v1.UploadService.UploadList:output_type -> quorate.api.v1.UploadListResponse
+	445, // 645: quorate.api.v1.UploadService.UploadCancel:output_type -> quorate.api.v1.UploadCancelResponse
+	439, // [439:646] is the sub-list for method output_type
+	232, // [232:439] is the sub-list for method input_type
+	232, // [232:232] is the sub-list for extension type_name
+	229, // [229:232] is the sub-list for extension extendee
+	0,   // [0:229] is the sub-list for field type_name
 }
 
 func init() { file_cluster_api_apipb_api_proto_init() }
@@ -36235,9 +36528,9 @@ func file_cluster_api_apipb_api_proto_init() {
 	file_cluster_api_apipb_api_proto_msgTypes[302].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[308].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[357].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[391].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[399].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[417].OneofWrappers = []any{
+	file_cluster_api_apipb_api_proto_msgTypes[392].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[400].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[418].OneofWrappers = []any{
 		(*VmChangeRequest_Set)(nil),
 		(*VmChangeRequest_AddDisk)(nil),
 		(*VmChangeRequest_SetDisk)(nil),
@@ -36247,20 +36540,20 @@ func file_cluster_api_apipb_api_proto_init() {
 		(*VmChangeRequest_SetCard)(nil),
 		(*VmChangeRequest_RemoveCard)(nil),
 	}
-	file_cluster_api_apipb_api_proto_msgTypes[418].OneofWrappers = []any{}
 	file_cluster_api_apipb_api_proto_msgTypes[419].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[423].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[427].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[458].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[470].OneofWrappers = []any{}
-	file_cluster_api_apipb_api_proto_msgTypes[487].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[420].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[424].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[428].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[459].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[471].OneofWrappers = []any{}
+	file_cluster_api_apipb_api_proto_msgTypes[488].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_api_apipb_api_proto_rawDesc), len(file_cluster_api_apipb_api_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   501,
+			NumMessages:   502,
 			NumExtensions: 3,
 			NumServices:   7,
 		},

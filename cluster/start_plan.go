@@ -1,0 +1,203 @@
+package cluster
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	pb "quorate/cluster/clusterpb"
+	"quorate/internal/shell"
+	"quorate/resources"
+)
+
+// startFormat is the first database format in which Apply checks the capacity for a start.
+const startFormat = 17
+
+// StartWish says where a group should start. Without Node and Best, that is its owner if it fits there, and otherwise the best node.
+type StartWish struct {
+	Node uint64
+	Best bool
+	// Size is the size in the VM's settings, or nil if it is not known.
+	Size *pb.MachineSize
+	// Unfit has the reasons against nodes that the database does not know.
+	Unfit map[uint64]string
+}
+
+// StartPlan is the node on which a group starts, and the way there.
+type StartPlan struct {
+	Node uint64
+	// Why is the reason for a node that is neither the owner nor the one in the wish.
+	Why string
+	// Overcommit says how the start puts the node beyond its limits. It is empty if the group fits.
+	Overcommit string
+	// Commands start the group, if they are proposed in order. After a stale refusal, make a new plan.
+	Commands []*pb.Command
+}
+
+// PlanStart chooses the node for the start of a group. It returns an error if the group cannot start as wished.
+func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPlan, error) {
+	g := s.Groups[name]
+	start := &pb.GroupDesire{Name: name, Desire: pb.Desire_DESIRE_STARTED, Size: wish.Size}
+	stay := StartPlan{Node: g.GetOwner(), Commands: []*pb.Command{{Kind: &pb.Command_GroupDesire{GroupDesire: start}}}}
+	switch {
+	case g == nil || g.Type == TypeCluster:
+		return stay, nil // Apply refuses the command
+	case !isStopped(g) && wish.Node != 0 && wish.Node != g.Owner:
+		return stay, fmt.Errorf("%s is not off, and is on %s: move it with `clusterctl live-migrate %s`, or stop it first",
+			name, nodeNamed(s, g.Owner), shell.Quote(name))
+	case !isStopped(g):
+		return stay, nil
+	}
+	sized := proto.CloneOf(g)
+	if g.Saved == nil {
+		resize(sized, g.Next)
+		resize(sized, wish.Size)
+	}
+	if wish.Node != 0 {
+		if why := cmp.Or(Barred(s, sized, wish.Node), DevicesLacking(s, sized, s.Nodes[wish.Node])); why != "" {
+			return stay, errCannotStartOn(s, g, wish.Node, why)
+		}
+	}
+	plan, err := PlaceStart(s, sized, wish, now)
+	if err != nil {
+		return stay, err
+	}
+	if plan.Commands = startCommands(s, g, plan, wish.Size); plan.Node == g.Owner {
+		return plan, nil
+	}
+	refused, err := firstRefusal(s, plan.Commands, now)
+	if err != nil && refused == 0 && wish.Node == 0 { // the group cannot leave its owner now, for example during a storage move
+		if here, unfit := PlaceStart(s, sized, StartWish{Node: g.Owner}, now); unfit == nil {
+			here.Commands = startCommands(s, g, here, wish.Size)
+			return here, nil
+		}
+	}
+	return plan, err
+}
+
+func startCommands(s *pb.State, g *pb.Group, plan StartPlan, size *pb.MachineSize) (out []*pb.Command) {
+	move := &pb.GroupMove{Name: g.Name, To: plan.Node}
+	start := &pb.GroupDesire{Name: g.Name, Desire: pb.Desire_DESIRE_STARTED, Size: size}
+	if FormatOf(s) >= startFormat {
+		move.Reason = plan.Why
+		start.MustFit = plan.Overcommit == ""
+	}
+	if plan.Node != g.Owner {
+		out = append(out, &pb.Command{Kind: &pb.Command_GroupMove{GroupMove: move}})
+	}
+	return append(out, &pb.Command{Kind: &pb.Command_GroupDesire{GroupDesire: start}})
+}
+
+func errCannotStartOn(s *pb.State, g *pb.Group, node uint64, why string) error {
+	return fmt.Errorf("%s cannot start on %s: %s. Choose another node", g.Name, nodeNamed(s, node), why)
+}
+
+// firstRefusal tries commands on a copy, so that a group whose start would be refused keeps its owner.
+func firstRefusal(s *pb.State, commands []*pb.Command, now time.Time) (index int, err error) {
+	p := planned{d: shallowTrial(s), own: map[string]bool{}, in: Input{WallMS: now.UnixMilli()}}
+	for i, c := range commands {
+		if res := p.do(proto.CloneOf(c)); res.Code != pb.Code_CODE_OK {
+			return i, errors.New(res.Message)
+		}
+	}
+	return 0, nil
+}
+
+// PlaceStart is PlanStart without the commands, for a group that is off and need not be in the database.
+func PlaceStart(s *pb.State, g *pb.Group, wish StartWish, now time.Time) (StartPlan, error) {
+	if err := CheckMemory(s, g.Name, g.MemoryMib); err != nil {
+		return StartPlan{}, err
+	}
+	p := newPlanner(s, HoldingsOf(s), now.UnixMilli())
+	for i := range p.nodes {
+		if c := &p.nodes[i]; c.Unfit == "" {
+			c.Unfit = startUnfit(s, g, c.ID, wish)
+		}
+	}
+	need := needOf(g)
+	on := func(node uint64) StartPlan { return StartPlan{Node: node, Overcommit: overcommit(p.nodes, node, need)} }
+	if wish.Node != 0 {
+		if why := startUnfit(s, g, wish.Node, wish); why != "" {
+			return StartPlan{}, errCannotStartOn(s, g, wish.Node, why)
+		}
+		return on(wish.Node), nil
+	}
+	// The leader moves a group whose owner cannot run it for a reason other than its size.
+	stay := on(g.Owner)
+	ownerIsLargeEnough := tooSmall(s.Nodes[g.Owner], g.MemoryMib) == ""
+	if !wish.Best && ownerIsLargeEnough && stay.Overcommit == "" {
+		return stay, nil
+	}
+	best := p.with.placed(g, need, slices.Clone(p.nodes))
+	if best.Node == 0 && (wish.Best || !ownerIsLargeEnough) {
+		best = p.with.placed(g, resources.Need{Group: g.Name, Volume: g.Volume}, slices.Clone(p.nodes))
+	}
+	switch {
+	case best.Node == 0 && !ownerIsLargeEnough:
+		return StartPlan{}, fmt.Errorf("%s cannot start: %s. See `clusterctl placement show`", g.Name, best.Explain())
+	case best.Node == 0 || best.Node == g.Owner:
+		return stay, nil
+	}
+	plan := on(best.Node)
+	plan.Why = best.Chosen("")
+	return plan, nil
+}
+
+func startUnfit(s *pb.State, g *pb.Group, node uint64, wish StartWish) string {
+	if why := wish.Unfit[node]; why != "" {
+		return why
+	}
+	return tooSmall(s.Nodes[node], g.MemoryMib)
+}
+
+// tooSmall returns a text if a node has less memory than one VM. No setting of overcommit helps then: QEMU cannot allocate it.
+func tooSmall(n *pb.Node, memoryMiB uint64) string {
+	if has := n.GetFacts().GetMemoryMib(); has != 0 && has < memoryMiB {
+		return fmt.Sprintf("it has %d MiB of memory, %d are needed", has, memoryMiB)
+	}
+	return ""
+}
+
+// CheckMemory returns an error if a VM has more memory than each node.
+func CheckMemory(s *pb.State, name string, memoryMiB uint64) error {
+	var largest uint64
+	for _, n := range s.Nodes {
+		if tooSmall(n, memoryMiB) == "" {
+			return nil
+		}
+		largest = max(largest, n.Facts.MemoryMib)
+	}
+	return fmt.Errorf("%s has %d MiB of memory, and the largest node has %d MiB: give it less with `clusterctl vm set %s --memory SIZE`",
+		name, memoryMiB, largest, shell.Quote(name))
+}
+
+// overcommit says which limit a node would exceed with another group, or returns an empty string.
+func overcommit(nodes []resources.Candidate, node uint64, need resources.Need) string {
+	i := slices.IndexFunc(nodes, func(c resources.Candidate) bool { return c.ID == node })
+	if i < 0 {
+		return ""
+	}
+	switch c := nodes[i]; {
+	case need.MemoryMiB > 0 && c.MemoryMiB > 0 && c.CommittedMiB+need.MemoryMiB > c.MemoryMiB:
+		return fmt.Sprintf("with %s, the VMs on %s have %d MiB of memory, and its limit is %d MiB",
+			need.Group, c.Name, c.CommittedMiB+need.MemoryMiB, c.MemoryMiB)
+	case need.CPUs > 0 && c.CPUs > 0 && c.CommittedCPUs+need.CPUs > c.CPUs:
+		return fmt.Sprintf("with %s, the VMs on %s have %d vCPUs, and its limit is %d", need.Group, c.Name, c.CommittedCPUs+need.CPUs, c.CPUs)
+	}
+	return ""
+}
+
+// refuseOvercommit refuses a start whose plan is stale, because another start has taken the capacity since.
+func (d *Database) refuseOvercommit(g *pb.Group, k *pb.GroupDesire) *pb.Result {
+	if !k.MustFit || !isStopped(g) || g.Status.GetState() != pb.GroupState_GROUP_STATE_OFFLINE {
+		return nil
+	}
+	if why := overcommit(candidatesOf(d.s, d.holdings), g.Owner, needOf(g)); why != "" {
+		return refuse(pb.Code_CODE_STALE, "%s was not started, because others have started meanwhile: %s", g.Name, why)
+	}
+	return nil
+}
