@@ -229,8 +229,10 @@ everything unchanged.
 With --start, the VM runs within seconds, and its disks are copied meanwhile. That copy continues
 if the command is interrupted.
 
-With --as, the VM gets a new UUID and new MAC addresses and can run alongside the original. With
---replace, an existing VM that is off gets the disks and settings of the restore point; its
+With --as, the VM gets a new UUID and new MAC addresses. It still has the host name and the static
+addresses of the original: to run both, add --disconnected, or --network with an isolated network.
+
+With --replace, an existing VM that is off gets the disks and settings of the restore point; its
 current disks and settings go to the volume's trash when the restore is complete.
 
 With --disk, only that disk is restored, to the existing VM or the one that --as names, which must
@@ -254,6 +256,11 @@ access the target's directory. Without root, use backup attach.`,
 	f.BoolVar(&c.yes, "yes", false, "do not ask before replacing a VM")
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	addEarlyStartFlags(cmd, &c.early)
+	c.app.addPlaceFlag(cmd, &c.req.Place, ownerOnHelp)
+	f.BoolVar(&c.req.Disconnected, "disconnected", false, "leave the NICs out, so that a copy can run beside its original")
+	f.StringVar(&c.req.Network, "network", "", "connect all NICs to this `network` instead of their own")
+	cmd.MarkFlagsMutuallyExclusive("disconnected", "network")
+	complete(cmd, "network", c.app.names(vnetNames))
 	f.BoolVar(&c.files, "files", false, "expose the restore point's disks in a directory instead")
 	f.StringVar(&c.req.Disk, "disk", "", "restore only this `disk`, to a VM that exists")
 	complete(cmd, "disk", cobra.NoFileCompletions)
@@ -270,6 +277,8 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	}
 	if c.files && (c.req.NewName != "" || c.req.Volume != "" || c.req.Replace || c.req.KeepIdentity || c.start || c.req.Disk != "") {
 		return usage("--files does not create a VM: leave out --as, --to, --replace, --keep-identity, --disk and --start")
+	} else if c.files && (c.isolates() || c.req.Place != nil) {
+		return usage("--files does not create a VM: leave out --disconnected, --network and --on")
 	} else if c.files {
 		return c.app.showDisks(ctx, cl, &c.point, args[0])
 	}
@@ -277,7 +286,7 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if c.req.Key, err = c.point.key(); err != nil {
 		return err
 	}
-	if err := c.checkUnderstood(ctx, cl); err != nil {
+	if err := c.checkFirst(ctx, cl); err != nil {
 		return err
 	}
 	if c.req.Replace && !c.yes {
@@ -289,6 +298,10 @@ func (c *cmdBackupRestore) run(ctx context.Context, cl *client.Client, args []st
 	if err != nil {
 		return err
 	}
+	if !c.start { // otherwise checkFirst has warned
+		c.warnOfTwin(end)
+	}
+	c.app.warnOfOvercommit(end.Overcommit)
 	if c.app.asJSON() {
 		return c.app.printJSON(message(end))
 	}
@@ -321,18 +334,36 @@ func restoredName(u *apipb.BackupUpdate) string {
 	return clean(u.Name)
 }
 
-// checkUnderstood refuses --disk for a node of an earlier version, which would ignore it and restore the whole VM.
-func (c *cmdBackupRestore) checkUnderstood(ctx context.Context, cl *client.Client) error {
-	if c.req.Disk == "" {
+func (c *cmdBackupRestore) isolates() bool { return c.req.Disconnected || c.req.Network != "" }
+
+// checkFirst refuses flags that a node of an earlier version would ignore, with harm: it would restore the whole VM instead of a disk,
+// or connect a copy. It also warns of a connected copy while the user can still interrupt its start.
+func (c *cmdBackupRestore) checkFirst(ctx context.Context, cl *client.Client) error {
+	startsCopy := c.start && c.req.NewName != ""
+	if c.req.Disk == "" && !c.isolates() && !startsCopy {
 		return nil
 	}
 	check := proto.CloneOf(&c.req)
 	check.Check = true
 	plan, err := c.app.lastUpdate(cl.Cluster.BackupRestore(ctx, connect.NewRequest(check)))
-	if err == nil && plan.Disk == "" {
+	switch {
+	case err != nil:
+		return err
+	case c.req.Disk != "" && plan.Disk == "":
 		return &statusError{client.ExitRefused, "the node has an earlier version, which lacks --disk: upgrade it"}
+	case c.isolates() && !plan.Isolated:
+		return &statusError{client.ExitRefused, "the node has an earlier version, which lacks --disconnected and --network: upgrade it"}
+	case startsCopy:
+		c.warnOfTwin(plan)
 	}
-	return err
+	return nil
+}
+
+func (c *cmdBackupRestore) warnOfTwin(u *apipb.BackupUpdate) {
+	if u.Twin != "" {
+		c.app.warn("%s has the host name and the static addresses of %s, on the same networks. If both must run, "+
+			"restore with --disconnected, or see `clusterctl vm nic`.", u.Name, u.Twin)
+	}
 }
 
 // confirm prompts before a VM is replaced, and pins the request to the restore point that was shown.

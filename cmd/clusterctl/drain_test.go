@@ -35,7 +35,7 @@ func (f *fake) NodeDrain(
 ) (*connect.Response[apipb.NodeDrainResponse], error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	res := &apipb.NodeDrainResponse{Node: "s1", Plan: drainPlanned}
+	res := &apipb.NodeDrainResponse{Node: "s1", Plan: drainPlanned, KnowsDeadlines: true}
 	if r.Msg.Node == "s2" {
 		res.Node, res.Plan = "s2", append([]*apipb.DrainItem{stuckItem}, drainPlanned...)
 		if r.Msg.Force == "" && !r.Msg.Check {
@@ -43,7 +43,7 @@ func (f *fake) NodeDrain(
 				errors.New("not all machines and groups can move from s2, so nothing was changed: files1 (no room)"))
 		}
 	}
-	if !r.Msg.Check {
+	if !r.Msg.Check && r.Msg.WithinMs == 0 {
 		f.drained = drainSteps
 	}
 	return connect.NewResponse(res), nil

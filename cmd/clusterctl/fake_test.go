@@ -52,6 +52,8 @@ type fake struct {
 	resource *apipb.ResourceSetRequest
 	// bothUp makes both s1 and s2 up.
 	bothUp bool
+	// started is the response to VmStart. If it is nil, the fake responds as a node without placement of starts.
+	started *apipb.VmStartResponse
 	// tagged adds taggedVMs to the status.
 	tagged bool
 }

@@ -38,6 +38,7 @@ func (c *cmdGroupCreate) run(ctx context.Context, cl *client.Client, args []stri
 }
 
 type cmdGroupStart struct {
+	place  *apipb.StartPlace
 	app    *app
 	noWait bool
 }
@@ -52,11 +53,12 @@ func (c *cmdGroupStart) command() *cobra.Command {
 		RunE:              c.app.once(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it runs")
+	c.app.addPlaceFlag(cmd, &c.place, "`node` to start on, or best (default: the owner)")
 	return cmd
 }
 
 func (c *cmdGroupStart) run(ctx context.Context, cl *client.Client, args []string) error {
-	return c.app.start(ctx, cl, args[0], !c.noWait)
+	return c.app.start(ctx, cl, &apipb.VmStartRequest{Name: args[0], Wait: !c.noWait, Place: c.place})
 }
 
 type cmdGroupStop struct {

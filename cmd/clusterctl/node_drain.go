@@ -19,6 +19,9 @@ import (
 // drainInterval is how often the progress of a drain is checked.
 const drainInterval = time.Second
 
+// deadlinePatience is how long a drain with a deadline is followed without a response. clusterd may restart, or a leader be elected.
+const deadlinePatience = time.Minute
+
 // drainOccasions are the values of --for, each with the reason that status shows.
 var drainOccasions = map[string]string{"shutdown": "its shutdown", "restart": "the restart of noded"}
 
@@ -30,6 +33,7 @@ type cmdNodeDrain struct {
 	noWait bool
 	wait   bool
 	reason string
+	within time.Duration
 }
 
 func (c *cmdNodeDrain) command() *cobra.Command {
@@ -51,7 +55,10 @@ unable to migrate.
 A drain continues if the leader changes or the node that received the command fails. Interrupting
 this command does not stop the drain; use --cancel, which leaves migrated VMs where they are. If a
 drain has to wait, the reason is shown here, in ` + "`node show`" + ` and in the events, and the drain
-continues as soon as it can.`,
+continues as soon as it can.
+
+With --within, VMs that have not migrated in time are saved, as many as the time allows, and the
+others are shut down. This command keeps the time, so it must keep running.`,
 		Example: "  clusterctl node drain s1 --check\n  clusterctl node drain s1 --force save --why 'new memory'\n  clusterctl node " +
 			"drain s1 --cancel",
 		ValidArgsFunction: firstArgOnly(c.app.names(nodeNames)),
@@ -63,6 +70,7 @@ continues as soon as it can.`,
 	f.StringVar(&c.req.Force, "force", "", "`action` for VMs that cannot be migrated: stop, save or wait")
 	f.StringVar(&c.req.Why, "why", "", "`reason`, shown in status")
 	f.StringVar(&c.reason, "for", "", "shutdown or restart (of noded): resume the node afterwards, with failback")
+	f.DurationVar(&c.within, "within", 0, "with --force save or stop: `time` by which nothing may run on the node")
 	f.BoolVar(&c.wait, "wait", true, "wait until the node is drained")
 	f.BoolVar(&c.noWait, "no-wait", false, "return immediately, without waiting for the drain")
 	f.BoolVar(&c.cancel, "cancel", false, "cancel the drain; migrated VMs stay where they are")
@@ -79,11 +87,14 @@ func (c *cmdNodeDrain) run(ctx context.Context, cl *client.Client, args []string
 		return err
 	case c.reason != "" && drainOccasions[c.reason] == "":
 		return usage("--for %q is unknown: choose shutdown or restart", c.reason)
-	case c.cancel && (c.req.Check || c.req.Force != "" || c.reason != ""):
+	case c.cancel && (c.req.Check || c.req.Force != "" || c.reason != "" || c.within != 0):
 		return usage("--cancel cannot be combined with other flags")
+	case c.within < 0, c.within > 0 && (c.req.Force != "save" && c.req.Force != "stop" || c.noWait || !c.wait):
+		return usage("--within %v needs a positive time, --force save or --force stop, and no --no-wait", c.within)
 	case c.cancel:
 		return c.app.resumeNode(ctx, cl, name, false)
 	}
+	began := c.app.now()
 	c.req.Node, c.req.Shutdown = name, c.reason != ""
 	c.req.Why = cmp.Or(c.req.Why, drainOccasions[c.reason])
 	check := &apipb.NodeDrainRequest{Node: name, Force: c.req.Force, Check: true}
@@ -113,7 +124,11 @@ func (c *cmdNodeDrain) run(ctx context.Context, cl *client.Client, args []string
 		c.app.printf("%s is draining; `clusterctl node show %s` shows the progress.\n", clean(begun.Msg.Node), shell.Quote(clean(begun.Msg.Node)))
 		return nil
 	}
-	return c.follow(ctx, cl, begun.Msg)
+	if c.within > 0 && !begun.Msg.KnowsDeadlines {
+		c.app.warn("the node has an earlier version, which ignores --within: upgrade it.")
+		c.within = 0
+	}
+	return c.follow(ctx, cl, begun.Msg, began)
 }
 
 // keepManualDrain changes the request so that a node which an administrator has drained stays drained after
@@ -184,16 +199,19 @@ func (a *app) drainPlan(r *apipb.NodeDrainResponse) {
 }
 
 // follow waits until a node is drained, and prints the progress.
-func (c *cmdNodeDrain) follow(ctx context.Context, cl *client.Client, begun *apipb.NodeDrainResponse) error {
+func (c *cmdNodeDrain) follow(ctx context.Context, cl *client.Client, begun *apipb.NodeDrainResponse, began time.Time) error {
 	tick := time.NewTicker(drainInterval)
 	defer tick.Stop()
-	said := ""
+	said, answered := "", c.app.now()
 	for {
-		n, err := c.fetchNode(ctx, cl, begun.Node)
-		if err != nil {
-			return fmt.Errorf("%w; the drain of %s continues: see `clusterctl node show`", err, clean(begun.Node))
+		n, err := c.poll(ctx, cl, begun.Node, began)
+		if err == nil {
+			answered = c.app.now()
 		}
-		switch d := n.Drain; {
+		switch d := n.GetDrain(); {
+		case err != nil && c.within > 0 && c.app.now().Sub(answered) < deadlinePatience:
+		case err != nil:
+			return fmt.Errorf("%w; the drain of %s continues: see `clusterctl node show`", err, clean(begun.Node))
 		case d == nil:
 			return &statusError{client.ExitFailed, fmt.Sprintf("the drain of %s was cancelled", clean(n.Name))}
 		case d.State == "drained" && c.app.asJSON():
@@ -213,6 +231,19 @@ func (c *cmdNodeDrain) follow(ctx context.Context, cl *client.Client, begun *api
 		case <-tick.C:
 		}
 	}
+}
+
+// poll returns the state of a node that is being drained. With --within, it also tells the cluster how much time is left.
+func (c *cmdNodeDrain) poll(ctx context.Context, cl *client.Client, node string, began time.Time) (*apipb.NodeInfo, error) {
+	n, err := c.fetchNode(ctx, cl, node)
+	if err != nil || c.within == 0 || n.Drain.GetState() != "draining" {
+		return n, err
+	}
+	left := c.within - c.app.now().Sub(began)
+	_, err = cl.Cluster.NodeDrain(ctx, connect.NewRequest(&apipb.NodeDrainRequest{
+		Node: node, Force: c.req.Force, WithinMs: max(c.within.Milliseconds(), 1), LeftMs: left.Milliseconds(),
+	}))
+	return n, err
 }
 
 // fetchNode returns the current state of a node.

@@ -411,7 +411,7 @@ func (f *fake) VmDelete(_ context.Context, r *connect.Request[apipb.VmDeleteRequ
 }
 
 func (f *fake) VmStart(context.Context, *connect.Request[apipb.VmStartRequest]) (*connect.Response[apipb.VmStartResponse], error) {
-	return connect.NewResponse(&apipb.VmStartResponse{Group: web}), nil
+	return connect.NewResponse(cmp.Or(f.started, &apipb.VmStartResponse{Group: web})), nil
 }
 
 func (f *fake) VmStop(context.Context, *connect.Request[apipb.VmStopRequest]) (*connect.Response[apipb.VmStopResponse], error) {

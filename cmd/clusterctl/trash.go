@@ -154,6 +154,7 @@ name.`,
 	f.StringVar(&c.req.NewName, "as", "", "`name` for the VM; it gets a new UUID and MAC addresses if another VM uses the old ones")
 	f.BoolVar(&c.req.Replace, "replace", false, "move an existing VM with that name to the trash")
 	f.BoolVar(&c.yes, "yes", false, "do not ask before something is replaced")
+	c.app.addPlaceFlag(cmd, &c.req.Place, ownerOnHelp)
 	c.app.trashVolumeFlag(cmd, &c.req.Volume)
 	complete(cmd, "as", cobra.NoFileCompletions)
 	return cmd

@@ -32,7 +32,7 @@ fails, the cluster restarts it on another node.`,
 		&cmdVMCreate{app: n.app}, &cmdVMAdd{app: n.app}, &cmdVMRemove{app: n.app}, &cmdVMDelete{app: n.app}, &cmdVMClone{
 			app: n.app,
 		}, &cmdVMTemplate{app: n.app}, &cmdVMStart{app: n.app}, &cmdVMStop{app: n.app}, &cmdVMSave{app: n.app}, &cmdVMDiscardState{app: n.app},
-		restartCommand(n.app), resetCommand(n.app), pauseCommand(n.app), resumeCommand(n.app),
+		&cmdVMShutdown{app: n.app}, restartCommand(n.app), resetCommand(n.app), pauseCommand(n.app), resumeCommand(n.app),
 		&cmdVMMove{app: n.app}, &cmdVMMoveStorage{app: n.app}, &cmdVMInsert{app: n.app}, &cmdVMEject{app: n.app},
 		&cmdVMSet{app: n.app}, nounVMDisk(n), nounVMNic(n),
 		&cmdVMShow{app: n.app}, &cmdVMList{app: n.app}, &cmdVMConsole{n.app}, &cmdVMVnc{app: n.app}, &cmdVMScreenshot{n.app},

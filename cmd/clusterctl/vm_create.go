@@ -131,6 +131,7 @@ another VM's directory.`,
 	}
 	cmd.Flags().StringVar(&c.req.Volume, "volume", "", "`volume` on which the VM is stored (default: search all)")
 	cmd.Flags().BoolVar(&c.req.NewIdentity, "new-identity", false, "for a copy of a VM: create a new UUID and new MAC addresses first")
+	c.app.addPlaceFlag(cmd, &c.req.Place, ownerOnHelp)
 	complete(cmd, "volume", c.app.names(volumeNames))
 	return cmd
 }

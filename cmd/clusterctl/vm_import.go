@@ -86,6 +86,7 @@ interrupted, so with --from, root on this node needs a key that ssh can use with
 	f.BoolVar(&c.req.SkipManifest, "skip-manifest", false, "do not compare the files of an appliance with the checksums in its manifest")
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	addEarlyStartFlags(cmd, &c.early)
+	c.app.addPlaceFlag(cmd, &c.req.Place, "with --start: "+ownerOnHelp)
 	c.hardware.add(c.app, cmd)
 	for flag, help := range map[string]string{
 		"os": "operating `system` of the guest: linux, windows or other", "firmware": "`firmware`: bios or uefi",
@@ -114,8 +115,8 @@ func (c *cmdVMImport) run(ctx context.Context, cl *client.Client, args []string)
 	}
 	if c.start { // this command waits for the copies itself, when all VMs of an appliance run
 		c.req.Start = &apipb.EarlyStart{Bandwidth: c.early.Bandwidth, NoWait: true}
-	} else if c.early.NoWait || c.early.Bandwidth != 0 {
-		return usage("--no-wait and --bandwidth are for a VM that runs during its import: add --start")
+	} else if c.early.NoWait || c.early.Bandwidth != 0 || c.req.Place != nil {
+		return usage("--no-wait, --bandwidth and --on are for a VM that runs during its import: add --start")
 	}
 	c.req.MemoryMib = int64(c.memory) >> 20
 	c.req.Os, c.req.Firmware = c.req.Hardware.GetOs(), c.req.Hardware.GetFirmware() // nodes of an earlier version read only these
@@ -245,6 +246,7 @@ func (c *cmdVMImport) importOne(ctx context.Context, cl *client.Client, plan *ap
 	if err != nil {
 		return nil, err
 	}
+	c.app.warnOfOvercommit(res.Msg.Warning)
 	if !c.app.asJSON() {
 		for _, text := range res.Msg.Left {
 			if !slices.Contains(plan.Left, text) { // the plan has not read the manifest

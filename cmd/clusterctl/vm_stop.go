@@ -34,16 +34,17 @@ type cmdVMStop struct {
 
 func (c *cmdVMStop) command() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "stop NAME...", Short: "Shut down a VM", Args: c.args,
-		Long: `Asks the VM's operating system to shut down (ACPI power button), waits until the VM is off, and
-reports whether it shut down or its power was cut.
+		Use: "stop NAME...", Short: "Shut down a VM, and cut its power after a timeout", Args: c.args,
+		Long: `Asks the VM's operating system to shut down (by its guest agent, or the ACPI power button), waits
+until the VM is off, and reports whether it shut down or its power was cut.
 
 The operating system has one minute, or the stop_timeout of the VM's settings file, as in
 "stop_timeout: 20m". Then the power is cut; on a terminal you are asked first. --timeout limits
 the whole command. If it is longer than the stop timeout, the operating system gets the longer
 time. If it is shorter, the command exits before the VM is off.
 
-With --hard the power is cut immediately: data that the VM has not written is lost.`,
+With --hard the power is cut immediately: data that the VM has not written is lost.
+vm shutdown never cuts the power.`,
 		Example: `  clusterctl vm stop vWS08-SQL01
   clusterctl vm stop vWS08-SQL01 --timeout 30m
   clusterctl vm stop vWS08-SQL01 --hard`,
@@ -71,7 +72,7 @@ func (c *cmdVMStop) stopOne(ctx context.Context, cl *client.Client, name string)
 		q.AskMs = askTime.Milliseconds()
 	}
 	began := c.app.now()
-	res, err := c.stop(ctx, cl, q)
+	res, err := c.app.stopVM(ctx, cl, q)
 	if err != nil {
 		return err
 	}
@@ -83,17 +84,14 @@ func (c *cmdVMStop) stopOne(ctx context.Context, cl *client.Client, name string)
 			return err
 		}
 	}
-	if c.noWait {
-		return c.app.printVM(g, "%s is stopping; its owner is %s.")
-	}
-	return c.app.printVM(g, "%s is off"+strings.ReplaceAll(endedText(g), "%", "%%")+"; its owner is %s.")
+	return c.app.printStopped(g, c.noWait)
 }
 
-// stop sends the request. On a terminal it shows how long the shutdown has taken.
-func (c *cmdVMStop) stop(ctx context.Context, cl *client.Client, q *apipb.VmStopRequest) (*connect.Response[apipb.VmStopResponse], error) {
-	line := c.app.live(c.app.err)
+// stopVM sends the request. On a terminal it shows how long the shutdown has taken.
+func (a *app) stopVM(ctx context.Context, cl *client.Client, q *apipb.VmStopRequest) (*connect.Response[apipb.VmStopResponse], error) {
+	line := a.live(a.err)
 	if line.terminal && q.Wait {
-		done, began := make(chan struct{}), c.app.now()
+		done, began := make(chan struct{}), a.now()
 		var shown sync.WaitGroup
 		shown.Go(func() {
 			defer line.clear()
@@ -104,7 +102,7 @@ func (c *cmdVMStop) stop(ctx context.Context, cl *client.Client, q *apipb.VmStop
 				case <-done:
 					return
 				case <-tick.C:
-					line.update("", fmt.Sprintf("%s has been shutting down for %v", q.Name, c.app.now().Sub(began).Round(time.Second)))
+					line.update("", fmt.Sprintf("%s has been shutting down for %v", q.Name, a.now().Sub(began).Round(time.Second)))
 				}
 			}
 		})
@@ -149,7 +147,7 @@ func (c *cmdVMStop) ask(
 		default: // the prompt timed out
 			q.AskMs = 0
 		}
-		res, err := c.stop(ctx, cl, q)
+		res, err := c.app.stopVM(ctx, cl, q)
 		if err != nil {
 			return nil, err
 		}

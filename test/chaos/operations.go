@@ -28,6 +28,7 @@ type operation struct {
 var operations = []*operation{
 	{name: "start", weight: 5, states: "offline saved", do: (*admin).start},
 	{name: "stop", weight: 7, states: "online", do: (*admin).stop},
+	{name: "shutdown", weight: 2, states: "online", do: (*admin).shutDown},
 	{name: "save", weight: 2, states: "online", slow: true, do: (*admin).save},
 	{name: "restart", weight: 2, states: "online", needs: "vm restart", slow: true, do: (*admin).restart},
 	{name: "reset", weight: 1, states: "online", needs: "vm reset", do: (*admin).reset},
@@ -80,12 +81,16 @@ const stopTimeout = "4s"
 var volumes = []string{rig.Volume1, rig.Volume2}
 
 func (a *admin) start() {
-	a.issue(&command{effects: []effect{{"desired", "started"}, {"owner", anyValue}}}, "vm", "start", a.vm.Name)
+	args := a.maybe(0.3, []string{"vm", "start", a.vm.Name}, "--on=best")
+	a.issue(&command{effects: []effect{{"desired", "started"}, {"owner", anyValue}}}, args...)
 }
 
 func (a *admin) stop() {
 	a.change("desired", "stopped", a.maybe(0.5, []string{"vm", "stop", a.vm.Name}, "--hard")...)
 }
+
+// shutDown does not wait, because a fault may keep the guest from ever shutting down.
+func (a *admin) shutDown() { a.change("desired", "stopped", "vm", "shutdown", a.vm.Name, "--no-wait") }
 
 func (a *admin) save() { a.change("desired", anyValue, "vm", "save", a.vm.Name) }
 

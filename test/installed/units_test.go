@@ -4,9 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // unitValues returns the words of all lines of a unit with this key.
@@ -96,5 +98,30 @@ func TestUnitsDrainOnlyWhenNodedIsStopped(t *testing.T) {
 				t.Errorf("the commands are %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+// TestDrainEndsBeforeSystemdKillsIt checks the order of the limits: the drain's, the units', and that of reboot.target.
+func TestDrainEndsBeforeSystemdKillsIt(t *testing.T) {
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "clusterctl"), []byte("#!/bin/sh\necho \"$*\"\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.Command("sh", "../../packaging/drain", "shutdown")
+	cmd.Env = []string{"PATH=" + dir + ":/usr/bin:/bin", "RUNTIME_DIRECTORY=" + dir}
+	out, err := cmd.CombinedOutput()
+	found := regexp.MustCompile(`--within (\S+)`).FindSubmatch(out)
+	if err != nil || found == nil {
+		t.Fatalf("the drain at a shutdown ran %q, %v; want a deadline", out, err)
+	}
+	within, err := time.ParseDuration(string(found[1]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, unit := range []string{"quorate-drain.service", "noded.service", "clusterd.service"} {
+		limit, err := time.ParseDuration(strings.TrimSuffix(unitValues(t, unit, "TimeoutStopSec")[0], "in"))
+		if err != nil || limit <= within || limit >= 30*time.Minute {
+			t.Errorf("TimeoutStopSec= of %s is %v, %v; want it between the drain's %v and systemd's 30 minutes", unit, limit, err, within)
+		}
 	}
 }
