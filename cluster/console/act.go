@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -91,6 +92,11 @@ type action struct {
 // acts maps button names to their actions.
 var acts = merged(clusterActs, vmActs)
 
+// confirmationError says that an action has done nothing, because the user must confirm it on the page with this path.
+type confirmationError string
+
+func (e confirmationError) Error() string { return "it must be confirmed at " + string(e) }
+
 func start(ctx context.Context, api service, on, _ string) error {
 	_, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: on}))
 	return err
@@ -98,6 +104,16 @@ func start(ctx context.Context, api service, on, _ string) error {
 
 func stop(ctx context.Context, api service, on, _ string) error {
 	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on}))
+	return err
+}
+
+func shutDown(ctx context.Context, api service, on, _ string) error {
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, NeverCut: true}))
+	return err
+}
+
+func switchOff(ctx context.Context, api service, on, _ string) error {
+	_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
 	return err
 }
 
@@ -127,40 +143,47 @@ func (c *Console) do(w http.ResponseWriter, r *http.Request, u user) {
 	}
 	// The requests of a double click share one result. The browser drops the first request, which must not
 	// cancel the action.
-	end, _, _ := c.pressed.Do(fmt.Sprintf("%q", []string{u.name, a.Name, a.On, a.To, a.Was}), func() (any, error) {
-		return c.press(context.WithoutCancel(r.Context()), u, a), nil
+	end, err, _ := c.pressed.Do(fmt.Sprintf("%q", []string{u.name, a.Name, a.On, a.To, a.Was}), func() (any, error) {
+		return c.press(context.WithoutCancel(r.Context()), u, a)
 	})
+	if page, is := errors.AsType[confirmationError](err); is {
+		http.Redirect(w, r, string(page), http.StatusSeeOther)
+		return
+	}
 	setResultCookie(w, end.(phrase).in(langOf(r)))
 	http.Redirect(w, r, back, http.StatusSeeOther)
 }
 
-// press executes an action unless its button is stale, and returns the result message.
-func (c *Console) press(ctx context.Context, u user, a act) phrase {
+// press executes an action unless its button is stale, and returns the result message. The only error is a confirmationError.
+func (c *Console) press(ctx context.Context, u user, a act) (phrase, error) {
 	ctx, cancel := context.WithTimeout(ctx, actTime)
 	defer cancel()
 	api, how := c.client(u), acts[a.Name]
 	now, err := api.Status(ctx, connect.NewRequest(&apipb.StatusRequest{}))
 	switch {
 	case err != nil:
-		return say("This has failed: %s", err)
+		return say("This has failed: %s", err), nil
 	case answer.AwaitsLeader(now.Msg):
-		return say("Nothing was done, because this node has not reached a leader yet.")
+		return say("Nothing was done, because this node has not reached a leader yet."), nil
 	case now.Msg.Stale:
-		return say("Nothing was done, because there is no quorum.")
+		return say("Nothing was done, because there is no quorum."), nil
 	case how.standing(now.Msg, a.On) != a.Was:
-		return say("%s has changed since the button was shown, so nothing more was done.", a.On)
+		return say("%s has changed since the button was shown, so nothing more was done.", a.On), nil
 	}
 	err = how.do(ctx, api, a.On, a.To)
+	if _, asks := errors.AsType[confirmationError](err); asks {
+		return phrase{}, err
+	}
 	c.forgetCaches() // otherwise the next page would show the old state, with stale buttons
 	c.Log.Info("console action", zap.String("user", u.name), zap.String("act", a.Name), zap.String("on", a.On), zap.String("to", a.To),
 		zap.Error(err))
 	switch {
 	case err == nil:
-		return say(how.does, a.On)
+		return say(how.does, a.On), nil
 	case ctx.Err() != nil:
-		return say("The cluster has not finished yet. This page shows the progress.")
+		return say("The cluster has not finished yet. This page shows the progress."), nil
 	}
-	return say("This has failed: %s", err)
+	return say("This has failed: %s", err), nil
 }
 
 // saidCookie carries the result message of the last action to the next page.

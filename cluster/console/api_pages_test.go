@@ -123,6 +123,7 @@ var pagesOfCalls = map[string]string{
 	"MigrationSet":          "wizard migration-limits",
 	"TaskList":              "/tasks",
 	"TaskCancel":            "button task-cancel",
+	"TaskShow":              "button task-off",
 	"NotifyList":            "/notifications",
 	"NotifyAdd":             "wizard notify-mail",
 	"NotifyRemove":          "wizard notify-remove",
@@ -180,7 +181,6 @@ var pagesOfCalls = map[string]string{
 var callsWithoutPage = map[string]string{
 	"Version":      "the pages of nodes show the version of each node, from Status",
 	"ReplicaList":  "/replicas shows the same replicas and peers from Status, which also responds without quorum",
-	"TaskShow":     "/tasks has the same details for every task, from TaskList",
 	"MediaAdd":     "it cannot resume, so /media uploads with UploadBegin, UploadWrite and UploadFinish",
 	"BalanceTest":  "it replays a file that only clusterctl records; /placement shows both commands",
 	"UserRenew":    "it renews the certificate of an access file, whose private key only clusterctl has",

@@ -47,15 +47,23 @@ var protectionForms = []formCase{
 	},
 	{
 		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1", "backup restore gone@p1 --target nas --to Volume1",
-		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1"`,
+		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" ` +
+			`place {best: true if_fits: true}`,
 	},
 	{
 		"restore-deleted&name=gone&point=p1&target=nas", "key=AGE-HUSH-KEY-1&start=yes", "backup restore gone@p1 --target nas --to Volume1",
-		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" start {no_wait: true}`,
+		`BackupRestore point {machine: "gone" point: "p1" target: "nas"} volume: "Volume1" key: "AGE-HUSH-KEY-1" start {no_wait: true} ` +
+			`place {best: true if_fits: true}`,
 	},
 	{
 		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "", "backup restore vWS08-DC01@p3 --target nas --as vWS08-DC01-restored",
-		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01-restored"`,
+		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01-restored" disconnected: true ` +
+			`place {best: true if_fits: true}`,
+	},
+	{
+		"restore-copy&name=vWS08-DC01&point=p3&target=nas", "nics=:same&on=WS08R2-S1", "--as vWS08-DC01-restored --on WS08R2-S1",
+		`BackupRestore point {machine: "vWS08-DC01" point: "p3" target: "nas"} new_name: "vWS08-DC01-restored" ` +
+			`place {node: "WS08R2-S1" if_fits: true}`,
 	},
 	{
 		"point-remove&name=gone&point=p2&target=nas", "", "backup remove gone@p2 --target nas",
@@ -107,7 +115,10 @@ var protectionForms = []formCase{
 	},
 	{"peer-remove&peer=site-b", "", "replica peer remove site-b", `PeerRemove name: "site-b"`},
 	{"peer-confirm&peer=site-b", "", "replica peer confirm site-b", `PeerConfirm name: "site-b"`},
-	{"trash-restore&entry=t1&volume=Volume1", "", "trash restore t1 --volume Volume1", `TrashRestore entry: "t1" volume: "Volume1"`},
+	{
+		"trash-restore&entry=t1&volume=Volume1", "", "trash restore t1 --volume Volume1",
+		`TrashRestore entry: "t1" volume: "Volume1" place {best: true if_fits: true}`,
+	},
 	{"trash-keep", "keep=2 weeks", "trash set --keep 14d", `TrashSet keep_ms: 1209600000`},
 }
 

@@ -144,7 +144,7 @@ func machine(a viewRequest) error {
 	switch {
 	case g != nil:
 		a.Health = machineHealth(a.page, g, v.Why)
-		a.explain(g.Name, "machine")
+		a.explain(g.Name, "machine", "stop-timeout")
 		v.Acts, a.Health.Acts = a.Health.Acts, nil // the page has its own toolbar
 		v.showDiskCopy(a)
 	case m.Template:
@@ -247,6 +247,7 @@ func (v *machineView) fillMenu(a viewRequest) {
 		v.MoreActs = append(v.MoreActs, discard)
 	}
 	offer(online && !v.copiesDisks && len(a.Status.Nodes) > 1, "vm-migrate", a.T("Migrate with options"))
+	offer(settled && isOff(g) && len(a.Status.Nodes) > 1, "vm-start", a.T("Start on a node"))
 	offer(settled && isOff(g) && len(a.Status.Nodes) > 1, "vm-owner", a.T("Change the owner"))
 	offer(settled && !v.copiesDisks && len(a.Status.Volumes) > 1, "move", a.T("Move to another volume"))
 	offer(admin && a.Administers() && g != nil && len(a.Status.Peers) > 0 && !slices.ContainsFunc(a.Status.Replicas, v.isReplica),
@@ -324,7 +325,7 @@ func machineHealth(p *page, g *apipb.GroupInfo, why *apipb.ExplainResponse) heal
 			h.Title = p.T("%s is off, and its memory is saved.", g.Name)
 		}
 		if best := why.GetBest(); best != "" {
-			h.Texts = []string{p.T("It would start on %s.", best)}
+			h.Texts = []string{p.T("It would start on %s.", startNode(p.Status, g, best))}
 		}
 		h.Acts = []act{start}
 	case g.State == "paused" && g.Detail == cluster.PausedOnRequest:

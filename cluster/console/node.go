@@ -9,7 +9,7 @@ import (
 )
 
 // nodeProblems are the kinds of the problems of a node.
-var nodeProblems = []string{"node", "version", "watchdog", "disk", "kvm"}
+var nodeProblems = []string{"node", "capacity", "version", "watchdog", "disk", "kvm"}
 
 // nodeRow is a node in the list, with the totals of its VMs.
 type nodeRow struct {

@@ -286,8 +286,6 @@ var russianVM = map[string]string{
 		"Файл в каталоге машины, вместо размера.",
 	"A guest boots only with the firmware for which it was installed.": "" +
 		"Гостевая система загружается только с той прошивкой, для которой она установлена.",
-	"A guest that does not shut down within its timeout loses its power.": "" +
-		"Если гостевая система не завершит работу за отведённое время, её питание отключится.",
 	"A NIC connects to a virtual network, or to a bridge that all nodes have.": "" +
 		"Сетевой адаптер подключается к виртуальной сети или к мосту, который есть на всех узлах.",
 	"A running VM gets more memory and CPUs at once, up to the maximums that it was started with. Other " +
@@ -312,8 +310,6 @@ var russianVM = map[string]string{
 		"Настраивает облачный образ при первой загрузке. Для других систем оставьте пустым.",
 	"Data that these VMs have not written to their disks is lost.": "" +
 		"Данные, которые эти машины не записали на диски, будут потеряны.",
-	"did not shut down in time, and its power was cut": "" +
-		"не завершила работу вовремя, питание отключено",
 	"Do not compare the files with their manifest": "" +
 		"Не сверять файлы с манифестом",
 	"Empty: none can be added while the VM runs.": "" +

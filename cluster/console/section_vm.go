@@ -43,6 +43,7 @@ func vmWizards() map[string]wizard {
 		"vm-disk-add": addVMDisk, "vm-disk-grow": growVMDisk, "vm-disk-set": setVMDisk, "vm-disk-remove": removeVMDisk,
 		"vm-nic-add": addVMNIC, "vm-nic-set": setVMNIC, "vm-nic-remove": removeVMNIC,
 		"vm-clone": cloneVM, "vm-rename": renameVM, "vm-template": convertVMTemplate, "vm-remove": removeVM,
+		"vm-start": startVM, "vm-start-anyway": startVMAnyway,
 		"vm-migrate": migrateVM, "vm-owner": changeVMOwner, "vm-keys": sendVMKeys,
 		"vm-revert": revertVM, "vm-checkpoints-delete": deleteVMCheckpoints,
 		"vms-start": startSelectedVMs, "vms-stop": stopSelectedVMs, "vms-migrate": migrateSelectedVMs, "vms-backup": backUpSelectedVMs,
@@ -53,17 +54,15 @@ func vmWizards() map[string]wizard {
 
 // vmActs are the buttons of VMs.
 var vmActs = map[string]action{
-	"start": {"vm start", "%s was told to start.", ofGroup, start},
-	"stop":  {"vm stop", "%s was told to shut down.", ofGroup, stop},
+	"start": {"vm start", "%s was told to start.", ofGroup, startOrAsk},
+	"stop":  {"vm shutdown", "%s was told to shut down.", ofGroup, shutDown},
 	"save": {"vm save", "%s was told to save its memory.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.VmSave(ctx, connect.NewRequest(&apipb.VmSaveRequest{Name: on}))
 		return err
 	}},
-	"migrate": {"live-migrate", "%s was told to move.", ofGroup, migrate},
-	"off": {"vm stop --hard", "%s was switched off.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
-		_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: on, Hard: true}))
-		return err
-	}},
+	"migrate":  {"live-migrate", "%s was told to move.", ofGroup, migrate},
+	"off":      {"vm stop --hard", "%s was switched off.", ofGroup, switchOff},
+	"task-off": {"vm stop --hard", "%s was switched off.", ofAny, switchOffInTask},
 	"cancel": {"migration cancel", "The migration of %s was cancelled.", ofGroup, func(ctx context.Context, api service, on, _ string) error {
 		_, err := api.MigrationCancel(ctx, connect.NewRequest(&apipb.MigrationCancelRequest{Vm: on}))
 		return err

@@ -6,11 +6,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"connectrpc.com/connect"
 
 	"quorate/cluster/api/apipb"
 	"quorate/internal/quantity"
+	"quorate/internal/shell"
 )
 
 // operationTitles names the operations on VMs (TaskInfo.operation).
@@ -54,6 +56,12 @@ func (p page) taskState(t *apipb.TaskInfo) panelCell {
 			c.Detail += ", " + p.T("about %s left", p.spanText(t.LeftMs/1000*1000))
 		}
 	}
+	if isShuttingDown(t) {
+		c.Detail = p.T("for less than a minute")
+		if lasted := time.Since(time.UnixMilli(t.BegunMs)).Truncate(time.Minute); lasted > 0 {
+			c.Detail = p.T("for %s", p.spanText(lasted.Milliseconds()))
+		}
+	}
 	if t.CancelledBy != "" {
 		c.Detail = p.T("by %s", t.CancelledBy)
 	}
@@ -72,6 +80,35 @@ func (p page) cancelButton(t *apipb.TaskInfo, tags []string) []act {
 		says = p.T("Detach")
 	}
 	return []act{{Name: "task-cancel", On: t.Machine, To: id, Says: says, Same: command("task cancel", id)}}
+}
+
+func isShuttingDown(t *apipb.TaskInfo) bool { return t.Operation == "stop" && t.State == "running" }
+
+// taskButtons returns cancelButton, and for a shutdown also the button that cuts the power.
+func (p page) taskButtons(t *apipb.TaskInfo, tags []string) []act {
+	buttons := p.cancelButton(t, tags)
+	if len(buttons) == 0 || !isShuttingDown(t) {
+		return buttons
+	}
+	return append(buttons, act{
+		Name: "task-off", On: t.Machine, To: buttons[0].To, Says: p.T("Switch off"), Same: command("vm stop --hard", shell.Quote(t.Machine)),
+		Loses: p.T("This cuts the power of %s. Data that it has not written to its disks is lost.", t.Machine),
+	})
+}
+
+// switchOffInTask cuts the power of a VM unless its shutdown has ended: the VM may have been started again since.
+func switchOffInTask(ctx context.Context, api service, _, number string) error {
+	id, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		return errButton
+	}
+	t, err := message(api.TaskShow(ctx, connect.NewRequest(&apipb.TaskRequest{Id: id})))
+	if err != nil {
+		return err
+	} else if !isShuttingDown(t) {
+		return fault("the task has finished already")
+	}
+	return switchOff(ctx, api, t.Machine, "")
 }
 
 // unlockButton returns the button that gives a task the key for which it waits, or an empty one.
@@ -106,7 +143,7 @@ func tasksPage(a viewRequest) error {
 		}
 		return panelRow{
 			Buttons: []form{a.unlockButton(t)},
-			ID:      strconv.FormatUint(t.Id, 10), Acts: a.cancelButton(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
+			ID:      strconv.FormatUint(t.Id, 10), Acts: a.taskButtons(t, groupNamed(a.Status, t.Machine).GetTags()), Cells: []panelCell{
 				{Text: a.operationTitle(t), Reason: t.Detail},
 				a.nameCell(t.Machine), a.taskState(t), began,
 				textCell(cmp.Or(t.By, a.T("the cluster itself"))),
@@ -237,7 +274,7 @@ func (c *Console) taskBarOf(p page) *taskBar {
 		state := p.taskState(t)
 		preview = append(preview, t.Machine+": "+strings.ToLower(p.operationTitle(t))+", "+state.Text)
 		bar.Rows = append(bar.Rows, panelRow{
-			ID: strconv.FormatUint(t.Id, 10), Acts: p.cancelButton(t, found.value.tags[t.Machine]),
+			ID: strconv.FormatUint(t.Id, 10), Acts: p.taskButtons(t, found.value.tags[t.Machine]),
 			Cells: []panelCell{{Text: t.Machine, Detail: p.operationTitle(t)}, state},
 		})
 	}

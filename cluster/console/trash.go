@@ -70,13 +70,14 @@ var restoreFromTrash = wizard{
 		if e.Kind == trash.Deleted || e.Kind == trash.Replaced {
 			fields = append(fields, field{Name: "vm", Kind: "hidden", Value: e.Machine, IsSubject: true},
 				field{Name: "as", Label: "Name of the VM", Hint: "Empty: the name that it had.", Kind: "text"},
-				field{Name: "replace", Label: "Replace the VM that has this name now", Kind: "tick"})
+				field{Name: "replace", Label: "Replace the VM that has this name now", Kind: "tick"}, a.placeField(false))
 		}
 		return fields, nil
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		request := func(check bool) *apipb.TrashRestoreRequest {
 			return &apipb.TrashRestoreRequest{
+				Place: in.place(),
 				Entry: in.get("entry"), Volume: in.get("volume"), NewName: in.get("as"), Replace: in.ticked("replace"), Check: check,
 			}
 		}
@@ -96,6 +97,9 @@ var restoreFromTrash = wizard{
 				}
 				return end
 			}),
+		}
+		if in.get("on") != "" { // only a whole VM has that field
+			p.Command += placeFlag(in.place())
 		}
 		if res.NewIdentity {
 			p.Facts = append(p.Facts, fact{a.T("Identity"), a.T("a new UUID and new MAC addresses, because another VM has the old ones")})

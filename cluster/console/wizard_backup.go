@@ -94,8 +94,37 @@ var restoreCopy = wizard{
 		return append(pointFields(a, in),
 			field{Name: "as", Label: "Name of the new VM", Kind: "text", Must: true, Value: copyName(a.Status, in.get("name"))},
 			choose(field{Name: "volume", Label: "Volume"}, append([]option{{Text: a.T("where it is")}}, volumesOf(a)...)...),
-			startAtOnce, copyBandwidth), nil
+			a.copyNICsField(), a.placeField(false), startAtOnce, copyBandwidth), nil
 	},
+}
+
+// Values of the field "nics" that are not networks. No network can have a name with a colon.
+const (
+	nicsDisconnected = ":none"
+	nicsAsInBackup   = ":same"
+)
+
+func (a viewRequest) copyNICsField() field {
+	options := []option{
+		{Value: nicsDisconnected, Text: a.T("disconnected: none at all")}, {Value: nicsAsInBackup, Text: a.T("connected as in the backup")},
+	}
+	for _, network := range a.nicNetworks() {
+		options = append(options, option{Value: network.Value, Text: a.T("connected to %s", network.Text)})
+	}
+	hint := say("The copy has the host name and the static addresses of the original.").text
+	return choose(field{Name: "nics", Label: "NICs of the new VM", Hint: hint}, options...)
+}
+
+// copyNICs reads copyNICsField. A VM that gets its own name back keeps its NICs.
+func (in input) copyNICs() (disconnected bool, network string) {
+	switch nics := in.get("nics"); {
+	case in.get("as") == "", nics == nicsAsInBackup:
+		return false, ""
+	case nics == nicsDisconnected, nics == "":
+		return true, ""
+	default:
+		return false, nics
+	}
 }
 
 var startAtOnce = field{
@@ -129,7 +158,8 @@ var restoreDeleted = wizard{
 	title: "Restore a deleted VM", intro: "The VM comes back with its name, UUID and MAC addresses. It is highly available.",
 	back: backToNamed("/points"), prepare: prepareRestore,
 	fields: func(a viewRequest, in input) ([]field, error) {
-		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), startAtOnce, copyBandwidth), nil
+		return append(pointFields(a, in), choose(field{Name: "volume", Label: "Volume"}, volumesOf(a)...), a.placeField(false),
+			startAtOnce, copyBandwidth), nil
 	},
 }
 
@@ -140,9 +170,11 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 		return p, err
 	}
 	early, flags := in.earlyStart()
+	disconnected, network := in.copyNICs()
 	request := func() *apipb.BackupRestoreRequest {
 		return &apipb.BackupRestoreRequest{
-			Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume"), Start: early,
+			Point: in.point(), Key: in.secret("key"), NewName: in.get("as"), Volume: in.get("volume"), Start: early, Place: in.place(),
+			Disconnected: disconnected, Network: network,
 		}
 	}
 	to, err := checkRestore(a, point, request())
@@ -152,12 +184,24 @@ func prepareRestore(a viewRequest, in input) (plan, error) {
 	p.Title, p.Facts = a.T("Restore %s from this backup?", point.Machine), append(p.Facts, fact{a.T("Volume"), to.Volume})
 	if in.get("as") != "" {
 		p.Title = a.T("Restore %s as the new VM %s?", point.Machine, to.Name)
-		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)})
+		p.Facts = append(p.Facts, fact{a.T("What is lost"), a.T("Nothing: %s stays as it is.", point.Machine)},
+			fact{a.T("NICs"), optionText(a.copyNICsField().Options, cmp.Or(in.get("nics"), nicsDisconnected))})
+		if !disconnected && network == "" && groupNamed(a.Status, point.Machine) != nil {
+			p.Warning = a.T("The copy has the host name and the static addresses of %s. If both run, they disturb each other on the network.",
+				point.Machine)
+		}
 	}
-	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"))...) + flags
-	p.Facts = append(append(p.Facts, a.earlyStartFact(early)), emptyDisksFact(a, to)...)
+	if disconnected {
+		flags += " --disconnected"
+	}
+	p.Command = pointCommand("restore", point, flagged("--as", in.get("as"), "--to", in.get("volume"), "--network", network)...) +
+		placeFlag(in.place()) + flags
+	p.Facts = append(append(p.Facts, a.placeFact(in), a.earlyStartFact(early)), emptyDisksFact(a, to)...)
 	p.run = func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 		to, err := restore(ctx, api, request(), tell)
+		if to.GetOvercommit() != "" {
+			return leftOff(to.Name, to.Overcommit, in.place()), err
+		}
 		return restored(to), err
 	}
 	return p, nil

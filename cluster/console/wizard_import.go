@@ -32,7 +32,8 @@ var importMachine = wizard{
 		return append([]field{
 			{Name: "files", Label: "Files", Hint: "All selected disks become part of one VM.", Kind: "several", Options: files, Must: true},
 			{Name: "name", Label: "Name", Hint: "Empty: as in the files.", Kind: "text"},
-		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{Hardware: &apipb.VmHardware{}})), startAtOnce, copyBandwidth)...), err
+		}, append(fieldsOfSettings(importSettings(a, &apipb.VmImportRequest{Hardware: &apipb.VmHardware{}})),
+			a.placeField(false), startAtOnce, copyBandwidth)...), err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
 		r := &apipb.VmImportRequest{Name: in.get("name"), Files: in.all("files"), Hardware: &apipb.VmHardware{}}
@@ -44,7 +45,10 @@ var importMachine = wizard{
 			r.Hardware = nil // a cluster in an earlier format refuses even an empty one
 		}
 		early, earlyFlags := in.earlyStart()
-		r.Start = early
+		if r.Start = early; early != nil {
+			r.Place = in.place()
+			earlyFlags += placeFlag(r.Place)
+		}
 		check := proto.CloneOf(r)
 		check.Check, check.SkipManifest = true, true // reading all disks takes long, and the import does it
 		m, err := message(a.api.VmImport(a.ctx, connect.NewRequest(check)))
@@ -56,21 +60,23 @@ var importMachine = wizard{
 		}
 		line := command(slices.Concat([]string{"vm import", quotedWords(r.Files), "--name", shell.Quote(m.Name)}, flags)...) + earlyFlags
 		if early == nil {
-			line += "\n" + protectCommands(m.Name, m.Volume, false)
+			line += "\n" + protectCommands(m.Name, m.Volume, in.place(), false)
 		}
 		return plan{
 			Title: a.T("Import %s?", m.Name), Warning: strings.Join(m.Left, "; "), Command: line,
-			Facts: append(a.importFacts(m), a.earlyStartFact(early)),
+			Facts: append(a.importFacts(m), a.placeFact(in), a.earlyStartFact(early)),
 			run: func(ctx context.Context, api service, tell func(phrase)) (outcome, error) {
 				tell(say("The disks are being copied."))
 				stop := reportCopy(ctx, api, m.Name, tell)
 				res, err := message(api.VmImport(ctx, connect.NewRequest(r)))
 				if stop(); err != nil {
 					return outcome{}, err
+				} else if res.Warning != "" {
+					return leftOff(res.Name, res.Warning, r.Place), nil
 				} else if res.Started {
 					return outcome{Text: say("%s runs, and its disks are being copied.", res.Name), Made: res.Name, ShowsPage: true}, nil
 				}
-				return protect(ctx, api, &apipb.VmAddRequest{Name: res.Name, Volume: res.Volume}, false, tell)
+				return protect(ctx, api, &apipb.VmAddRequest{Name: res.Name, Volume: res.Volume, Place: in.place()}, false, tell)
 			},
 		}, nil
 	},

@@ -19,7 +19,7 @@ var newMachine = wizard{
 	from: "/machines",
 	fields: func(a viewRequest, in input) ([]field, error) {
 		basic, advanced, err := newMachineSettings(a, &apipb.VmCreateRequest{Hardware: &apipb.VmHardware{}})
-		fields := slices.Concat([]field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic), protectFields(true))
+		fields := slices.Concat([]field{{Name: "name", Label: "Name", Kind: "text", Must: true}}, fieldsOfSettings(basic), a.protectFields(true))
 		return slices.Concat(fields, advancedFields(fieldsOfSettings(advanced)...), cloudInitFields(in)), err
 	},
 	prepare: func(a viewRequest, in input) (plan, error) {
@@ -114,14 +114,18 @@ func advancedFields(fields ...field) []field {
 	return fields
 }
 
-func protectFields(start bool) []field {
-	return []field{tick(field{Name: "protect", Label: "Make it highly available"}, true), tick(field{Name: "start", Label: "Start it"}, start)}
+func (p page) protectFields(start bool) []field {
+	return []field{
+		p.placeField(false), tick(field{Name: "protect", Label: "Make it highly available"}, true),
+		tick(field{Name: "start", Label: "Start it"}, start),
+	}
 }
 
 // creates completes the plan of a new VM by what protectFields ask for. create returns the VM's volume.
 func (p *plan) creates(a viewRequest, in input, name, volume string, create func(context.Context, service) (string, error)) error {
 	if in.ticked("protect") {
-		p.Command += "\n" + protectCommands(name, volume, in.ticked("start"))
+		p.Command += "\n" + protectCommands(name, volume, in.place(), in.ticked("start"))
+		p.Facts = append(p.Facts, a.placeFact(in))
 	} else if in.ticked("start") {
 		return fault("the cluster starts only VMs that are highly available: choose both, or do not start it")
 	}
@@ -137,7 +141,7 @@ func (p *plan) creates(a viewRequest, in input, name, volume string, create func
 				Next: []link{{"/wizard?do=protect&name=" + escape(name), "Make a VM highly available"}},
 			}, err
 		}
-		return protect(ctx, api, &apipb.VmAddRequest{Name: name, Volume: volume}, in.ticked("start"), tell)
+		return protect(ctx, api, &apipb.VmAddRequest{Name: name, Volume: volume, Place: in.place()}, in.ticked("start"), tell)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"quorate/internal/shell"
 )
 
-// protect makes a VM highly available.
+// protect makes a VM highly available. The request must have a place.
 func protect(ctx context.Context, api service, r *apipb.VmAddRequest, start bool, tell func(phrase)) (outcome, error) {
 	name := r.Name
 	tell(say("%s is being made highly available.", name))
@@ -23,19 +23,22 @@ func protect(ctx context.Context, api service, r *apipb.VmAddRequest, start bool
 		return out, nil
 	}
 	tell(say("%s starts.", name))
-	started, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true}))
+	started, err := api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true, Place: r.Place}))
 	if err != nil {
 		return outcome{}, fault("%s is highly available, but does not start: %s", name, err)
+	}
+	if started.Msg.Warning != "" {
+		return leftOff(name, started.Msg.Warning, r.Place), nil
 	}
 	out.Text = say("%s runs on %s.", name, started.Msg.Group.GetOwner())
 	return out, nil
 }
 
 // protectCommands returns the commands that are equivalent to protect.
-func protectCommands(name, volume string, start bool) string {
-	text := command(append([]string{"vm add", shell.Quote(name)}, flagged("--volume", volume)...)...)
+func protectCommands(name, volume string, place *apipb.StartPlace, start bool) string {
+	text := command(append([]string{"vm add", shell.Quote(name)}, flagged("--volume", volume)...)...) + placeFlag(place)
 	if start {
-		text += "\n" + command("vm start", shell.Quote(name))
+		text += "\n" + command("vm start", shell.Quote(name)) + placeFlag(place)
 	}
 	return text
 }
@@ -49,6 +52,7 @@ var protectMachine = wizard{
 		return []field{
 			{Name: "name", Label: "Name", Kind: "text", Must: true},
 			choose(field{Name: "volume", Label: "Volume"}, volumes...),
+			a.placeField(false),
 			{Name: "start", Label: "Start it", Kind: "tick", Value: "yes"},
 			{
 				Name: "new-identity", Label: "Give it a new UUID and new MAC addresses", Hint: "For a directory that is a copy of another VM.",
@@ -67,18 +71,18 @@ var protectMachine = wizard{
 		if err != nil {
 			return plan{}, err
 		}
-		lines := protectCommands(name, in.get("volume"), in.ticked("start"))
+		lines := protectCommands(name, in.get("volume"), in.place(), in.ticked("start"))
 		if in.ticked("new-identity") {
 			lines = strings.Replace(lines, "vm add", "vm add --new-identity", 1)
 		}
 		return plan{
 			Title: a.T("Make %s highly available?", name), Facts: []fact{
-				{a.T("Directory"), m.Msg.Folder}, {a.T("Start it"), a.yesOrNo(in.get("start"))},
+				{a.T("Directory"), m.Msg.Folder}, a.placeFact(in), {a.T("Start it"), a.yesOrNo(in.get("start"))},
 			}, Command: lines,
 		}, nil
 	},
 	do: func(ctx context.Context, api service, in input, tell func(phrase)) (outcome, error) {
-		r := &apipb.VmAddRequest{Name: in.get("name"), Volume: in.get("volume"), NewIdentity: in.ticked("new-identity")}
+		r := &apipb.VmAddRequest{Name: in.get("name"), Volume: in.get("volume"), NewIdentity: in.ticked("new-identity"), Place: in.place()}
 		return protect(ctx, api, r, in.ticked("start"), tell)
 	},
 }

@@ -63,7 +63,7 @@ var cloneVM = vmForm{
 			{Name: "new-name", Label: "Name of the new VM", Kind: "text", Must: true},
 			choose(field{Name: "from-checkpoint", Label: "Copy from"}, sources...),
 			choose(field{Name: "volume", Label: "Volume"}, orDefault(a.T("that of the VM"), volumesOf(a)...)...),
-		}, protectFields(false), cloudInitFields(in)), nil
+		}, a.protectFields(false), cloudInitFields(in)), nil
 	},
 	prepare: func(a viewRequest, in input, m *vmDetails) (plan, error) {
 		r := &apipb.VmCloneRequest{Name: m.Name, NewName: in.get("new-name"), Volume: in.get("volume"), Checkpoint: in.get("from-checkpoint")}

@@ -121,38 +121,45 @@ func (p page) skippedVM(g *apipb.GroupInfo) vmStep {
 
 var startSelectedVMs = selectionForm{
 	title: "Start VMs", intro: "VMs that are not off are skipped.",
-	step: func(a viewRequest, _ input, g *apipb.GroupInfo) (vmStep, error) {
+	fields: func(a viewRequest) ([]field, error) {
+		return []field{a.placeField(true), tick(field{Name: "anyway", Label: "Also start VMs for which no node has capacity"}, false)}, nil
+	},
+	step: func(a viewRequest, in input, g *apipb.GroupInfo) (vmStep, error) {
 		if !isOff(g) && g.State != "failed" {
 			return a.skippedVM(g), nil
 		}
-		return vmStep{a.T("Start"), command("vm start", shell.Quote(g.Name)), func(ctx context.Context, api service) (string, error) {
-			res, err := message(api.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: g.Name, Wait: true})))
+		r := &apipb.VmStartRequest{Name: g.Name, Wait: true, Place: in.place()}
+		r.Place.IfFits = !in.ticked("anyway")
+		line := command("vm start", shell.Quote(g.Name)) + placeFlag(r.Place)
+		return vmStep{a.T("Start"), line, func(ctx context.Context, api service) (string, error) {
+			res, err := message(api.VmStart(ctx, connect.NewRequest(r)))
+			if res.GetWarning() != "" && r.Place.IfFits {
+				return "", fault("it was not started for lack of capacity: %s", reported(res.Warning))
+			}
 			return a.T("runs on %s", res.GetGroup().GetOwner()), err
 		}}, nil
 	},
 }.wizard()
 
 var stopSelectedVMs = selectionForm{
-	title: "Shut VMs down", intro: "A guest that does not shut down within its timeout loses its power.",
+	title: "Shut VMs down", intro: "Each guest gets as much time as it needs. Tasks shows how long it has taken.",
 	fields: func(viewRequest) ([]field, error) {
 		return []field{tick(field{Name: "hard", Label: "Cut the power at once"}, false)}, nil
 	},
 	step: func(a viewRequest, in input, g *apipb.GroupInfo) (vmStep, error) {
-		if isOff(g) {
+		switch name := shell.Quote(g.Name); {
+		case isOff(g):
 			return a.skippedVM(g), nil
+		case in.ticked("hard"):
+			return vmStep{a.T("Switch off"), command("vm stop", name, "--hard"), func(ctx context.Context, api service) (string, error) {
+				_, err := api.VmStop(ctx, connect.NewRequest(&apipb.VmStopRequest{Name: g.Name, Hard: true, Wait: true}))
+				return a.T("is off"), err
+			}}, nil
+		default: // without waiting, or guests that never shut down would keep the remaining ones from being asked
+			return vmStep{a.T("Shut down"), command("vm shutdown", name, "--no-wait"), func(ctx context.Context, api service) (string, error) {
+				return a.T("was told to shut down"), shutDown(ctx, api, g.Name, "")
+			}}, nil
 		}
-		r, says := &apipb.VmStopRequest{Name: g.Name, Hard: in.ticked("hard"), Wait: true}, a.T("Shut down")
-		if r.Hard {
-			says = a.T("Switch off")
-		}
-		line := command(withSwitches([]string{"vm stop", shell.Quote(g.Name)}, in, "hard")...)
-		return vmStep{says, line, func(ctx context.Context, api service) (string, error) {
-			res, err := message(api.VmStop(ctx, connect.NewRequest(r)))
-			if res.GetGroup().GetEnded() == "late" && !r.Hard {
-				return a.T("did not shut down in time, and its power was cut"), err
-			}
-			return a.T("is off"), err
-		}}, nil
 	},
 }.wizard()
 
