@@ -90,7 +90,7 @@ func plannedSaves(s *pb.State, n *pb.Node, running []*pb.Group, limit time.Durat
 	return chosen, takes
 }
 
-// canSaveForDrain reports whether a VM can be saved, once its migration has ended. A save that has failed is not tried again.
+// canSaveForDrain reports whether a VM can be saved, once its migration has ended. A save that has failed is not retried.
 func canSaveForDrain(s *pb.State, n *pb.Node, g *pb.Group) bool {
 	if failed := n.Drain.Setbacks[g.Name]; g.Type != TypeVM || failed != nil && failed.To == 0 {
 		return false

@@ -116,7 +116,7 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		switch late := a.since(began) >= order.timeout; {
 		case order.hard:
 			return pb.Ending_ENDING_ASKED, "it was powered off", mc.Quit(ctx)
-		case late && order.cancelled:
+		case order.cancelled && (late || first):
 			return 0, "", nil // the VM keeps running unless the guest shuts down
 		case late:
 			return a.cutPower(ctx, mc, fmt.Sprintf("it was powered off, because its guest had not shut down after %v", order.timeout), nil)
