@@ -66,7 +66,8 @@ func PlanStart(s *pb.State, name string, wish StartWish, now time.Time) (StartPl
 	if err != nil {
 		return stay, err
 	}
-	if plan.Commands = startCommands(s, g, plan, wish.Size); plan.Node == g.Owner {
+	plan.Commands = startCommands(s, g, plan, wish.Size)
+	if plan.Node == g.Owner {
 		return plan, nil
 	}
 	refused, err := firstRefusal(s, plan.Commands, now)

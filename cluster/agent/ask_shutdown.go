@@ -8,8 +8,8 @@ import (
 )
 
 // askInterval is the time between two requests to a guest to shut down. One press of the power button is not enough: a guest that
-// boots misses it, and a Windows whose display sleeps only wakes. bhyve's manager presses twice for Windows (vm-bhyve, issue 350).
-// The same thread shows that illumos takes a second press within a second for a cancellation.
+// boots misses it, and Windows may need two, which is why `vm stop` of vm-bhyve presses twice. Its second press follows after one
+// second, and illumos takes that for a cancellation ("Double ACPI poweroff incompatible with illumos guests" in its tracker).
 const askInterval = 10 * time.Second
 
 // shutdownAsker asks the guest of one process to shut down.

@@ -118,7 +118,9 @@ func messageOf(err error) string {
 	return err.Error()
 }
 
-func (h *API) startImported(ctx context.Context, m *member.Member, name string, r *apipb.VmImportRequest, res *apipb.VmImportResponse) error {
+func (h *API) startImported(
+	ctx context.Context, m *member.Member, name string, r *apipb.VmImportRequest, res *apipb.VmImportResponse,
+) error {
 	started, err := h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name, Wait: true, Place: r.Place}))
 	if err != nil {
 		return fmt.Errorf("%s was imported, and its disks are being copied, but it has not started: %s", name, messageOf(err))

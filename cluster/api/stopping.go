@@ -90,7 +90,8 @@ func checkNeverCut(m *member.Member, q *apipb.VmStopRequest) (err error) {
 	case m.IsRole(q.Name):
 		return rpcerr.Refusedf("%s is a group, not a VM: stop it with `clusterctl group stop %s`", q.Name, shell.Quote(q.Name))
 	}
-	if m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) }); err != nil {
+	m.DB.View(func(s *pb.State) { err = cluster.Has(s, cluster.SizeFormat) })
+	if err != nil {
 		return rpcerr.Refusedf("%w", err)
 	}
 	return nil

@@ -45,7 +45,8 @@ var importMachine = wizard{
 			r.Hardware = nil // a cluster in an earlier format refuses even an empty one
 		}
 		early, earlyFlags := in.earlyStart()
-		if r.Start = early; early != nil {
+		r.Start = early
+		if early != nil {
 			r.Place = in.place()
 			earlyFlags += placeFlag(r.Place)
 		}

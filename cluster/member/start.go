@@ -41,7 +41,8 @@ func (m *Member) OwnerFor(g *pb.Group, place *apipb.StartPlace) (owner uint64, e
 	}
 	owner = m.OwnerOfNew(g.Volume)
 	probe := &pb.Group{
-		Name: g.Name, Type: g.Type, Volume: g.Volume, Owner: owner, MemoryMib: g.MemoryMib, Cpus: g.Cpus, Cards: g.Cards, DiskVolumes: g.DiskVolumes,
+		Name: g.Name, Type: g.Type, Volume: g.Volume, Owner: owner, MemoryMib: g.MemoryMib, Cpus: g.Cpus,
+		Cards: g.Cards, DiskVolumes: g.DiskVolumes,
 	}
 	m.DB.View(func(s *pb.State) {
 		// A VM that cannot start anywhere is added anyway, so that its settings can be changed.

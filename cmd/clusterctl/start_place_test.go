@@ -27,7 +27,8 @@ func TestStartSaysWhereAndWarns(t *testing.T) {
 		f := withTags(t)
 		f.started = &apipb.VmStartResponse{Group: web, Node: "s2", Why: "s2 was chosen", Warning: "its limit is 5 MiB"}
 		r := f.run(t, append([]string{"vm", "start", "--on", "best"}, args...)...)
-		if r.status != 0 || !strings.Contains(r.out, "has a new owner: s2 was chosen") || !strings.Contains(r.err, "Warning: its limit is 5 MiB") {
+		if r.status != 0 || !strings.Contains(r.out, "has a new owner: s2 was chosen") ||
+			!strings.Contains(r.err, "Warning: its limit is 5 MiB") {
 			t.Errorf("vm start %v = %+v, want the reason for the node, and a warning", args, r)
 		}
 		if !wasAsked(f, "VmStartRequest", "best:true") {

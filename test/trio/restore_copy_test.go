@@ -43,7 +43,8 @@ func TestRestoredCopyIsKeptAwayFromItsOriginal(t *testing.T) {
 		t.Errorf("a disconnected copy has %d NICs and the twin %q, want neither", nics, last.Twin)
 	}
 	shown, err := b.api.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "alone"}))
-	if b.must(nil, err); shown.Msg.Group.GetOwner() != "s3" {
+	b.must(nil, err)
+	if shown.Msg.Group.GetOwner() != "s3" {
 		t.Errorf("the copy is owned by %s, want s3", shown.Msg.Group.GetOwner())
 	}
 	console := signInAsRoot(t, b.Cluster)

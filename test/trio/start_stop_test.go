@@ -94,7 +94,8 @@ func TestVMsStartWhereTheyFit(t *testing.T) {
 	}
 
 	b := signInAsRoot(t, c)
-	if page := b.press(c, "/machine?name=big3", "start"); !strings.Contains(page, "There is not enough capacity") || len(c.Running("big3")) > 0 {
+	page := b.press(c, "/machine?name=big3", "start")
+	if !strings.Contains(page, "There is not enough capacity") || len(c.Running("big3")) > 0 {
 		t.Fatalf("the button of a VM that fits nowhere has not asked first:\n%s", page)
 	}
 	if got := problemsOfKind(c, "capacity"); len(got) > 0 {
@@ -164,7 +165,8 @@ func TestStatusSuggestsALongerTimeoutForWindows(t *testing.T) {
 		problems  int
 	}{{0, 1}, {60_000, 0}} {
 		set := &apipb.VmChangeRequest_Set{Set: &apipb.VmSet{StopTimeoutMs: &step.timeoutMs}}
-		if _, err := c.Nodes[0].Root().Cluster.VmChange(t.Context(), connect.NewRequest(&apipb.VmChangeRequest{Name: "dc", Change: set})); err != nil {
+		change := &apipb.VmChangeRequest{Name: "dc", Change: set}
+		if _, err := c.Nodes[0].Root().Cluster.VmChange(t.Context(), connect.NewRequest(change)); err != nil {
 			t.Fatal(err)
 		}
 		c.Until(fmt.Sprintf("the status has %d problems for a timeout of %d ms", step.problems, step.timeoutMs), func() bool {
