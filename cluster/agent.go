@@ -215,7 +215,7 @@ type (
 		Group string
 		Epoch uint64
 	}
-	// KillMachine ends a process of a VM that this node must not run.
+	// KillMachine ends a process of a VM that this node must not run, or whose guest cannot continue.
 	KillMachine struct{ Group, Why string }
 	// RecoverMachine resolves the state of a process that an earlier clusterd left during a
 	// migration.
@@ -631,6 +631,9 @@ func reportEnding(l Local, g *pb.Group) []Action {
 
 // actionsWhenRunning returns the actions for a VM that this node owns and that has a process.
 func actionsWhenRunning(s *pb.State, l Local, g *pb.Group, m LocalMachine, moves *migrationPlanner) []Action {
+	if out, handled := runStateActions(l, g, m); handled {
+		return out
+	}
 	if out, handled := controlActions(s, l, g, m); handled {
 		return out
 	}

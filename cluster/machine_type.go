@@ -19,6 +19,9 @@ const DevicesFormat = 16
 // are recorded.
 const SerialFormat = 17
 
+// LinkFormat is the first database format in which a NIC can be disconnected.
+const LinkFormat = 17
+
 // q35Prefix begins the names of the machine types that VMs get.
 const q35Prefix = "pc-q35-"
 

@@ -377,7 +377,7 @@ func (a *Agent) holdAddress(ctx context.Context, act cluster.HoldAddress) error 
 func (a *Agent) startMachine(ctx context.Context, act cluster.StartMachine) error {
 	limit := startTimeout
 	if act.Saved != 0 {
-		limit = StateTimeout
+		limit = a.StateTime(act.Group)
 	}
 	ctx, cancel := a.withTimeout(ctx, limit)
 	defer cancel()
@@ -472,6 +472,6 @@ func (a *Agent) kill(ctx context.Context, act cluster.KillMachine) error {
 	if mc == nil {
 		return a.World.Services.End(ctx, act.Group)
 	}
-	a.Log.Warn("killing the process of a VM that belongs to another node", zap.String("machine", act.Group), zap.String("why", act.Why))
+	a.Log.Warn("killing the process of a VM", zap.String("machine", act.Group), zap.String("why", act.Why))
 	return mc.Kill(ctx)
 }

@@ -197,6 +197,7 @@ func (a *Agent) Start() {
 	a.wg.Go(a.auditMachines)
 	a.wg.Go(a.reportTaskProgress)
 	a.wg.Go(a.announceAfterReturns)
+	a.wg.Go(a.announceAfterSTP)
 	// fills the cache so that no migration waits for it; retried later on failure
 	a.wg.Go(func() { _, _ = a.Types.list(a.Ctx, a.Host.Program()) })
 }

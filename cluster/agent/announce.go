@@ -27,6 +27,11 @@ func (a *Agent) announceAfterReturns() {
 	}
 }
 
+// announceAfterSTP announces this node's VMs whenever a bridge with STP begins to forward their frames.
+func (a *Agent) announceAfterSTP() {
+	a.Host.AnnounceWhenForwarding(a.Ctx, func(err error) { a.recordResult("to announce VMs on bridges with STP", err) })
+}
+
 // nodeReturned reports whether a node other than self has a higher epoch than the one in epochs, and updates epochs.
 func nodeReturned(epochs map[uint64]uint64, s *pb.State, self uint64) (returned bool) {
 	for id, n := range s.Nodes {

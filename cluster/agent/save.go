@@ -24,14 +24,14 @@ import (
 	"quorate/resources/vm/overlay"
 )
 
-// StateTimeout is the timeout for saving or loading a VM's state.
+// StateTimeout is the part of StateTime that does not depend on the VM's memory.
 const StateTimeout = 30 * time.Minute
 
 // save writes a VM's state to its volume. The order is: pause the VM, make the file durable, commit, kill the
 // process. If the outcome of the commit is unknown, the process stays paused until RecoverMachine resolves
 // it.
 func (a *Agent) save(ctx context.Context, act cluster.SaveMachine) error {
-	ctx, cancel := a.withTimeout(ctx, StateTimeout)
+	ctx, cancel := a.withTimeout(ctx, a.StateTime(act.Group))
 	defer cancel()
 	mc := a.Machine(act.Group)
 	if mc == nil {

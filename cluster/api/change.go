@@ -68,7 +68,8 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 			return nil, err
 		}
 	}
-	res := &apipb.VmChangeResponse{HardwareSet: hardware != nil}
+	card := r.Msg.GetSetCard()
+	res := &apipb.VmChangeResponse{HardwareSet: hardware != nil, LinkSet: card != nil && card.Disconnected != nil}
 	err = changeHere(ctx, m, &pb.TaskBegin{Operation: op, Machine: name}, func(ctx context.Context, folder string) (err error) {
 		if res.Saved, err = savedForChange(ctx, m, r.Msg); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 
 	"connectrpc.com/connect"
 
-	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/rpcerr"
@@ -23,7 +22,7 @@ func (h *API) VmSave(ctx context.Context, r *connect.Request[apipb.VmSaveRequest
 		return nil, err
 	}
 	if r.Msg.Wait {
-		err = m.Until(ctx, agent.StateTimeout, r.Msg.Name+" is saved", func(s *pb.State) (bool, error) {
+		err = m.Until(ctx, m.StateTime(r.Msg.Name), r.Msg.Name+" is saved", func(s *pb.State) (bool, error) {
 			return saveFinished(s, r.Msg.Name, res.Number)
 		})
 		if err != nil {

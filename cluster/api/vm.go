@@ -235,10 +235,11 @@ func (h *API) VmStart(ctx context.Context, r *connect.Request[apipb.VmStartReque
 	staysOff := r.Msg.Check || plan.Overcommit != "" && r.Msg.Place.GetIfFits()
 	if r.Msg.Wait && !staysOff {
 		limit := vmStartWait
+		resumeLimit := m.StateTime(r.Msg.Name)
 		m.DB.View(func(s *pb.State) {
 			switch g := s.Groups[r.Msg.Name]; {
 			case g.GetSaved() != nil:
-				limit = agent.StateTimeout
+				limit = resumeLimit
 			case g.GetType() == cluster.TypeRole:
 				limit = member.RoleWait
 			}

@@ -186,6 +186,9 @@ func (p page) vmNICsSection(m *vmDetails) vmSection {
 		if n.Vlan > 0 {
 			d.Text += ", VLAN " + numberOrEmpty(int64(n.Vlan))
 		}
+		if n.Disconnected {
+			d.Text += ", " + p.T("disconnected")
+		}
 		s.Devices = append(s.Devices, d)
 	}
 	return s

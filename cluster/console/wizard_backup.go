@@ -106,7 +106,7 @@ const (
 
 func (a viewRequest) copyNICsField() field {
 	options := []option{
-		{Value: nicsDisconnected, Text: a.T("disconnected: none at all")}, {Value: nicsAsInBackup, Text: a.T("connected as in the backup")},
+		{Value: nicsDisconnected, Text: a.T("disconnected")}, {Value: nicsAsInBackup, Text: a.T("connected as in the backup")},
 	}
 	for _, network := range a.nicNetworks() {
 		options = append(options, option{Value: network.Value, Text: a.T("connected to %s", network.Text)})

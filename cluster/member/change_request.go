@@ -51,7 +51,7 @@ func (m *Member) ChangeOf(volume string, r *apipb.VmChangeRequest) (changes.Chan
 		return changes.AddCard{Network: network, MAC: n.Mac, Model: n.Model, VLAN: int(n.Vlan)}, err
 	case *apipb.VmChangeRequest_SetCard:
 		n := k.SetCard
-		c := changes.SetCard{Card: n.Card, Model: n.Model, VLAN: optionalInt(n.Vlan)}
+		c := changes.SetCard{Card: n.Card, Model: n.Model, VLAN: optionalInt(n.Vlan), Disconnected: n.Disconnected}
 		if n.Network == nil {
 			return c, nil
 		}

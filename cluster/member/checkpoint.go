@@ -10,7 +10,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/checkpoint"
@@ -140,7 +139,7 @@ func (m *Member) requestOfOwner(ctx context.Context, name string, cmd *pb.Comman
 	if err != nil {
 		return 0, err
 	}
-	return res.Number, m.Until(ctx, agent.StateTimeout, "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
+	return res.Number, m.Until(ctx, m.StateTime(name), "the owner of "+name+" has changed its checkpoints", func(s *pb.State) (bool, error) {
 		cp := s.Groups[name].GetCheckpoints()
 		if cp.GetFailed() == res.Number {
 			what := "the checkpoint of " + name + " was not created"
@@ -184,7 +183,7 @@ func (m *Member) revert(ctx context.Context, g *pb.Group, to *pb.Checkpoint, rev
 		return "", err
 	}
 	entry = m.KeptInTrash(g.Volume, checkpoint.TrashID(name, cluster.CheckpointOf(g.Checkpoints, g.Checkpoints.Current), id))
-	err = m.Until(ctx, agent.StateTimeout, name+" runs again", func(s *pb.State) (bool, error) {
+	err = m.Until(ctx, m.StateTime(name), name+" runs again", func(s *pb.State) (bool, error) {
 		g := s.Groups[name]
 		if g.GetStatus().GetState() == pb.GroupState_GROUP_STATE_FAILED && g.Restarts > 0 {
 			return false, rpcerr.Refusedf("%s was reverted to the checkpoint %s, but did not start: %s", name, to.Name, g.Status.Detail)

@@ -9,7 +9,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/agent"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/internal/rpcerr"
@@ -23,7 +22,7 @@ const closeMargin = time.Minute
 func (m *Member) UntilClosed(ctx context.Context, name string, still func(*pb.Volume) error, saves bool) error {
 	limit := m.LongestStop(ctx, name) + closeMargin
 	if saves {
-		limit += agent.StateTimeout
+		limit += m.VolumeStateTime(name)
 	}
 	err := m.Until(ctx, limit, name+" is closed on every node", func(s *pb.State) (bool, error) {
 		v := s.Volumes[name]

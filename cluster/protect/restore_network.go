@@ -1,6 +1,7 @@
 package protect
 
 import (
+	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/rpcerr"
@@ -27,7 +28,14 @@ func (r reading) connectAsAsked(p vm.FromPoint, req *apipb.BackupRestoreRequest,
 		return p, withRPCCode(err)
 	}
 	to.Isolated = true
-	p, err = p.WithSettings(func(s vm.Settings) (vm.Settings, error) { return changes.Isolate(s, network) })
+	var known bool // older nodes could not read a disconnected NIC, so it is left out
+	r.m.DB.View(func(s *pb.State) { known = cluster.FormatOf(s) >= cluster.LinkFormat })
+	p, err = p.WithSettings(func(s vm.Settings) (vm.Settings, error) {
+		if req.Disconnected && known {
+			return changes.Disconnect(s), nil
+		}
+		return changes.Isolate(s, network)
+	})
 	return p, withRPCCode(err)
 }
 

@@ -72,17 +72,5 @@ func (h *Sites) ReplicaTest(
 
 // isolated connects a VM's NICs to a network, or removes them if the name is empty.
 func isolated(p vm.FromPoint, network string) (vm.FromPoint, error) {
-	return p.WithSettings(func(s vm.Settings) (next vm.Settings, err error) {
-		next = s
-		for _, card := range s.Networks {
-			var c changes.Change = changes.RemoveCard{Card: card.MAC}
-			if network != "" {
-				c = changes.SetCard{Card: card.MAC, Network: &network}
-			}
-			if next, err = changes.With(next, c, nil); err != nil {
-				return s, err
-			}
-		}
-		return next, nil
-	})
+	return p.WithSettings(func(s vm.Settings) (vm.Settings, error) { return changes.Isolate(s, network) })
 }

@@ -10,11 +10,19 @@ import (
 	"quorate/internal/netbridge"
 )
 
-// bridges returns the VLAN settings of this node's bridges.
+// bridges returns the VLAN and STP settings of this node's bridges.
 func bridges() (out []*apipb.SurveyedBridge) {
 	all, _ := netbridge.List() // the check of virtual networks reports a node that cannot list its bridges
+	tree, _ := netbridge.ReadSpanningTree()
+	// Only bridges in use are of interest: libvirt's idle virbr0 has STP too.
+	delays := map[string]time.Duration{}
+	for _, port := range tree.Ports {
+		delays[port.Bridge] = tree.Delays[port.Bridge]
+	}
 	for _, b := range all {
-		out = append(out, &apipb.SurveyedBridge{Name: b.Name, VlanFiltering: b.VLANFiltering, GuestVlans: b.GuestVLANs})
+		out = append(out, &apipb.SurveyedBridge{
+			Name: b.Name, VlanFiltering: b.VLANFiltering, GuestVlans: b.GuestVLANs, StpDelayMs: uint32(delays[b.Name].Milliseconds()),
+		})
 	}
 	return out
 }

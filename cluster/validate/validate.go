@@ -160,6 +160,7 @@ func Run(ctx context.Context, members []Member, opt Options, update func(*apipb.
 		r.checkSpareCapacity()
 		r.checkResolution(found)
 		r.network(serversCtx)
+		r.checkSTP(found)
 		r.checkVLANs(serversCtx, found)
 		r.storage(ctx)
 	}

@@ -257,7 +257,7 @@ access the target's directory. Without root, use backup attach.`,
 	f.BoolVar(&c.start, "start", false, "start the VM at once, and copy its disks while it runs")
 	addEarlyStartFlags(cmd, &c.early)
 	c.app.addPlaceFlag(cmd, &c.req.Place, ownerOnHelp)
-	f.BoolVar(&c.req.Disconnected, "disconnected", false, "leave the NICs out, so that a copy can run beside its original")
+	f.BoolVar(&c.req.Disconnected, "disconnected", false, "disconnect the NICs, so that a copy can run beside its original")
 	f.StringVar(&c.req.Network, "network", "", "connect all NICs to this `network` instead of their own")
 	cmd.MarkFlagsMutuallyExclusive("disconnected", "network")
 	complete(cmd, "network", c.app.names(vnetNames))

@@ -28,7 +28,7 @@ listed: restore them from a backup. The exit status is 0 if there are no errors 
 repaired, and 1 otherwise.`,
 		Example:           "  clusterctl csv check Volume1\n  clusterctl csv check Volume1 --repair",
 		ValidArgsFunction: firstArgOnly(c.app.names(volumeNames)),
-		RunE:              c.app.once(c.run),
+		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.req.Repair, "repair", false, "repair errors where possible")
 	return cmd

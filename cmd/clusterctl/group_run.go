@@ -50,7 +50,7 @@ func (c *cmdGroupStart) command() *cobra.Command {
 			"running, on this node or another one.",
 		Example:           "  clusterctl group start shop",
 		ValidArgsFunction: firstArgOnly(c.app.names(resourceGroupNames)),
-		RunE:              c.app.once(c.run),
+		RunE:              c.app.long(c.run),
 	}
 	cmd.Flags().BoolVar(&c.noWait, "no-wait", false, "do not wait until it runs")
 	c.app.addPlaceFlag(cmd, &c.place, "`node` to start on, or best (default: the owner)")

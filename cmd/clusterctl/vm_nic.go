@@ -48,11 +48,18 @@ func (c *cmdVMNicList) run(ctx context.Context, cl *client.Client, args []string
 	}
 	var rows []table.Row
 	for _, n := range res.Msg.Cards {
-		rows = append(rows, row(n.Mac, n.Network, n.Model, vlanText(n.Vlan), waitOf(res.Msg, "card "+n.Mac)))
+		rows = append(rows, row(n.Mac, networkText(n), n.Model, vlanText(n.Vlan), waitOf(res.Msg, "card "+n.Mac)))
 	}
 	printTable(c.app.out, table.Row{"Card", "Network", "Model", "VLAN", "At the next start"}, rows)
 	c.app.printLeaving(res.Msg, "card ")
 	return nil
+}
+
+func networkText(n *apipb.VmCardInfo) string {
+	if n.Disconnected {
+		return n.Network + " (disconnected)"
+	}
+	return n.Network
 }
 
 func vlanText(tag uint32) string { return strings.TrimPrefix(strconv.Itoa(int(tag)), "0") }
@@ -96,13 +103,14 @@ type cmdVMNicSet struct {
 	app            *app
 	network, model string
 	vlan           uint32
+	disconnected   bool
 }
 
 func (c *cmdVMNicSet) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "set NAME CARD", Short: "Change a NIC", Args: cobra.ExactArgs(2),
-		Long: `Changes the given settings of a NIC. A running VM is connected to another network immediately, but
-gets another model only when it is stopped and started.`,
+		Long: `Changes the given settings of a NIC. A running VM is disconnected or connected to another network
+immediately, but gets another model only when it is stopped and started.`,
 		Example:           "  clusterctl vm nic set web1 52:54:00:8f:89:c1 --network Backup",
 		ValidArgsFunction: c.app.devicesOf(cardAddresses),
 	}
@@ -110,7 +118,8 @@ gets another model only when it is stopped and started.`,
 	f.StringVar(&c.network, "network", "", nicNetworkHelp)
 	f.StringVar(&c.model, "model", "", nicModelHelp)
 	f.Uint32Var(&c.vlan, "vlan", 0, nicVLANHelp)
-	cmd.MarkFlagsOneRequired("network", "model", "vlan")
+	f.BoolVar(&c.disconnected, "disconnected", false, "pull the NIC's cable; --disconnected=false plugs it in")
+	cmd.MarkFlagsOneRequired("network", "model", "vlan", "disconnected")
 	complete(cmd, "network", c.app.names(vnetNames))
 	complete(cmd, "model", modelWords)
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
@@ -123,6 +132,9 @@ gets another model only when it is stopped and started.`,
 		}
 		if set("vlan") {
 			r.Vlan = &c.vlan
+		}
+		if set("disconnected") {
+			r.Disconnected = &c.disconnected
 		}
 		return c.app.change(ctx, cl, &apipb.VmChangeRequest{Name: args[0], Change: &apipb.VmChangeRequest_SetCard{SetCard: r}},
 			"The NIC of %s was changed.")

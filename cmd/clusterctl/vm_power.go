@@ -27,7 +27,7 @@ The VM starts on its owner if it fits there, and otherwise on the best node that
 it fits nowhere, it starts anyway, with a warning. A VM with more memory than any node is refused.`,
 		Example:           "  clusterctl vm start vWS08-SQL01\n  clusterctl vm start --tag shop --on best",
 		ValidArgsFunction: c.app.names(machineNames),
-		RunE:              c.app.once(c.run),
+		RunE:              c.app.long(c.run),
 	}
 	c.addTagFlag(c.app, cmd)
 	c.app.addPlaceFlag(cmd, &c.place, startOnHelp)

@@ -139,6 +139,9 @@ func (a *app) change(ctx context.Context, cl *client.Client, r *apipb.VmChangeRe
 	if r.GetSet().GetHardware() != nil && !m.HardwareSet {
 		return errors.New("the node runs an earlier version of Quorate, and has ignored the flags for the hardware and for freezing: upgrade it")
 	}
+	if set := r.GetSetCard(); set != nil && set.Disconnected != nil && !m.LinkSet {
+		return errors.New("the node runs an earlier version of Quorate, and has ignored --disconnected: upgrade it")
+	}
 	if a.asJSON() {
 		return a.printJSON(joined{map[string]string{"name": r.Name}, message(m)})
 	}

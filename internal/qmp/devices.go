@@ -98,3 +98,8 @@ func (m *Monitor) NetdevAdd(ctx context.Context, id string, queues, vhosts []*os
 func (m *Monitor) NetdevDel(ctx context.Context, id string) error {
 	return m.Execute(ctx, "netdev_del", map[string]any{"id": id}, nil)
 }
+
+// SetLink sets the link of a network backend, and of its NIC.
+func (m *Monitor) SetLink(ctx context.Context, id string, up bool) error {
+	return m.Execute(ctx, "set_link", map[string]any{"name": id, "up": up}, nil)
+}

@@ -299,3 +299,23 @@ func TestDisksUseNativeIOAndTheIOThread(t *testing.T) {
 		return err == nil && strings.Contains(string(maps), "[aio]")
 	})
 }
+
+// TestDisconnectedNICIsOnNoBridge follows a NIC through a change, a new process and a repair of the bridges.
+func TestDisconnectedNICIsOnNoBridge(t *testing.T) {
+	v := newHotVM(t, 1, 0)
+	want := func(bridge string) {
+		t.Helper()
+		_, err := v.host.Replug(t.Context(), map[string]string{"lan": "lan"})
+		check(t, err)
+		if got := bridgeOfTap(t); got != bridge {
+			t.Errorf("the tap is on the bridge %q, want %q", got, bridge)
+		}
+	}
+	want("lan")
+	now(t, changed(t, v.host, v.lab, v.m, changes.SetCard{Card: "lan", Disconnected: new(true)}))
+	want("")
+	v.saveAndResume([]string{"disconnect"})
+	want("")
+	now(t, changed(t, v.host, v.lab, v.m, changes.SetCard{Card: "lan", Disconnected: new(false)}))
+	want("lan")
+}

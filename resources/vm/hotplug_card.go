@@ -116,34 +116,71 @@ func (m *Machine) RemoveCard(ctx context.Context, mac string) (why string, err e
 	return "", m.withoutCard(present, mac, tapName(m.paths, number))
 }
 
-// ConnectCard connects a NIC of the running VM to the network and VLAN in its new settings.
+// ConnectCard connects a NIC of the running VM to the network and VLAN in its new settings, or disconnects it.
 func (m *Machine) ConnectCard(ctx context.Context, n Network) error {
 	present, err := m.present(ctx)
 	if err != nil {
 		return err
 	}
 	i := slices.IndexFunc(present.Networks, func(other Network) bool { return other.MAC == n.MAC })
-	if i < 0 || present.Networks[i].Name == n.Name && present.Networks[i].VLAN == n.VLAN {
+	if i < 0 {
 		return nil
 	}
-	was, name := present.Networks[i], tapName(m.paths, present.cardNumber(i))
-	connect := func(n Network) error {
-		port, err := m.host.portOf(present, n)
-		if err != nil {
-			return err
-		}
-		with := present
-		with.Networks = slices.Clone(present.Networks)
-		with.Networks[i].Name, with.Networks[i].VLAN = n.Name, n.VLAN
-		if err := m.rerecordDevices(with); err != nil {
-			return err
-		}
-		_, err = netbridge.Connect(map[string]netbridge.Port{name: port})
-		return err
+	was := present.Networks[i]
+	if was.Name == n.Name && was.VLAN == n.VLAN && was.Disconnected == n.Disconnected {
+		return m.showLink(ctx, present, i) // an interrupted change may not have come that far
 	}
-	if err := connect(n); err != nil {
-		return errors.Join(err, connect(was))
+	if err := m.connect(ctx, present, i, n); err != nil {
+		return errors.Join(err, m.connect(ctx, present, i, was))
 	}
 	_ = m.Announce(ctx) // otherwise the switches learn the MAC from the NIC's next frame
+	return nil
+}
+
+// connect gives the NIC with the index i the network, the VLAN and the link of n. The record never calls a NIC disconnected whose
+// tap is on a bridge.
+func (m *Machine) connect(ctx context.Context, s Settings, i int, n Network) error {
+	port, err := m.host.portOf(s, n)
+	if err != nil {
+		return err
+	}
+	name := tapName(m.paths, s.cardNumber(i))
+	if n.Disconnected {
+		if err := tap.Disconnect(name); err != nil {
+			return err
+		}
+	}
+	s.Networks = slices.Clone(s.Networks)
+	card := &s.Networks[i]
+	card.Name = n.Name
+	card.VLAN = n.VLAN
+	card.Disconnected = n.Disconnected
+	if err := m.rerecordDevices(s); err != nil {
+		return err
+	}
+	if _, err := netbridge.Connect(map[string]netbridge.Port{name: port}); err != nil {
+		return err
+	}
+	return m.showLink(ctx, s, i)
+}
+
+// showLink tells the guest whether the NIC with the index i is connected.
+func (m *Machine) showLink(ctx context.Context, s Settings, i int) error {
+	return m.withMonitor(ctx, func(q *qmp.Monitor) error {
+		return q.SetLink(ctx, fmt.Sprintf("net%d", s.cardNumber(i)), !s.Networks[i].Disconnected)
+	})
+}
+
+// showDisconnected takes the links of the disconnected NICs of a new QEMU down. The option -device cannot express that.
+func (m *Machine) showDisconnected(ctx context.Context) error {
+	s := m.Settings()
+	for i, n := range s.Networks {
+		if !n.Disconnected {
+			continue
+		}
+		if err := m.showLink(ctx, s, i); err != nil {
+			return err
+		}
+	}
 	return nil
 }

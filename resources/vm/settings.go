@@ -178,6 +178,8 @@ type Network struct {
 	VLAN int `yaml:"vlan,omitempty" since:"12"`
 	// Slot is the NIC's PCI slot. NICs and virtio disks share these slots.
 	Slot int `yaml:"slot,omitempty" since:"12"`
+	// Disconnected pulls the NIC's cable: the guest has the NIC, without a link.
+	Disconnected bool `yaml:"disconnected,omitempty" since:"17"`
 }
 
 // SettingsPath is the path of the settings of the VM in folder.

@@ -92,7 +92,7 @@ func (m *Machine) finishStart(ctx context.Context) error {
 	if err := m.awaitMonitor(ctx); err != nil {
 		return err
 	}
-	if err := m.applyLimits(ctx); err != nil {
+	if err := m.applySettings(ctx); err != nil {
 		return err
 	}
 	select {
@@ -100,6 +100,14 @@ func (m *Machine) finishStart(ctx context.Context) error {
 	case <-limit:
 	}
 	return m.paths.seal(m.PID())
+}
+
+// applySettings gives a new QEMU the settings that its command line cannot express.
+func (m *Machine) applySettings(ctx context.Context) error {
+	if err := m.applyLimits(ctx); err != nil {
+		return err
+	}
+	return m.showDisconnected(ctx)
 }
 
 // prepared is a command line, with the files for it.

@@ -57,7 +57,7 @@ func (h *Host) Start(ctx context.Context, s Settings, folder string) (*Machine, 
 		}
 	}
 	if !started { // the interrupted start may not have come that far
-		err = m.applyLimits(ctx)
+		err = m.applySettings(ctx)
 	}
 	if err == nil {
 		err = m.firstCont(ctx)

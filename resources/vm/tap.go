@@ -47,8 +47,11 @@ func (h *Host) plug(s Settings, p paths) (names []string, taps []*os.File, err e
 	return names, taps, nil
 }
 
-// portOf returns this node's bridge and the VLANs for a NIC.
+// portOf returns this node's bridge and the VLANs for a NIC. A disconnected NIC has none.
 func (h *Host) portOf(s Settings, n Network) (port netbridge.Port, err error) {
+	if n.Disconnected {
+		return port, nil
+	}
 	if h.o.Bridges == nil {
 		return port, fmt.Errorf("vm: %s needs the network %q, but this node has no networks for VMs", s.Name, n.Name)
 	}
@@ -79,7 +82,9 @@ func (h *Host) Replug(ctx context.Context, bridges map[string]string) (done []st
 	ports := map[string]netbridge.Port{}
 	for _, m := range machines {
 		for i, n := range m.Settings().Networks {
-			ports[tapName(m.paths, m.Settings().cardNumber(i))] = h.portOn(bridges[n.Name], n)
+			if !n.Disconnected {
+				ports[tapName(m.paths, m.Settings().cardNumber(i))] = h.portOn(bridges[n.Name], n)
+			}
 		}
 	}
 	previous, connectErr := netbridge.Connect(ports)

@@ -24,7 +24,7 @@ func TestRestoredCopyIsKeptAwayFromItsOriginal(t *testing.T) {
 	b.must(nil, os.WriteFile(vm.SettingsPath(folder), text, 0o600))
 	b.night("web")
 
-	restore := func(r *apipb.BackupRestoreRequest) (last *apipb.BackupUpdate, nics int) {
+	restore := func(r *apipb.BackupRestoreRequest) (last *apipb.BackupUpdate, disconnected bool) {
 		r.Point = &apipb.BackupChoice{Machine: "web"}
 		updates, err := b.api.BackupRestore(t.Context(), connect.NewRequest(r))
 		for b.must(nil, err); updates.Receive(); {
@@ -33,14 +33,17 @@ func TestRestoredCopyIsKeptAwayFromItsOriginal(t *testing.T) {
 		b.must(nil, updates.Err())
 		restored, err := vm.Load(filepath.Join(b.dir, Volume, r.NewName))
 		b.must(nil, err)
-		return last, len(restored.Networks)
+		if len(restored.Networks) != 1 {
+			t.Fatalf("the copy has the NICs %v, want that of the original", restored.Networks)
+		}
+		return last, restored.Networks[0].Disconnected
 	}
-	if last, nics := restore(&apipb.BackupRestoreRequest{NewName: "connected"}); last.Twin != "web" || nics != 1 {
-		t.Errorf("a copy has %d NICs and the twin %q, want its NIC, and a warning of web", nics, last.Twin)
+	if last, disconnected := restore(&apipb.BackupRestoreRequest{NewName: "connected"}); last.Twin != "web" || disconnected {
+		t.Errorf("a copy is disconnected: %v, and has the twin %q; want it connected, and a warning of web", disconnected, last.Twin)
 	}
-	last, nics := restore(&apipb.BackupRestoreRequest{NewName: "alone", Disconnected: true, Place: &apipb.StartPlace{Node: "S3"}})
-	if last.Twin != "" || nics != 0 {
-		t.Errorf("a disconnected copy has %d NICs and the twin %q, want neither", nics, last.Twin)
+	last, disconnected := restore(&apipb.BackupRestoreRequest{NewName: "alone", Disconnected: true, Place: &apipb.StartPlace{Node: "S3"}})
+	if last.Twin != "" || !disconnected {
+		t.Errorf("the copy is disconnected: %v, and has the twin %q; want it disconnected, and no warning", disconnected, last.Twin)
 	}
 	shown, err := b.api.VmShow(t.Context(), connect.NewRequest(&apipb.VmShowRequest{Name: "alone"}))
 	b.must(nil, err)

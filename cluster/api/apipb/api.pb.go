@@ -2729,6 +2729,7 @@ type SurveyedBridge struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	VlanFiltering bool                   `protobuf:"varint,2,opt,name=vlan_filtering,json=vlanFiltering,proto3" json:"vlan_filtering,omitempty"`
 	GuestVlans    []uint32               `protobuf:"varint,3,rep,packed,name=guest_vlans,json=guestVlans,proto3" json:"guest_vlans,omitempty"` // the VLANs of the running VMs on the bridge, except its default VLAN
+	StpDelayMs    uint32                 `protobuf:"varint,4,opt,name=stp_delay_ms,json=stpDelayMs,proto3" json:"stp_delay_ms,omitempty"`      // how long STP blocks a new port; 0 without STP, or if the bridge has no connected port
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2782,6 +2783,13 @@ func (x *SurveyedBridge) GetGuestVlans() []uint32 {
 		return x.GuestVlans
 	}
 	return nil
+}
+
+func (x *SurveyedBridge) GetStpDelayMs() uint32 {
+	if x != nil {
+		return x.StpDelayMs
+	}
+	return 0
 }
 
 type ProbeVlansRequest struct {
@@ -10449,7 +10457,7 @@ type BackupRestoreRequest struct {
 	Start         *EarlyStart            `protobuf:"bytes,1900,opt,name=start,proto3" json:"start,omitempty"`                                 // unset: the VM stays off
 	Disk          string                 `protobuf:"bytes,1901,opt,name=disk,proto3" json:"disk,omitempty"`                                   // restore only this disk, to the existing VM; with replace, instead of its disk of that name
 	Place         *StartPlace            `protobuf:"bytes,2000,opt,name=place,proto3" json:"place,omitempty"`                                 // chooses the owner of a new VM, and the node of a start
-	Disconnected  bool                   `protobuf:"varint,2001,opt,name=disconnected,proto3" json:"disconnected,omitempty"`                  // leave the NICs out
+	Disconnected  bool                   `protobuf:"varint,2001,opt,name=disconnected,proto3" json:"disconnected,omitempty"`                  // disconnect the NICs; before format 17 of the database they are left out
 	Network       string                 `protobuf:"bytes,2002,opt,name=network,proto3" json:"network,omitempty"`                             // connect all NICs to this network instead of their own
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -28227,6 +28235,7 @@ type VmCardSet struct {
 	Network       *string                `protobuf:"bytes,2,opt,name=network,proto3,oneof" json:"network,omitempty"`
 	Model         *string                `protobuf:"bytes,3,opt,name=model,proto3,oneof" json:"model,omitempty"`
 	Vlan          *uint32                `protobuf:"varint,4,opt,name=vlan,proto3,oneof" json:"vlan,omitempty"`
+	Disconnected  *bool                  `protobuf:"varint,5,opt,name=disconnected,proto3,oneof" json:"disconnected,omitempty"` // true pulls the NIC's cable, and false plugs it in
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -28289,6 +28298,13 @@ func (x *VmCardSet) GetVlan() uint32 {
 	return 0
 }
 
+func (x *VmCardSet) GetDisconnected() bool {
+	if x != nil && x.Disconnected != nil {
+		return *x.Disconnected
+	}
+	return false
+}
+
 type VmCardRemove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Card          string                 `protobuf:"bytes,1,opt,name=card,proto3" json:"card,omitempty"`
@@ -28342,6 +28358,7 @@ type VmChangeResponse struct {
 	Device        string                 `protobuf:"bytes,5,opt,name=device,proto3" json:"device,omitempty"`                                  // the path of the added disk, or the address of the added NIC
 	Trash         string                 `protobuf:"bytes,1440,opt,name=trash,proto3" json:"trash,omitempty"`                                 // the entry of the trash that has the deleted disk; empty: there is none
 	HardwareSet   bool                   `protobuf:"varint,1620,opt,name=hardware_set,json=hardwareSet,proto3" json:"hardware_set,omitempty"` // VmSet.hardware was applied; an older node ignores it
+	LinkSet       bool                   `protobuf:"varint,2100,opt,name=link_set,json=linkSet,proto3" json:"link_set,omitempty"`             // VmCardSet.disconnected was applied; an older node ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -28421,6 +28438,13 @@ func (x *VmChangeResponse) GetTrash() string {
 func (x *VmChangeResponse) GetHardwareSet() bool {
 	if x != nil {
 		return x.HardwareSet
+	}
+	return false
+}
+
+func (x *VmChangeResponse) GetLinkSet() bool {
+	if x != nil {
+		return x.LinkSet
 	}
 	return false
 }
@@ -28592,6 +28616,7 @@ type VmCardInfo struct {
 	Network       string                 `protobuf:"bytes,2,opt,name=network,proto3" json:"network,omitempty"`
 	Model         string                 `protobuf:"bytes,3,opt,name=model,proto3" json:"model,omitempty"`
 	Vlan          uint32                 `protobuf:"varint,4,opt,name=vlan,proto3" json:"vlan,omitempty"`
+	Disconnected  bool                   `protobuf:"varint,5,opt,name=disconnected,proto3" json:"disconnected,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -28652,6 +28677,13 @@ func (x *VmCardInfo) GetVlan() uint32 {
 		return x.Vlan
 	}
 	return 0
+}
+
+func (x *VmCardInfo) GetDisconnected() bool {
+	if x != nil {
+		return x.Disconnected
+	}
+	return false
 }
 
 // MediumInfo is an ISO or disk image from which VMs are installed or created.
@@ -32618,12 +32650,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\fcertificates\x18\xd4\f \x01(\v2&.quorate.api.v1.SecureBootCertificatesR\fcertificates\"=\n" +
 	"\tQemuBuild\x12\x18\n" +
 	"\amissing\x18\x01 \x03(\tR\amissing\x12\x16\n" +
-	"\x06limits\x18\x02 \x03(\tR\x06limits\"l\n" +
+	"\x06limits\x18\x02 \x03(\tR\x06limits\"\x8e\x01\n" +
 	"\x0eSurveyedBridge\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12%\n" +
 	"\x0evlan_filtering\x18\x02 \x01(\bR\rvlanFiltering\x12\x1f\n" +
 	"\vguest_vlans\x18\x03 \x03(\rR\n" +
-	"guestVlans\"\x94\x01\n" +
+	"guestVlans\x12 \n" +
+	"\fstp_delay_ms\x18\x04 \x01(\rR\n" +
+	"stpDelayMs\"\x94\x01\n" +
 	"\x11ProbeVlansRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\tR\asession\x12\x16\n" +
 	"\x06sender\x18\x02 \x01(\tR\x06sender\x12\x16\n" +
@@ -34677,18 +34711,20 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x10\n" +
 	"\x03mac\x18\x02 \x01(\tR\x03mac\x12\x14\n" +
 	"\x05model\x18\x03 \x01(\tR\x05model\x12\x12\n" +
-	"\x04vlan\x18\x04 \x01(\rR\x04vlan\"\x91\x01\n" +
+	"\x04vlan\x18\x04 \x01(\rR\x04vlan\"\xcb\x01\n" +
 	"\tVmCardSet\x12\x12\n" +
 	"\x04card\x18\x01 \x01(\tR\x04card\x12\x1d\n" +
 	"\anetwork\x18\x02 \x01(\tH\x00R\anetwork\x88\x01\x01\x12\x19\n" +
 	"\x05model\x18\x03 \x01(\tH\x01R\x05model\x88\x01\x01\x12\x17\n" +
-	"\x04vlan\x18\x04 \x01(\rH\x02R\x04vlan\x88\x01\x01B\n" +
+	"\x04vlan\x18\x04 \x01(\rH\x02R\x04vlan\x88\x01\x01\x12'\n" +
+	"\fdisconnected\x18\x05 \x01(\bH\x03R\fdisconnected\x88\x01\x01B\n" +
 	"\n" +
 	"\b_networkB\b\n" +
 	"\x06_modelB\a\n" +
-	"\x05_vlan\"\"\n" +
+	"\x05_vlanB\x0f\n" +
+	"\r_disconnected\"\"\n" +
 	"\fVmCardRemove\x12\x12\n" +
-	"\x04card\x18\x01 \x01(\tR\x04card\"\x86\x02\n" +
+	"\x04card\x18\x01 \x01(\tR\x04card\"\xa2\x02\n" +
 	"\x10VmChangeResponse\x12\x18\n" +
 	"\arunning\x18\x01 \x01(\bR\arunning\x12\x14\n" +
 	"\x05saved\x18\x02 \x01(\bR\x05saved\x122\n" +
@@ -34696,7 +34732,8 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\x03why\x18\x04 \x01(\tR\x03why\x12\x16\n" +
 	"\x06device\x18\x05 \x01(\tR\x06device\x12\x15\n" +
 	"\x05trash\x18\xa0\v \x01(\tR\x05trash\x12\"\n" +
-	"\fhardware_set\x18\xd4\f \x01(\bR\vhardwareSet:)ҵ\x18%running saved device waits why trash?\"N\n" +
+	"\fhardware_set\x18\xd4\f \x01(\bR\vhardwareSet\x12\x1a\n" +
+	"\blink_set\x18\xb4\x10 \x01(\bR\alinkSet:)ҵ\x18%running saved device waits why trash?\"N\n" +
 	"\fVmDifference\x12\x18\n" +
 	"\asetting\x18\x01 \x01(\tR\asetting\x12\x10\n" +
 	"\x03now\x18\x02 \x01(\tR\x03now\x12\x12\n" +
@@ -34710,13 +34747,14 @@ const file_cluster_api_apipb_api_proto_rawDesc = "" +
 	"\bmax_iops\x18\xfc\f \x01(\x03R\amaxIops\x12&\n" +
 	"\x0emax_throughput\x18\xfd\f \x01(\x03R\rmaxThroughput\x12\x17\n" +
 	"\x06volume\x18\xfe\f \x01(\tR\x06volume\x12\x1c\n" +
-	"\tno_backup\x18\xec\x0e \x01(\bR\bnoBackup:Jҵ\x18Fdisk=path format size bus volume? max_iops? max_throughput? no_backup?\"b\n" +
+	"\tno_backup\x18\xec\x0e \x01(\bR\bnoBackup:Jҵ\x18Fdisk=path format size bus volume? max_iops? max_throughput? no_backup?\"\x86\x01\n" +
 	"\n" +
 	"VmCardInfo\x12\x10\n" +
 	"\x03mac\x18\x01 \x01(\tR\x03mac\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\x12\x14\n" +
 	"\x05model\x18\x03 \x01(\tR\x05model\x12\x12\n" +
-	"\x04vlan\x18\x04 \x01(\rR\x04vlan\"\xb1\x01\n" +
+	"\x04vlan\x18\x04 \x01(\rR\x04vlan\x12\"\n" +
+	"\fdisconnected\x18\x05 \x01(\bR\fdisconnected\"\xb1\x01\n" +
 	"\n" +
 	"MediumInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +

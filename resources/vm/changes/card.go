@@ -41,6 +41,7 @@ type SetCard struct {
 	Card           string
 	Network, Model *string
 	VLAN           *int
+	Disconnected   *bool
 }
 
 func (c SetCard) apply(s, _ *vm.Settings) error {
@@ -50,6 +51,7 @@ func (c SetCard) apply(s, _ *vm.Settings) error {
 	}
 	set(&n.Name, c.Network)
 	set(&n.VLAN, c.VLAN)
+	set(&n.Disconnected, c.Disconnected)
 	if c.Model != nil {
 		if n.Model, err = choice.Of(*c.Model, vm.CardModels); err != nil {
 			return fmt.Errorf("the model %w", err)

@@ -98,6 +98,9 @@ func cardTexts(all ...vm.Settings) (texts []map[string]string, order []string) {
 			if n.VLAN != 0 {
 				by[n.MAC] += fmt.Sprintf(", VLAN %d", n.VLAN)
 			}
+			if n.Disconnected {
+				by[n.MAC] += ", disconnected"
+			}
 			order = append(order, n.MAC)
 		}
 		texts = append(texts, by)

@@ -1,6 +1,19 @@
 package changes
 
-import "quorate/resources/vm"
+import (
+	"slices"
+
+	"quorate/resources/vm"
+)
+
+// Disconnect returns settings whose NICs are all disconnected.
+func Disconnect(s vm.Settings) vm.Settings {
+	s.Networks = slices.Clone(s.Networks)
+	for i := range s.Networks {
+		s.Networks[i].Disconnected = true
+	}
+	return s
+}
 
 // Isolate returns settings whose NICs are all connected to one network, or that have no NICs if the network is empty. It keeps a
 // copy of a VM away from the original, whose static addresses it has.

@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/netbridge"
-	"quorate/resources/vm/hostfile"
 )
 
 // flags are the flags of a VM's tap: only frames, with the header that offloads need.
@@ -30,7 +29,8 @@ func flagsFor(queues int) netlink.TuntapFlag {
 	return flags
 }
 
-// MakeQueues is MakePort for a tap with a number of queues, and opens each of them. The tap may exist after an error.
+// MakeQueues is MakePort for a tap with a number of queues, and opens each of them. A port without a bridge
+// leaves it disconnected. The tap may exist after an error.
 func MakeQueues(name string, port netbridge.Port, queues int) (files []*os.File, err error) {
 	if err := create(name, port, flagsFor(queues)); err != nil {
 		return nil, err
@@ -38,7 +38,9 @@ func MakeQueues(name string, port netbridge.Port, queues int) (files []*os.File,
 	for range queues {
 		f, err := open(name, flagsFor(queues))
 		if err != nil {
-			hostfile.CloseAll(files)
+			for _, opened := range files {
+				err = errors.Join(err, opened.Close())
+			}
 			return nil, err
 		}
 		files = append(files, f)
@@ -100,7 +102,7 @@ func Make(name, bridge string, vlan int) error {
 func MakePort(name string, port netbridge.Port) error { return create(name, port, flags) }
 
 func create(name string, port netbridge.Port, flags netlink.TuntapFlag) error {
-	if _, err := netlink.LinkByName(port.Bridge); err != nil {
+	if _, err := netlink.LinkByName(port.Bridge); err != nil && port.Bridge != "" {
 		return fmt.Errorf("bridge %q: %w", port.Bridge, err)
 	}
 	if err := Remove([]string{name}); err != nil {

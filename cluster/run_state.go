@@ -1,0 +1,74 @@
+package cluster
+
+import (
+	pb "quorate/cluster/clusterpb"
+)
+
+// runDecision is what the owner does with a VM whose QEMU is in a run state.
+type runDecision int
+
+const (
+	// runLeave reports the VM as paused. Quorate never causes the state, so somebody is at work on QEMU's spare monitor.
+	runLeave runDecision = iota
+	// runExpected states belong to a running VM, or to an operation or a disk error, which have their own rules.
+	runExpected
+	// runWake wakes the guest.
+	runWake
+	// runRestart kills the process, because its guest cannot continue. It then counts as any other failure.
+	runRestart
+)
+
+// runRule is the decision for a run state, and the detail in the VM's status meanwhile.
+type runRule struct {
+	decision runDecision
+	detail   string
+}
+
+// runRules has a rule for each value of RunState in QEMU's qapi/run-state.json.
+var runRules = map[string]runRule{
+	"running":        {decision: runExpected},
+	"paused":         {decision: runExpected},
+	"prelaunch":      {decision: runExpected},
+	"inmigrate":      {decision: runExpected},
+	"finish-migrate": {decision: runExpected},
+	"postmigrate":    {decision: runExpected},
+	"io-error":       {decision: runExpected},
+	"suspended":      {runWake, "its guest has gone to sleep, and is being woken"},
+	"internal-error": {runRestart, "QEMU has stopped it after an internal error"},
+	"guest-panicked": {runRestart, "its guest has crashed"},
+	"watchdog":       {runRestart, "the watchdog of its guest has expired"},
+	"shutdown":       {runRestart, "its guest has shut down, but QEMU has not exited"},
+	"debug":          {runLeave, "a debugger has stopped it"},
+	"save-vm":        {runLeave, "another program is saving a snapshot of it"},
+	"restore-vm":     {runLeave, "another program is loading a snapshot of it"},
+	"colo":           {runLeave, "another program is replicating it"},
+}
+
+// runStateActions returns the actions for a VM that has stopped by itself or by another program. handled is false for all other VMs.
+// It precedes the rules of all operations, since each of them would wait in vain for the guest.
+func runStateActions(l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {
+	if m.Running || m.Paused == "" {
+		return nil, false
+	}
+	rule, known := runRules[m.Paused]
+	if !known {
+		rule = runRule{runLeave, "QEMU reports the unknown state " + m.Paused}
+	}
+	stops := g.Desire == pb.Desire_DESIRE_STOPPED
+	paused := report(l, g, pb.GroupState_GROUP_STATE_PAUSED, rule.detail)
+	switch {
+	case rule.decision == runExpected:
+		return nil, false
+	case rule.decision == runRestart && stops:
+		return append(report(l, g, pb.GroupState_GROUP_STATE_STOPPING, ""), StopMachine{Group: g.Name, Hard: true}), true
+	case rule.decision == runRestart && len(paused) > 0:
+		return paused, true // the reason is recorded before the process is gone
+	case rule.decision == runRestart:
+		return []Action{KillMachine{Group: g.Name, Why: rule.detail}}, true
+	case stops && (g.HardStop || rule.decision == runLeave), g.Control.GetPaused():
+		return nil, false
+	case rule.decision == runWake && l.Lease:
+		return append(paused, ResumeMachine{Group: g.Name}), true
+	}
+	return paused, true
+}
