@@ -2,6 +2,7 @@ package agent_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -65,4 +66,21 @@ func (l *lab) follow(path string) *guest.Pulse {
 		l.t.Fatal(err)
 	}
 	return p
+}
+
+// TestDiskSurvivesPauses pauses a guest that writes without a break, as each migration and checkpoint does. With an I/O thread,
+// QEMU 11.1 fails it.
+func TestDiskSurvivesPauses(t *testing.T) {
+	skip.IfShort(t)
+	l := newLab(t, guest.Options{EveryMS: 1})
+	l.start(l.s1)
+	m := l.found(l.s1)
+	defer m.Close()
+	for range 200 {
+		if err := errors.Join(m.Pause(t.Context()), m.Cont(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		from := l.console(l.s1).Last()
+		until(t, "the guest writes after a pause", func() bool { return l.console(l.s1).Last() > from+1 })
+	}
 }

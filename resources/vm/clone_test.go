@@ -94,3 +94,15 @@ func TestMachineIsOffWhileItIsCloned(t *testing.T) {
 		t.Errorf("Stat of the clone's directory = %v, want not exist", err)
 	}
 }
+
+func TestCloneGetsItsOwnSerialNumbers(t *testing.T) {
+	root := t.TempDir()
+	spec := vm.Spec{Name: "template", MemoryMiB: 64, CPUs: 1, DiskSize: 1 << 20, Hardware: vm.Hardware{Serials: true}}
+	original, err := vm.Create(t.Context(), root, spec)
+	check(t, err)
+	clone, err := vm.Clone{From: filepath.Join(root, "template"), To: filepath.Join(root, "web")}.Make(t.Context())
+	check(t, err)
+	if serial := clone.Disks[0].Serial; serial == "" || serial == original.Disks[0].Serial {
+		t.Errorf("the clone's disk has the serial number %q, want another one than %q", serial, original.Disks[0].Serial)
+	}
+}

@@ -61,6 +61,7 @@ func newHotVM(t *testing.T, revision int, seed uint64) *hotVM {
 	check(t, err)
 	s = s.ForBoot()
 	s.Revision = revision
+	s.IOThread = revision > 0
 	v := &hotVM{t: t, host: host, lab: lab{settings: s, folder: filepath.Join(root, "sql01")}, random: rand.New(rand.NewPCG(seed, 0))}
 	v.m = start(t, host, v.lab)
 

@@ -230,3 +230,34 @@ func TestDiskThatDoesNotOpen(t *testing.T) {
 		t.Error("the file that opened late was not closed")
 	}
 }
+
+// TestQEMUThatWaitsForAnAsynchronousRequestIsNotHung stops a QEMU whose threads show nothing, while its disk does not respond.
+func TestQEMUThatWaitsForAnAsynchronousRequestIsNotHung(t *testing.T) {
+	f := &silent{asked: make(chan struct{}), answer: make(chan struct{})}
+	root := &fs.Inode{}
+	mnt := t.TempDir()
+	server, err := fs.Mount(mnt, root, &fs.Options{OnAdd: func(ctx context.Context) {
+		root.AddChild("disk", root.NewPersistentInode(ctx, f, fs.StableAttr{Mode: syscall.S_IFREG}), false)
+	}})
+	if err != nil {
+		t.Skipf("no file systems of FUSE here: %v", err)
+	}
+	defer wait.For(t, "the file system is unmounted", func() bool { return server.Unmount() == nil })
+	defer close(f.answer)
+	dir, labs := plain(t, "web")
+	m := start(t, newHost(t, dir), labs[0])
+	check(t, os.Remove(labs[0].disk()))
+	check(t, os.Symlink(filepath.Join(mnt, "disk"), labs[0].disk()))
+	check(t, syscall.Kill(m.PID(), syscall.SIGSTOP))
+	wait.For(t, "the disk is asked", func() bool {
+		if m.Hangs(t.Context()) {
+			t.Fatal("QEMU is considered hung, although its disk does not respond")
+		}
+		select {
+		case <-f.asked:
+			return true
+		default:
+			return false
+		}
+	})
+}

@@ -101,6 +101,9 @@ type Settings struct {
 	GenerationID string `yaml:"generation_id,omitempty" since:"16"`
 	// Tablet gives the VM a USB tablet, so that the guest's pointer is where that of the viewer is.
 	Tablet bool `yaml:"tablet,omitempty" since:"16"`
+	// IOThread serves the virtio and SCSI disks from a thread of their own, if QEMU is new enough. io_thread.go says why it is not
+	// the default.
+	IOThread bool `yaml:"io_thread,omitempty" since:"17"`
 	// Freeze is when the guest agent freezes the file systems: auto, which is the default, for every backup and for a replica
 	// once in FreezeEvery (0: an hour); always; or never.
 	Freeze      string        `yaml:"freeze,omitempty" since:"16"`

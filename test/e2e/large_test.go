@@ -24,20 +24,9 @@ const (
 // 62 TiB through every operation that copies or layers it.
 func TestLargestVolumeAndDisk(t *testing.T) {
 	skip.Slow(t)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount")
-	}
-	dir := t.TempDir()                                          // visible to all nodes
-	if err := unix.Mount("", dir, "tmpfs", 0, ""); err != nil { // ext4 limits a file to 16 TiB
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	dir := memoryDir(t)
 	s := stage.RaiseWith(t, 1, release.Programs(t, release.Second))
-	s.StopSAN()
-	lun := filepath.Join(dir, "lun")
-	s.Check(osexec.Command("mv", s.Lab.LUNFile("V"), lun).Run())
-	s.Check(os.Symlink(lun, s.Lab.LUNFile("V")))
-	s.StartSAN()
+	moveVolumeLUN(s, dir)
 	s.Create()
 	s.Must("s1", "csv", "enable")
 	s.Must("s1", "csv", "add")
@@ -111,4 +100,26 @@ func endsAsWritten(s *stage.Stage, machine string) {
 	if out := mustSh(s, line); !strings.HasPrefix(out, lastWords) {
 		s.Fatalf("the last sector of the disk of %s is %q, want %q", machine, out, lastWords)
 	}
+}
+
+// memoryDir returns a new tmpfs for large files: ext4 limits them to 16 TiB. The nodes of a lab that is raised later see it.
+func memoryDir(t *testing.T) string {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, to mount")
+	}
+	dir := t.TempDir()
+	if err := unix.Mount("", dir, "tmpfs", 0, ""); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = unix.Unmount(dir, unix.MNT_DETACH) })
+	return dir
+}
+
+// moveVolumeLUN moves the file of the volume's LUN into a directory.
+func moveVolumeLUN(s *stage.Stage, dir string) {
+	s.StopSAN()
+	lun := filepath.Join(dir, "lun")
+	s.Check(osexec.Command("mv", s.Lab.LUNFile("V"), lun).Run())
+	s.Check(os.Symlink(lun, s.Lab.LUNFile("V")))
+	s.StartSAN()
 }

@@ -6,19 +6,20 @@ import (
 	"testing"
 )
 
-// checkFastDisks checks that the process of a VM has a ring for asynchronous I/O, and an I/O thread.
+// checkFastDisks checks that the process of a VM has a ring for asynchronous I/O.
 func (s *server) checkFastDisks(t *testing.T, vm string) {
 	t.Helper()
-	proc := "/proc/" + s.qemuPID(t, vm)
-	s.run(t, `grep -cF '[aio]' `+proc+`/maps && grep -cza '^virtio-blk-pci.iothread=' `+proc+`/cmdline`)
+	s.await(t, "grep -cF '[aio]' /proc/"+s.qemuPID(t, vm)+"/maps")
 }
 
-// queuesAndVhost checks that each queue of each NIC has vhost, also of a NIC that is added, and after a migration.
+// queuesAndVhost checks that each queue of each NIC has vhost, also of a NIC that is added, and after a migration. The VM
+// also has an I/O thread, and the vCPUs and timers of Windows.
 func queuesAndVhost(t *testing.T, b *bed) {
 	b.needCluster(t)
 	b.createVM(t, "wide", "guest.raw", "--network br0 --cpus 2 --os windows --firmware bios --secure-boot=false --tpm=false "+
 		"--card virtio --disk-bus virtio --cpu-model host")
 	b.deleteAfterwards(t, "wide")
+	b.s1.run(t, "echo 'io_thread: true' >>/ClusterStorage/Volume1/wide/wide.yaml")
 	b.startOn(t, "wide", b.s1)
 	wide := b.observe(t, "wide")
 	wantVhosts := func(s *server, want string) {
@@ -32,6 +33,7 @@ func queuesAndVhost(t *testing.T, b *bed) {
 	wantVhosts(b.s1, "4")
 	b.s1.run(t, "clusterctl live-migrate wide --to s2")
 	wantVhosts(b.s2, "4")
+	b.s2.run(t, "grep -cza '^virtio-blk-pci.iothread=' /proc/"+b.s2.qemuPID(t, "wide")+"/cmdline")
 	wide.check(t, b.s1, 1)
 }
 

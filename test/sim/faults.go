@@ -464,6 +464,10 @@ func (f *faults) qemu(n *node, x fault) (string, func()) {
 		return "", nil
 	}
 	m := n.machines[x.b%len(n.machines)]
+	if x.kind.name == "QEMU crashes" && x.b%3 == 2 && m.running && !m.isRole() {
+		m.pause("internal-error")
+		return fmt.Sprintf("QEMU of %s on %s has an internal error, and lives on", m.group, n.name), nil
+	}
 	if x.kind.name == "QEMU crashes" {
 		m.quit()
 		return fmt.Sprintf("QEMU of %s on %s crashes", m.group, n.name), nil

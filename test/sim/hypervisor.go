@@ -65,7 +65,7 @@ func (n *node) launch(group, volume string, incoming bool) *machine {
 
 // run starts the VM's vCPUs.
 func (m *machine) run(why string) {
-	if m.running || m.p.dead {
+	if m.running || m.p.dead || m.paused == "internal-error" {
 		return
 	}
 	m.running, m.ran, m.paused = true, true, ""
@@ -80,7 +80,12 @@ func (m *machine) run(why string) {
 	m.n.w.checks.layers.wrote(m)
 }
 
-func (m *machine) pause(why string) { m.running, m.paused = false, why }
+// pause stops the vCPUs. As in QEMU, it does not change the state of a VM that has had an internal error.
+func (m *machine) pause(why string) {
+	if m.paused != "internal-error" {
+		m.running, m.paused = false, why
+	}
+}
 
 // dying reports whether a killed process of the VM still exists. It lingers until its last write has
 // completed.
