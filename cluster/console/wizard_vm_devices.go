@@ -197,7 +197,8 @@ var setVMNIC = vmForm{
 		[]vmSetting{
 			textSetting(network, into(&set.Network)), vlanSetting(n.Vlan, intoNumber(&set.Vlan)),
 			textSetting(choose(field{Name: "model", Label: "NIC model", Value: n.Model}, nicModelOptions...), into(&set.Model)),
-			booleanSetting(tick(field{Name: "disconnected", Label: "Disconnected: the guest sees no cable"}, n.Disconnected), into(&set.Disconnected)),
+			booleanSetting(tick(field{Name: "disconnected", Label: "Disconnected: the guest sees no cable"}, n.Disconnected),
+				into(&set.Disconnected)),
 		},
 		[]string{"vm nic set", shell.Quote(m.Name), shell.Quote(n.Mac)},
 		changingVM(&apipb.VmChangeRequest{Name: m.Name, Change: &apipb.VmChangeRequest_SetCard{SetCard: set}}),

@@ -15,7 +15,8 @@ func commandLine(s Settings) string {
 
 func newVM(system string, change func(*Settings)) Settings {
 	hardware := Hardware{OS: system, Firmware: BIOS, TPM: new(false), NewDevices: true, Serials: true}
-	s := Spec{Name: "sql", MemoryMiB: 1024, CPUs: 2, DiskSize: 1 << 20, CPUModel: "EPYC", Networks: []string{"lan"}, Hardware: hardware}.settings()
+	spec := Spec{Name: "sql", MemoryMiB: 1024, CPUs: 2, DiskSize: 1 << 20, CPUModel: "EPYC", Networks: []string{"lan"}, Hardware: hardware}
+	s := spec.settings()
 	if change != nil {
 		change(&s)
 	}

@@ -152,7 +152,8 @@ func (h *Host) launch(ctx context.Context, s Settings, folder string, incoming b
 	}
 	defer hostfile.CloseAll(taps)
 	r := record{Settings: s, Folder: folder, Taps: names, Incoming: incoming}
-	v := invocation{settings: s, folder: folder, paths: p, accel: accel.accel(), taps: taps, incoming: incoming, ioThread: h.hasIOThread(ctx, s)}
+	v := invocation{settings: s, folder: folder, paths: p, accel: accel.accel(), taps: taps, incoming: incoming}
+	v.ioThread = h.hasIOThread(ctx, s)
 	err = r.save(p)
 	if err == nil {
 		m, err = h.spawn(ctx, v, r)

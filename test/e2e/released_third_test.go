@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -37,6 +38,12 @@ func TestDataOfTheThirdReleaseIsUsable(t *testing.T) {
 		"vm add dc", "vm start dc", "checkpoint create dc --memory", "vm save dc")
 
 	upgradeSingleNode(s)
+	s.Eventually("the trash of the volume is listed", func() error {
+		if out, code := s.Sh("s1", "clusterctl trash list | grep -w db"); code != 0 {
+			return fmt.Errorf("exit status %d: %s", code, out)
+		}
+		return nil
+	})
 
 	run("trash restore db", "backup verify db", "backup restore db --as restored", "vm add large", "vm start large")
 	sameDisk(s, "db", deleted)

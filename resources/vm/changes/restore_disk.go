@@ -89,8 +89,11 @@ func (c RestoreDisk) settings(was vm.Settings, old vm.Disk, replaces bool, path 
 		next.Disks = slices.Clone(was.Disks)
 		d := &next.Disks[slices.Index(was.Disks, old)]
 		d.Path, d.Format, d.Size = path, "raw", c.Disk.Size
-	} else if next, err = With(was, AddDisk{Path: path, Format: "raw", Size: c.Disk.Size, Bus: c.Disk.Bus, serial: c.Disk.Serial}, nil); err != nil {
-		return next, err
+	} else {
+		add := AddDisk{Path: path, Format: "raw", Size: c.Disk.Size, Bus: c.Disk.Bus, serial: c.Disk.Serial}
+		if next, err = With(was, add, nil); err != nil {
+			return next, err
+		}
 	}
 	if next.GenerationID != "" {
 		next.GenerationID = uuid.NewString()

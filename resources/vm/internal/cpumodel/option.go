@@ -26,8 +26,8 @@ var ownModels = map[string]string{
 const hyperV = ",hv-relaxed,hv-vapic,hv-spinlocks=0x1fff,hv-vpindex,hv-runtime,hv-time,hv-synic,hv-stimer,hv-tlbflush,hv-ipi"
 
 // nestedHyperV are the interfaces without which Hyper-V inside the guest, on which Windows' virtualization-based security
-// rests, has no synthetic timers and must measure its clocks (the same document). hv-evmcs is left out, since it exists only on Intel's CPUs,
-// and hv-reenlightenment, since it prevents most migrations.
+// rests, has no synthetic timers and must measure its clocks (the same document). hv-evmcs is left out, since it exists only on
+// Intel's CPUs, and hv-reenlightenment, since it prevents most migrations.
 const nestedHyperV = ",hv-stimer-direct,hv-frequencies"
 
 // Guest has the settings on which the vCPUs of a VM depend.
