@@ -44,6 +44,9 @@ var runRules = map[string]runRule{
 	"colo":           {runLeave, "another program is replicating it"},
 }
 
+// GuestIsDead reports whether the guest of a QEMU in a run state can never continue.
+func GuestIsDead(state string) bool { return runRules[state].decision == runRestart }
+
 // runStateActions returns the actions for a VM that has stopped by itself or by another program. handled is false for all other VMs.
 // It precedes the rules of all operations, since each of them would wait in vain for the guest.
 func runStateActions(l Local, g *pb.Group, m LocalMachine) (out []Action, handled bool) {

@@ -2,9 +2,12 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"time"
 
+	"quorate/cluster"
 	"quorate/internal/qga"
+	"quorate/internal/qmp"
 )
 
 // askInterval is the time between two requests to a guest to shut down. One press of the power button is not enough: a guest that
@@ -22,17 +25,39 @@ type shutdownAsker struct {
 	accepted bool
 }
 
-// askIfDue asks the guest, through its agent if possible, unless it was asked recently. An error means that QEMU does not respond.
+// askIfDue asks the guest, through its agent if possible, unless it was asked recently. An error means that QEMU does not respond,
+// or is errGuestDead.
 func (s *shutdownAsker) askIfDue(ctx context.Context) error {
 	if !s.last.IsZero() && s.untilDue() > 0 {
 		return nil
 	}
 	defer func() { s.last = s.a.now() }()
+	if err := s.checkRunState(ctx); err != nil {
+		return err
+	}
 	if !s.accepted && s.askAgent(ctx) {
 		s.accepted = true
 		return nil
 	}
 	return s.mc.PowerDown(ctx)
+}
+
+// errGuestDead means that QEMU has stopped the guest for good.
+var errGuestDead = errors.New("the guest cannot continue")
+
+// checkRunState applies the rules for run states, which otherwise wait while the VM is being stopped.
+func (s *shutdownAsker) checkRunState(ctx context.Context) error {
+	status, err := s.a.queryStatus(ctx, s.mc)
+	if err != nil {
+		return nil //nolint:nilerr // the power button decides whether QEMU responds
+	}
+	if cluster.GuestIsDead(string(status.Status)) {
+		return errGuestDead
+	}
+	if guest, can := s.mc.(sleeper); can && status.Status == qmp.RunStateSuspended {
+		return guest.Wake(ctx)
+	}
+	return nil
 }
 
 func (s *shutdownAsker) untilDue() time.Duration { return askInterval - s.a.since(s.last) }

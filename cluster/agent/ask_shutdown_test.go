@@ -18,12 +18,14 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
 	"quorate/cluster/trust"
+	"quorate/internal/qmp"
 )
 
 // sleepyGuest is a fake VM whose guest shuts down at a certain press of the power button, or never.
 type sleepyGuest struct {
 	Machine
 	obeysPress int32
+	diesAt     int32 // the press after which QEMU has an internal error; 0: none
 	hung       bool
 	agentPath  string
 	presses    atomic.Int32
@@ -35,6 +37,13 @@ func (g *sleepyGuest) AgentPath() string                      { return g.agentPa
 func (*sleepyGuest) AgentThere(context.Context) (bool, error) { return true, nil }
 func (*sleepyGuest) Kill(context.Context) error               { return nil }
 func (*sleepyGuest) Quit(context.Context) error               { return nil }
+
+func (g *sleepyGuest) Status(context.Context) (qmp.Status, error) {
+	if g.diesAt > 0 && g.presses.Load() >= g.diesAt {
+		return qmp.Status{Status: qmp.RunStateInternalError}, nil
+	}
+	return qmp.Status{Running: true, Status: qmp.RunStateRunning}, nil
+}
 
 func (g *sleepyGuest) PowerDown(context.Context) error {
 	if g.hung {
@@ -108,6 +117,16 @@ func TestShutdownWithoutTimeoutNeverCutsThePower(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestShutdownEndsWhenTheGuestDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		_, ended := beginShutdown(t, &sleepyGuest{diesAt: 2}, time.Minute, cluster.NeverCut)
+		if got := <-ended; got != pb.Ending_ENDING_LATE || time.Since(began) > time.Minute {
+			t.Errorf("the shutdown of a guest that died ended as %v after %v, want a power cut at the next request", got, time.Since(began))
+		}
+	})
 }
 
 func TestCancelledShutdownStopsPressing(t *testing.T) {

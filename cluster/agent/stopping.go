@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -123,8 +124,10 @@ func (a *Agent) shutDown(ctx context.Context, mc Machine) (ending pb.Ending, det
 		}
 		wait := order.timeout
 		if !order.cancelled {
-			// A later request also fails if QEMU is just exiting.
-			if err := asker.askIfDue(ctx); err != nil && first && !order.neverCut && ctx.Err() == nil {
+			switch err := asker.askIfDue(ctx); {
+			case errors.Is(err, errGuestDead):
+				return a.cutPower(ctx, mc, "it was powered off, because its guest could not continue", err)
+			case err != nil && first && !order.neverCut && ctx.Err() == nil: // a later request also fails if QEMU is just exiting
 				return a.cutPower(ctx, mc, "it was powered off, because QEMU did not respond", err)
 			}
 			wait = asker.untilDue()
