@@ -271,9 +271,9 @@ func (t trashRestore) revive(ctx context.Context) error {
 		t.warn("the disks that the replaced VM had on other volumes are still there", err)
 	}
 	t.out.Warnings = append(t.out.Warnings, revival.Warnings(t.entry.Time)...)
-	if t.out.NewIdentity {
+	if t.out.NewIdentity && len(member.PlaceOf(revival.Folder).Networks) > 0 {
 		t.out.Warnings = append(t.out.Warnings,
-			"it has the host name and the static addresses of its original: remove or change its NICs before both run")
+			"it has the host name and the static addresses of its original: disconnect or change its NICs before both run")
 	}
 	if t.entry.Group != nil && !t.m.Known(t.out.Name) {
 		t.rejoin(ctx)
