@@ -57,6 +57,7 @@ lab-deps:
 test-deps:
 	@.ci/packages --tests $(NPM)
 	@cd cluster/console/web && npm ci --ignore-scripts --loglevel=error >/dev/null
+	@cluster/console/web/libraries --required
 
 .PHONY: build
 build: deps ## build the programs into bin/
@@ -127,8 +128,7 @@ chaos: lab-deps build ## random commands and faults on the lab; SEED=n MINUTES=5
 	  -faults '$(or $(FAULTS),all)' -without '$(WITHOUT)' -bin '$(abspath $(or $(PROGRAMS),$(BIN)))'
 
 .PHONY: race
-race: deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
-	@.ci/packages --tests
+race: test-deps ## the packages with goroutines under the race detector, without the longest tests; RACE_FLAGS= for all
 	$(RUNNER) -- -race $(RACE_FLAGS) -vet=off -p=3 -parallel=4 -timeout=40m $(CONCURRENT)
 
 .PHONY: check
