@@ -83,7 +83,7 @@ func FactsBefore(d *apipb.NodeDescription) *pb.NodeFacts {
 		Version: d.Version, Format: d.Format, CpuVendor: d.CpuVendor, CpuFamily: d.CpuFamily, CpuModel: d.CpuModel, Cpus: d.Cpus,
 		MemoryMib:   d.MemoryMib,
 		Accelerator: d.Accelerator, AcceleratorNote: d.AcceleratorNote, QemuVersion: d.QemuVersion, CpuGuards: d.CpuGuards,
-		Bridges: bridgesBefore(d.Bridges),
+		Bridges: bridgesBefore(d.Bridges), LogKey: d.LogKey,
 	}
 	for _, m := range d.CpuModels {
 		f.CpuModels = append(f.CpuModels, &pb.CpuModel{Name: m.Name, Missing: m.Missing})

@@ -1,12 +1,14 @@
 package answer
 
 import (
+	"maps"
 	"strings"
 	"time"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/secret"
 	"quorate/resources"
 )
 
@@ -21,15 +23,12 @@ func Resources(g *pb.Group, now time.Time) []*apipb.ResourceInfo {
 	var out []*apipb.ResourceInfo
 	for _, r := range g.Resources {
 		as, st := cluster.ResourceOf(r), stands[r.Name]
-		settings := r.Settings
-		if typ, err := resources.TypeNamed(r.Type); err == nil {
-			settings = typ.Shown(settings)
-		}
 		info := &apipb.ResourceInfo{
-			Name: r.Name, Type: r.Type, Settings: settings, State: st.GetState(), Detail: st.GetDetail(),
+			Name: r.Name, Type: r.Type, Settings: maps.Clone(r.Settings), State: st.GetState(), Detail: st.GetDetail(),
 			Restarts: uint32(as.Restarts), RestartPeriodMs: as.Period.Milliseconds(), RestartDelayMs: as.Delay.Milliseconds(), Stays: as.Stays,
 			LooksAliveMs: as.LooksAlive.Milliseconds(), IsAliveMs: as.IsAlive.Milliseconds(), TimeoutMs: cluster.TimeoutOf(r).Milliseconds(),
 		}
+		secret.Omit(info, "(not shown)")
 		if r.Type == resources.TypeName {
 			info.Addresses = cluster.AddressesOf(r, g.Resources)
 		}

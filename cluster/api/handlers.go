@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
@@ -15,15 +16,17 @@ import (
 	"quorate/cluster/peer"
 	"quorate/cluster/replica"
 	"quorate/internal/bounded"
+	"quorate/internal/limit"
 )
 
 // Services returns the handler for all of clusterd's services. access.Guard decides who may call what.
 func (h *API) Services() http.Handler {
 	mux := http.NewServeMux()
-	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest))
+	enrolPath, enrol := apipbconnect.NewEnrolmentServiceHandler(peer.LimitEnrolment(h.Enrolment), bounded.Requests(maxEnrolRequest),
+		connect.WithInterceptors(limit.Interceptor{}))
 	mux.Handle(enrolPath, http.MaxBytesHandler(enrol, maxEnrolRequest))
 	loginPath, login := apipbconnect.NewLoginServiceHandler(accountService{h}, bounded.Requests(maxEnrolRequest),
-		connect.WithInterceptors(errorCodes()))
+		connect.WithInterceptors(limit.Interceptor{}, errorCodes()))
 	mux.Handle(loginPath, http.MaxBytesHandler(login, maxEnrolRequest))
 	opts := h.options()
 	mux.Handle(apipbconnect.NewAccountServiceHandler(accountService{h}, opts))
@@ -103,21 +106,25 @@ const (
 	// maxEnrolRequest is the maximum size of an unauthenticated request, in bytes. Such a request has two
 	// nonces and a proof of 32 bytes each, or a password and a signing request.
 	maxEnrolRequest = 16 << 10
-	// maxRecordingRequest is the maximum size of a load-balancing recording, in bytes. clusterctl sends up to
-	// 64 MiB, which grow by a third as JSON.
-	maxRecordingRequest = 96 << 20
 )
 
 func (h *API) options() connect.HandlerOption {
 	return connect.WithHandlerOptions(
+		connect.WithInterceptors(limit.Interceptor{}),
 		connect.WithInterceptors(tagFilter{h}, errorCodes(), naming{h}, tagChecks{h}, connect.UnaryInterceptorFunc(h.privileged)),
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
-			if s.Procedure == apipbconnect.ClusterServiceBalanceTestProcedure {
-				return []connect.HandlerOption{bounded.Requests(maxRecordingRequest)}
-			}
-			return []connect.HandlerOption{bounded.Requests(bounded.Request)}
+			return []connect.HandlerOption{bounded.Requests(maxRequest(s.Schema.(protoreflect.MethodDescriptor)))}
 		}))
+}
+
+// maxRequest returns the maximum size of a call's request, in bytes. It is larger than usual if the request carries a file, which
+// grows by a third as JSON.
+func maxRequest(call protoreflect.MethodDescriptor) int {
+	if file := limit.LargestField(call.Input()); file > bounded.Request {
+		return file + file/2
+	}
+	return bounded.Request
 }
 
 // errorCodes returns an interceptor that applies withErrorCode to every handler.

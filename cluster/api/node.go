@@ -65,6 +65,11 @@ func (h *API) describe(ctx context.Context) (*apipb.NodeDescription, error) {
 		if d.SigningRequest, err = h.Self.Request(); err != nil {
 			return nil, err
 		}
+		logKey, err := h.Self.LogKey()
+		if err != nil {
+			return nil, err
+		}
+		d.LogKey = logKey.PublicKey().Bytes()
 	} else {
 		d.Joined, d.ClusterId, d.NodeId = true, m.ID.ClusterID, m.ID.NodeID
 		m.DB.View(func(s *pb.State) {

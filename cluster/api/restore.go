@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -92,7 +93,10 @@ func (h *API) createAgain(ctx context.Context, r *apipb.ClusterRestoreRequest, s
 	}
 	create := &apipb.CreateRequest{Name: saved.Cluster.Name, Ip: saved.Cluster.Address, Nodes: r.Nodes, Portals: saved.Portals, Force: r.Force}
 	if q := saved.Quorum; q != nil { // reuse the same LUN, because another one may hold a volume
-		create.Witness, create.Share = q.WitnessDisk, q.WitnessShare
+		create.Witness = q.WitnessDisk
+		if q.WitnessShare != "" {
+			create.Share = filepath.Dir(q.WitnessShare) // the witness's own directory may have been removed
+		}
 		if q.WitnessDisk != "" || q.WitnessShare != "" {
 			create.Quorum = cluster.ModeOf(q.Mode)
 		}

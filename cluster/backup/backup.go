@@ -19,6 +19,7 @@ import (
 	"quorate/cluster"
 	pb "quorate/cluster/clusterpb"
 	"quorate/internal/edited"
+	"quorate/internal/secret"
 )
 
 // MaxSize limits a backup, in bytes. 4,000 VMs take about 4 MiB.
@@ -42,8 +43,8 @@ type file struct {
 }
 
 // Of returns the settings of a cluster, without state that the cluster discovers or changes itself. Unless
-// secrets is set, it omits the options of fence agents, the URLs and passwords of notifications, the keys
-// of archives, and the credentials of users and directories.
+// secrets is set, it omits every secret field, and what is useless without one, such as the other options of a fence
+// agent.
 func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	s = proto.CloneOf(s)
 	c, q := s.Cluster, s.Quorum
@@ -73,9 +74,6 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	for _, t := range s.Notify {
 		t.Id, t.Progress = 0, nil
-		if !secrets {
-			t.Secret, t.Webhook = "", ""
-		}
 	}
 	for _, t := range s.BackupTargets {
 		if t.Archive != nil && !secrets {
@@ -90,9 +88,7 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 	}
 	out.Peers, out.Replicas = s.Peers, s.Replicas
 	for _, p := range s.Peers {
-		if p.Unconfirmed, p.Silent, p.SilentMs = 0, "", 0; !secrets {
-			p.OwnKey = ""
-		}
+		p.Unconfirmed, p.Silent, p.SilentMs = 0, "", 0
 	}
 	for name, r := range s.Replicas {
 		out.Replicas[name] = &pb.Replica{
@@ -115,6 +111,9 @@ func Of(s *pb.State, now time.Time, secrets bool) *Backup {
 		out.Affinities[name] = &pb.Affinity{Name: a.Name, Kind: a.Kind, Hard: a.Hard, Groups: a.Groups}
 	}
 	keepAccounts(out, s, secrets)
+	if !secrets {
+		secret.Omit(out, "")
+	}
 	return &Backup{Version: cluster.Version, Made: now.UTC().Truncate(time.Second), Secrets: secrets, State: out}
 }
 

@@ -14,6 +14,7 @@ import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	descriptorpb "google.golang.org/protobuf/types/descriptorpb"
+	_ "quorate/internal/fieldpb"
 	reflect "reflect"
 	sync "sync"
 	unsafe "unsafe"
@@ -7628,6 +7629,7 @@ type NodeFacts struct {
 	SanPaths      []*SanPath    `protobuf:"bytes,1260,rep,name=san_paths,json=sanPaths,proto3" json:"san_paths,omitempty"`               // the paths to LUNs with several portals, sorted by LUN and portal
 	Stopping      bool          `protobuf:"varint,1300,opt,name=stopping,proto3" json:"stopping,omitempty"`                              // the node's clusterd was told to stop, and has not started since
 	MachineTypes  *MachineTypes `protobuf:"bytes,1620,opt,name=machine_types,json=machineTypes,proto3" json:"machine_types,omitempty"`   // unset: not reported
+	LogKey        []byte        `protobuf:"bytes,2140,opt,name=log_key,json=logKey,proto3" json:"log_key,omitempty"`                     // the node's public key, to which raft's logs are encrypted
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7812,6 +7814,13 @@ func (x *NodeFacts) GetStopping() bool {
 func (x *NodeFacts) GetMachineTypes() *MachineTypes {
 	if x != nil {
 		return x.MachineTypes
+	}
+	return nil
+}
+
+func (x *NodeFacts) GetLogKey() []byte {
+	if x != nil {
+		return x.LogKey
 	}
 	return nil
 }
@@ -25250,7 +25259,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xe0\x1b\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\"\xe0\x1b\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -25378,13 +25387,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bLeftover\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x16\n" +
 	"\x06folder\x18\x02 \x01(\tR\x06folder\x12\x12\n" +
-	"\x04move\x18\x03 \x01(\x04R\x04move\"\x84\x02\n" +
+	"\x04move\x18\x03 \x01(\x04R\x04move\"\x90\x02\n" +
 	"\fNotifyTarget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\x04R\x02id\x12,\n" +
-	"\x04mail\x18\x03 \x01(\v2\x18.quorate.cluster.v1.MailR\x04mail\x12\x18\n" +
-	"\awebhook\x18\x04 \x01(\tR\awebhook\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\tR\x06secret\x12\x1a\n" +
+	"\x04mail\x18\x03 \x01(\v2\x18.quorate.cluster.v1.MailR\x04mail\x12\x1e\n" +
+	"\awebhook\x18\x04 \x01(\tB\x04\xa0\xb6\x18\x01R\awebhook\x12\x1c\n" +
+	"\x06secret\x18\x05 \x01(\tB\x04\xa0\xb6\x18\x01R\x06secret\x12\x1a\n" +
 	"\bseverity\x18\x06 \x01(\tR\bseverity\x12\x14\n" +
 	"\x05kinds\x18\a \x03(\tR\x05kinds\x12>\n" +
 	"\bprogress\x18\b \x01(\v2\".quorate.cluster.v1.NotifyProgressR\bprogress\"x\n" +
@@ -25421,15 +25430,15 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\aarchive\x18\b \x01(\v2!.quorate.cluster.v1.BackupArchiveR\aarchive\x12\x15\n" +
 	"\x02id\x18\x8c\v \x01(\tB\x04\x88\xb5\x18\x10R\x02id\x12.\n" +
 	"\x0fformer_clusters\x18\x8d\v \x03(\tB\x04\x88\xb5\x18\x10R\x0eformerClusters\x12)\n" +
-	"\funcompressed\x18\xec\x0e \x01(\bB\x04\x88\xb5\x18\x10R\funcompressed\"\x93\x01\n" +
+	"\funcompressed\x18\xec\x0e \x01(\bB\x04\x88\xb5\x18\x10R\funcompressed\"\x9f\x01\n" +
 	"\rBackupArchive\x12\x10\n" +
 	"\x03url\x18\x01 \x01(\tR\x03url\x12\x1a\n" +
 	"\bendpoint\x18\x02 \x01(\tR\bendpoint\x12\x16\n" +
-	"\x06region\x18\x03 \x01(\tR\x06region\x12\x1d\n" +
+	"\x06region\x18\x03 \x01(\tR\x06region\x12#\n" +
 	"\n" +
-	"access_key\x18\x04 \x01(\tR\taccessKey\x12\x1d\n" +
+	"access_key\x18\x04 \x01(\tB\x04\xa0\xb6\x18\x04R\taccessKey\x12#\n" +
 	"\n" +
-	"secret_key\x18\x05 \x01(\tR\tsecretKey\"\xe2\x04\n" +
+	"secret_key\x18\x05 \x01(\tB\x04\xa0\xb6\x18\x01R\tsecretKey\"\xe2\x04\n" +
 	"\x0eBackupSchedule\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06target\x18\x02 \x01(\tR\x06target\x12\x1a\n" +
@@ -25520,12 +25529,12 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x16\n" +
 	"\x06stored\x18\x03 \x01(\x03R\x06stored\x12\x12\n" +
 	"\x04full\x18\x04 \x01(\bR\x04full\x12\x12\n" +
-	"\x04note\x18\x05 \x01(\tR\x04note\"\xab\x02\n" +
+	"\x04note\x18\x05 \x01(\tR\x04note\"\xb7\x02\n" +
 	"\x04Peer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x17\n" +
-	"\aown_key\x18\x03 \x01(\tR\x06ownKey\x12\x10\n" +
-	"\x03key\x18\x04 \x01(\fR\x03key\x12\x1c\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1d\n" +
+	"\aown_key\x18\x03 \x01(\tB\x04\xa0\xb6\x18\x01R\x06ownKey\x12\x16\n" +
+	"\x03key\x18\x04 \x01(\fB\x04\xa0\xb6\x18\x04R\x03key\x12\x1c\n" +
 	"\taddresses\x18\x05 \x03(\tR\taddresses\x12\x16\n" +
 	"\x06volume\x18\x06 \x01(\tR\x06volume\x12\x1c\n" +
 	"\tbandwidth\x18\a \x01(\x04R\tbandwidth\x12 \n" +
@@ -25533,11 +25542,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06silent\x18\t \x01(\tR\x06silent\x12\x1b\n" +
 	"\tsilent_ms\x18\n" +
 	" \x01(\x03R\bsilentMs\x12)\n" +
-	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"m\n" +
+	"\rmachine_types\x18\v \x03(\tB\x04\x88\xb5\x18\x11R\fmachineTypes\"s\n" +
 	"\n" +
 	"Invitation\x12,\n" +
-	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\x12\x19\n" +
+	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x1c\n" +
+	"\x06secret\x18\x02 \x01(\fB\x04\xa0\xb6\x18\x01R\x06secret\x12\x19\n" +
 	"\buntil_ms\x18\x03 \x01(\x03R\auntilMs\"J\n" +
 	"\x05Alive\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12\x12\n" +
@@ -25649,7 +25658,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bunlisted\x18\x05 \x01(\bR\bunlisted\"K\n" +
 	"\x05Grant\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.quorate.cluster.v1.UserRoleR\x04role\x12\x10\n" +
-	"\x03tag\x18\x02 \x01(\tR\x03tag\"\x93\x03\n" +
+	"\x03tag\x18\x02 \x01(\tR\x03tag\"\x99\x03\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x1a\n" +
@@ -25657,24 +25666,24 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12 \n" +
 	"\fsigned_in_ms\x18\x05 \x01(\x03R\n" +
 	"signedInMs\x12\x16\n" +
-	"\x06places\x18\x06 \x03(\fR\x06places\x12#\n" +
-	"\rpassword_hash\x18\a \x01(\tR\fpasswordHash\x12E\n" +
+	"\x06places\x18\x06 \x03(\fR\x06places\x12)\n" +
+	"\rpassword_hash\x18\a \x01(\tB\x04\xa0\xb6\x18\x01R\fpasswordHash\x12E\n" +
 	"\rsecond_factor\x18\b \x01(\v2 .quorate.cluster.v1.SecondFactorR\fsecondFactor\x121\n" +
 	"\x06grants\x18\t \x03(\v2\x19.quorate.cluster.v1.GrantR\x06grants\x12\x1c\n" +
 	"\tdirectory\x18\n" +
 	" \x01(\tR\tdirectory\x12\x18\n" +
 	"\asubject\x18\v \x01(\tR\asubject\x12\x16\n" +
-	"\x06groups\x18\f \x03(\tR\x06groups\"d\n" +
-	"\fSecondFactor\x12\x10\n" +
-	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
-	"\tused_step\x18\x02 \x01(\x04R\busedStep\x12%\n" +
-	"\x0erecovery_codes\x18\x03 \x03(\fR\rrecoveryCodes\"\xf3\x01\n" +
+	"\x06groups\x18\f \x03(\tR\x06groups\"p\n" +
+	"\fSecondFactor\x12\x16\n" +
+	"\x03key\x18\x01 \x01(\tB\x04\xa0\xb6\x18\x01R\x03key\x12\x1b\n" +
+	"\tused_step\x18\x02 \x01(\x04R\busedStep\x12+\n" +
+	"\x0erecovery_codes\x18\x03 \x03(\fB\x04\xa0\xb6\x18\x01R\rrecoveryCodes\"\xf9\x01\n" +
 	"\rUserDirectory\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x124\n" +
 	"\x04ldap\x18\x02 \x01(\v2 .quorate.cluster.v1.LdapSettingsR\x04ldap\x124\n" +
 	"\x04oidc\x18\x03 \x01(\v2 .quorate.cluster.v1.OidcSettingsR\x04oidc\x12\x0e\n" +
-	"\x02ca\x18\x04 \x01(\tR\x02ca\x12\x16\n" +
-	"\x06secret\x18\x05 \x01(\tR\x06secret\x12:\n" +
+	"\x02ca\x18\x04 \x01(\tR\x02ca\x12\x1c\n" +
+	"\x06secret\x18\x05 \x01(\tB\x04\xa0\xb6\x18\x01R\x06secret\x12:\n" +
 	"\x06groups\x18\x06 \x03(\v2\".quorate.cluster.v1.DirectoryGroupR\x06groups\"\xc5\x01\n" +
 	"\fLdapSettings\x12\x18\n" +
 	"\aservers\x18\x01 \x03(\tR\aservers\x12\x1b\n" +
@@ -25697,7 +25706,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"AccountAdd\x125\n" +
 	"\aaccount\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.AccountR\aaccount\x12\x17\n" +
-	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\xaa\x03\n" +
+	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\xb0\x03\n" +
 	"\n" +
 	"AccountSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
@@ -25705,8 +25714,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bif_stamp\x18\x03 \x01(\fR\aifStamp\x12)\n" +
 	"\x10keep_certificate\x18\x04 \x01(\fR\x0fkeepCertificate\x121\n" +
 	"\x06grants\x18\x05 \x03(\v2\x19.quorate.cluster.v1.GrantR\x06grants\x12*\n" +
-	"\x11only_these_grants\x18\x06 \x01(\bR\x0fonlyTheseGrants\x12#\n" +
-	"\rpassword_hash\x18\a \x01(\tR\fpasswordHash\x12E\n" +
+	"\x11only_these_grants\x18\x06 \x01(\bR\x0fonlyTheseGrants\x12)\n" +
+	"\rpassword_hash\x18\a \x01(\tB\x04\xa0\xb6\x18\x01R\fpasswordHash\x12E\n" +
 	"\rsecond_factor\x18\b \x01(\v2 .quorate.cluster.v1.SecondFactorR\fsecondFactor\x120\n" +
 	"\x14remove_second_factor\x18\t \x01(\bR\x12removeSecondFactor\x12\x1f\n" +
 	"\bdisabled\x18\n" +
@@ -25714,11 +25723,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\t_disabled\"<\n" +
 	"\rAccountRemove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\x88\x01\n" +
+	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\x8e\x01\n" +
 	"\rAccountSignIn\x125\n" +
 	"\aaccount\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.AccountR\aaccount\x12\x1b\n" +
-	"\ttotp_step\x18\x02 \x01(\x04R\btotpStep\x12#\n" +
-	"\rrecovery_code\x18\x03 \x01(\fR\frecoveryCode\"j\n" +
+	"\ttotp_step\x18\x02 \x01(\x04R\btotpStep\x12)\n" +
+	"\rrecovery_code\x18\x03 \x01(\fB\x04\xa0\xb6\x18\x01R\frecoveryCode\"j\n" +
 	"\x0eAccountRecheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x16\n" +
@@ -25870,10 +25879,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05power\x18\xac\x02 \x01(\v2\x1f.quorate.cluster.v1.PowerSwitchR\x05power\x12$\n" +
 	"\n" +
 	"disk_fault\x18\x94\n" +
-	" \x01(\tB\x04\x88\xb5\x18\x10R\tdiskFault:\x04\x88\xb5\x18\x01\"\xff\x01\n" +
+	" \x01(\tB\x04\x88\xb5\x18\x10R\tdiskFault:\x04\x88\xb5\x18\x01\"\x85\x02\n" +
 	"\vPowerSwitch\x12\x14\n" +
-	"\x05agent\x18\x01 \x01(\tR\x05agent\x12F\n" +
-	"\aoptions\x18\x02 \x03(\v2,.quorate.cluster.v1.PowerSwitch.OptionsEntryR\aoptions\x12\x16\n" +
+	"\x05agent\x18\x01 \x01(\tR\x05agent\x12L\n" +
+	"\aoptions\x18\x02 \x03(\v2,.quorate.cluster.v1.PowerSwitch.OptionsEntryB\x04\xa0\xb6\x18\x02R\aoptions\x12\x16\n" +
 	"\x06always\x18\x03 \x01(\bR\x06always\x12\x19\n" +
 	"\bstay_off\x18\x04 \x01(\bR\astayOff\x12#\n" +
 	"\n" +
@@ -25918,7 +25927,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vNodeAddress\x12\x18\n" +
 	"\anetwork\x18\x01 \x01(\tR\anetwork\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x10\n" +
-	"\x03mac\x182 \x01(\tR\x03mac:\x04\x88\xb5\x18\x01\"\xb8\a\n" +
+	"\x03mac\x182 \x01(\tR\x03mac:\x04\x88\xb5\x18\x01\"\xdc\a\n" +
 	"\tNodeFacts\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12\x17\n" +
 	"\aboot_id\x18\x02 \x01(\tR\x06bootId\x12\x1d\n" +
@@ -25948,7 +25957,8 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tsan_paths\x18\xec\t \x03(\v2\x1b.quorate.cluster.v1.SanPathB\x04\x90\xb5\x18\x01R\bsanPaths\x12!\n" +
 	"\bstopping\x18\x94\n" +
 	" \x01(\bB\x04\x90\xb5\x18\x01R\bstopping\x12L\n" +
-	"\rmachine_types\x18\xd4\f \x01(\v2 .quorate.cluster.v1.MachineTypesB\x04\x90\xb5\x18\x01R\fmachineTypes:\x04\x88\xb5\x18\x01\"T\n" +
+	"\rmachine_types\x18\xd4\f \x01(\v2 .quorate.cluster.v1.MachineTypesB\x04\x90\xb5\x18\x01R\fmachineTypes\x12\"\n" +
+	"\alog_key\x18\xdc\x10 \x01(\fB\b\x90\xb5\x18\x01\xa0\xb6\x18\x04R\x06logKey:\x04\x88\xb5\x18\x01\"T\n" +
 	"\fMachineTypes\x12\x1e\n" +
 	"\acurrent\x18\x01 \x03(\tB\x04\x90\xb5\x18\x01R\acurrent\x12$\n" +
 	"\n" +
@@ -25963,13 +25973,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"latency_us\x18\x05 \x01(\x03B\x04\x90\xb5\x18\x01R\tlatencyUs\x12\x1c\n" +
 	"\x06reason\x18\x06 \x01(\tB\x04\x90\xb5\x18\x01R\x06reason\",\n" +
 	"\bHardware\x12 \n" +
-	"\bemulated\x18\x01 \x03(\tB\x04\x90\xb5\x18\x01R\bemulated\"\xad\x01\n" +
+	"\bemulated\x18\x01 \x03(\tB\x04\x90\xb5\x18\x01R\bemulated\"\xb1\x01\n" +
 	"\tNodeTrust\x12\x16\n" +
 	"\x03has\x18\x01 \x01(\x04B\x04\x90\xb5\x18\x01R\x03has\x12\x1a\n" +
 	"\x05shows\x18\x02 \x01(\x04B\x04\x90\xb5\x18\x01R\x05shows\x12\x1a\n" +
 	"\x05signs\x18\x03 \x01(\x04B\x04\x90\xb5\x18\x01R\x05signs\x12\x1c\n" +
-	"\x06gossip\x18\x04 \x01(\x04B\x04\x90\xb5\x18\x01R\x06gossip\x12\x16\n" +
-	"\x03key\x18\x05 \x01(\fB\x04\x90\xb5\x18\x01R\x03key\x12\x1a\n" +
+	"\x06gossip\x18\x04 \x01(\x04B\x04\x90\xb5\x18\x01R\x06gossip\x12\x1a\n" +
+	"\x03key\x18\x05 \x01(\fB\b\x90\xb5\x18\x01\xa0\xb6\x18\x04R\x03key\x12\x1a\n" +
 	"\x05fault\x18\x06 \x01(\tB\x04\x90\xb5\x18\x01R\x05fault\"W\n" +
 	"\bWatchdog\x12\x16\n" +
 	"\x06device\x18\x01 \x01(\tR\x06device\x12\x1d\n" +
@@ -26162,11 +26172,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\vWatchAnswer\x12\x13\n" +
 	"\x05at_ms\x18\x01 \x01(\x03R\x04atMs\x12.\n" +
 	"\x03act\x18\x02 \x01(\x0e2\x1c.quorate.cluster.v1.WatchActR\x03act\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\xaf\x02\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\"\xb5\x02\n" +
 	"\bResource\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04type\x18\x02 \x01(\tR\x04type\x12F\n" +
-	"\bsettings\x18\x03 \x03(\v2*.quorate.cluster.v1.Resource.SettingsEntryR\bsettings\x12:\n" +
+	"\x04type\x18\x02 \x01(\tR\x04type\x12L\n" +
+	"\bsettings\x18\x03 \x03(\v2*.quorate.cluster.v1.Resource.SettingsEntryB\x04\xa0\xb6\x18\x02R\bsettings\x12:\n" +
 	"\x05needs\x18\x04 \x03(\v2\x19.quorate.cluster.v1.AnyOfB\t\x9a\xb5\x18\x05needsR\x05needs\x12:\n" +
 	"\x06policy\x18\x05 \x01(\v2\".quorate.cluster.v1.ResourcePolicyR\x06policy\x1a;\n" +
 	"\rSettingsEntry\x12\x10\n" +
@@ -26759,10 +26769,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"PeerInvite\x12>\n" +
 	"\n" +
 	"invitation\x18\x01 \x01(\v2\x1e.quorate.cluster.v1.InvitationR\n" +
-	"invitation\"O\n" +
+	"invitation\"U\n" +
 	"\aPeerAdd\x12,\n" +
-	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x16\n" +
-	"\x06secret\x18\x02 \x01(\fR\x06secret\"l\n" +
+	"\x04peer\x18\x01 \x01(\v2\x18.quorate.cluster.v1.PeerR\x04peer\x12\x1c\n" +
+	"\x06secret\x18\x02 \x01(\fB\x04\xa0\xb6\x18\x01R\x06secret\"l\n" +
 	"\aPeerSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
 	"\taddresses\x18\x02 \x03(\tR\taddresses\x12!\n" +

@@ -8,14 +8,8 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"quorate/internal/edited"
+	"quorate/internal/secret"
 )
-
-// hidden is the placeholder for a secret.
-const hidden = "(hidden)"
-
-// minSecretLen is the minimum length in bytes of a secret that is redacted from other files. Shorter secrets
-// would match parts of words.
-const minSecretLen = 4
 
 var (
 	secretKey = regexp.MustCompile(`passw|passphrase|secret|token|credential`)
@@ -45,33 +39,26 @@ func (s *secrets) redactConfig(file []byte) ([]byte, error) {
 }
 
 // redactNode redacts values whose key, or a parent key, names a secret. The path of a secret file is not a secret.
-func (s *secrets) redactNode(n *yaml.Node, secret bool) {
+func (s *secrets) redactNode(n *yaml.Node, isSecret bool) {
 	n.HeadComment, n.LineComment, n.FootComment = "", "", ""
-	if n.Kind == yaml.ScalarNode && secret && n.Value != "" {
+	if n.Kind == yaml.ScalarNode && isSecret && n.Value != "" {
 		s.texts = append(s.texts, n.Value)
-		n.Value, n.Tag, n.Style = hidden, "!!str", 0
+		n.Value, n.Tag, n.Style = secret.Hidden, "!!str", 0
 	}
 	for i, c := range n.Content {
-		below := secret
+		below := isSecret
 		if n.Kind == yaml.MappingNode {
 			key := strings.ToLower(n.Content[i&^1].Value)
-			below = i%2 == 1 && (secret || secretKey.MatchString(key) && !strings.HasSuffix(key, "file"))
+			below = i%2 == 1 && (isSecret || secretKey.MatchString(key) && !strings.HasSuffix(key, "file"))
 		}
 		s.redactNode(c, below)
 	}
 }
 
-// replacer returns a function that redacts all secrets in a text. Longer secrets are replaced first, because
-// they may contain shorter ones.
+// replacer returns a function that redacts all secrets in a text.
 func (s *secrets) replacer() func(string) string {
-	texts := slices.DeleteFunc(slices.Clone(s.texts), func(t string) bool { return len(t) < minSecretLen })
-	slices.SortFunc(texts, func(a, b string) int { return len(b) - len(a) })
-	var pairs []string
-	for _, t := range texts {
-		pairs = append(pairs, t, hidden)
-	}
-	known := strings.NewReplacer(pairs...)
+	known := secret.Remover(s.texts)
 	return func(text string) string {
-		return privateKey.ReplaceAllString(inURL.ReplaceAllString(known.Replace(text), "${1}"+hidden+"@"), hidden)
+		return privateKey.ReplaceAllString(inURL.ReplaceAllString(known.Replace(text), "${1}"+secret.Hidden+"@"), secret.Hidden)
 	}
 }

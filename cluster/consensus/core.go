@@ -103,6 +103,8 @@ type Core struct {
 	durable    uint64 // the commit index that the log has
 
 	begun *round // the partly finished round of Process, or nil
+	// maintenanceDue is set by each tick, and by each configuration change, since a new member may host the witness.
+	maintenanceDue bool
 
 	ticks       int    // since the start
 	led         int    // the tick at which a leader was last heard, or this voter last led
@@ -147,6 +149,7 @@ const noTerm = 1<<64 - 1
 func (c *Core) Tick() {
 	c.ticks++
 	c.sinceHup++
+	c.maintenanceDue = true
 	c.noteLead()
 	c.rn.Tick()
 	if c.cfg.Witness {
@@ -333,7 +336,7 @@ func (c *Core) Leader() bool { return c.rn.BasicStatus().RaftState == raft.State
 func (c *Core) Process(ctx context.Context) (Output, error) {
 	if c.begun == nil {
 		if !c.rn.HasReady() {
-			return Output{}, nil
+			return Output{}, c.maintainLog(ctx)
 		}
 		out := Output{Progress: true}
 		if err := c.begin(c.rn.Ready(), &out); err != nil || len(out.Applied) > 0 {
@@ -499,6 +502,7 @@ func (c *Core) change(e *raftpb.Entry, cc raftpb.ConfChangeI) {
 	c.changing = true
 	c.conf = c.rn.ApplyConfChange(cc)
 	c.changing = false
+	c.maintenanceDue = true
 	c.applied = e.GetIndex()
 }
 

@@ -25,43 +25,93 @@ type State struct {
 
 // Log is a voter's log on a device.
 type Log struct {
-	j   *journal.Journal
-	enc encoder
+	j       *journal.Journal
+	enc     encoder
+	sealing *Sealing // nil: the log is never encrypted
+	seal    *seal    // nil: the log is not encrypted now
+	// hasState is false until the first snapshot with a state is written. A voter gets no entries before that.
+	hasState bool
 }
 
 // CreateLog starts a log with a snapshot, overwriting the device's contents.
 func CreateLog(ctx context.Context, dev disk.Device, opt journal.Options, snap *raftpb.Snapshot) (*Log, State, error) {
-	data, err := proto.Marshal(snap)
+	return CreateSealedLog(ctx, dev, opt, snap, nil)
+}
+
+// CreateSealedLog is like CreateLog for a log that is encrypted as soon as sealing names readers.
+func CreateSealedLog(ctx context.Context, dev disk.Device, opt journal.Options, snap *raftpb.Snapshot, sealing *Sealing) (
+	*Log, State, error,
+) {
+	l := &Log{sealing: sealing}
+	data, seal, err := l.encodeSnapshot(snap)
 	if err != nil {
 		return nil, State{}, err
 	}
-	j, err := journal.Create(ctx, dev, opt, data)
-	if err != nil {
+	if l.j, err = journal.Create(ctx, dev, opt, data); err != nil {
 		return nil, State{}, err
 	}
+	l.seal = seal
+	l.hasState = len(snap.GetData()) > 0
 	hard := &raftpb.HardState{
 		Term: proto.Uint64(snap.GetMetadata().GetTerm()), Vote: proto.Uint64(0), Commit: proto.Uint64(snap.GetMetadata().GetIndex()),
 	}
-	l := &Log{j: j}
 	return l, State{Snapshot: snap, Hard: hard}, l.Save(ctx, hard, nil)
 }
 
-// OpenLog reads a log; see journal.Open for its errors.
+// OpenLog reads a log that is not encrypted; see journal.Open for its errors.
 func OpenLog(ctx context.Context, dev disk.Device, opt journal.Options) (*Log, State, error) {
+	return OpenSealedLog(ctx, dev, opt, nil)
+}
+
+// OpenSealedLog is like OpenLog for a log that may be encrypted. It may also return ErrNotReader.
+func OpenSealedLog(ctx context.Context, dev disk.Device, opt journal.Options, sealing *Sealing) (*Log, State, error) {
 	j, c, err := journal.Open(ctx, dev, opt)
 	if err != nil {
 		return nil, State{}, err
 	}
+	snapshot, seal, err := sealing.openSnapshot(c.Snapshot)
+	if err != nil {
+		return nil, State{}, err
+	}
 	s := State{Snapshot: &raftpb.Snapshot{}, Hard: &raftpb.HardState{}}
-	if err := proto.Unmarshal(c.Snapshot, s.Snapshot); err != nil {
+	if err := proto.Unmarshal(snapshot, s.Snapshot); err != nil {
 		return nil, State{}, fmt.Errorf("%w: the snapshot: %w", journal.ErrCorrupt, err)
 	}
 	for i, data := range c.Records {
-		if err := s.replay(data); err != nil {
+		record, err := seal.openRecord(data)
+		if err == nil {
+			err = s.replay(record)
+		}
+		if err != nil {
 			return nil, State{}, fmt.Errorf("%w: record %d: %w", journal.ErrCorrupt, i+1, err)
 		}
 	}
-	return &Log{j: j}, s, nil
+	return &Log{j: j, sealing: sealing, seal: seal, hasState: len(s.Snapshot.GetData()) > 0}, s, nil
+}
+
+// encodeSnapshot returns the new beginning of the log, and the seal for the records that follow it.
+func (l *Log) encodeSnapshot(snap *raftpb.Snapshot) ([]byte, *seal, error) {
+	data, err := proto.Marshal(snap)
+	if err != nil || l.sealing == nil {
+		return data, nil, err
+	}
+	readers, err := l.sealing.ReadersOf(snap.GetData())
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the nodes in the snapshot: %w", err)
+	}
+	if len(readers) == 0 {
+		return data, nil, nil
+	}
+	return l.sealing.sealSnapshot(data, readers, l.unerasedAfterCompaction())
+}
+
+// encodeRecord returns a record as it is stored under a seal. The result is valid until the next call.
+func (l *Log) encodeRecord(seal *seal, hard *raftpb.HardState, entries []*raftpb.Entry) ([]byte, error) {
+	record, err := l.enc.encode(hard, entries)
+	if err != nil {
+		return nil, err
+	}
+	return seal.sealRecord(record)
 }
 
 // replay applies one record. Later entries replace earlier ones from their index on.
@@ -138,7 +188,7 @@ func reuseBuffer(buf []byte) []byte {
 // the caller must call Compact.
 func (l *Log) Save(ctx context.Context, hard *raftpb.HardState, entries []*raftpb.Entry) error {
 	if mutant.On("hard state before entries") && len(entries) > 0 {
-		data, err := l.enc.encode(hard, nil)
+		data, err := l.encodeRecord(l.seal, hard, nil)
 		if err != nil {
 			return err
 		}
@@ -146,7 +196,7 @@ func (l *Log) Save(ctx context.Context, hard *raftpb.HardState, entries []*raftp
 			return err
 		}
 	}
-	data, err := l.enc.encode(hard, entries)
+	data, err := l.encodeRecord(l.seal, hard, entries)
 	if err != nil {
 		return err
 	}
@@ -156,15 +206,20 @@ func (l *Log) Save(ctx context.Context, hard *raftpb.HardState, entries []*raftp
 // Compact replaces the log by a snapshot, the hard state and the entries that
 // follow the snapshot.
 func (l *Log) Compact(ctx context.Context, snap *raftpb.Snapshot, hard *raftpb.HardState, entries []*raftpb.Entry) error {
-	data, err := proto.Marshal(snap)
+	data, seal, err := l.encodeSnapshot(snap)
 	if err != nil {
 		return err
 	}
-	rec, err := l.enc.encode(hard, entries)
+	rec, err := l.encodeRecord(seal, hard, entries)
 	if err != nil {
 		return err
 	}
-	return l.j.Compact(ctx, data, [][]byte{rec})
+	if err := l.j.Compact(ctx, data, [][]byte{rec}); err != nil {
+		return err
+	}
+	l.seal = seal
+	l.hasState = len(snap.GetData()) > 0
+	return nil
 }
 
 // Crowded reports whether the log should be compacted.

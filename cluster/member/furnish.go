@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"connectrpc.com/connect"
+	"google.golang.org/protobuf/proto"
 
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
@@ -277,12 +278,18 @@ func (m *Member) SetQuorum(ctx context.Context, w WitnessWish, why string) error
 	if err != nil {
 		return err
 	}
+	var before *pb.Quorum
+	m.DB.View(func(s *pb.State) { before = proto.CloneOf(s.Quorum) })
 	_, err = m.Propose(ctx, &pb.Command{Kind: &pb.Command_QuorumSet{QuorumSet: cmd}})
 	end(!replica.IsRefused(err))
 	if err != nil {
 		return err
 	}
-	return m.waitVotes(ctx)
+	if err := m.waitVotes(ctx); err != nil {
+		return err
+	}
+	m.eraseDroppedWitness(ctx, before)
+	return nil
 }
 
 // prepareWitness claims and formats the new witness disk, unless it already is the witness, and puts it into

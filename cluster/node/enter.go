@@ -42,7 +42,7 @@ func (n *Node) Found(ctx context.Context, name string, format uint32) error {
 		},
 		&pb.Node{
 			Id: 1, Name: n.opt.Name, Addresses: addrs, ApiPort: uint64(port), KeeperPort: uint64(n.opt.KeeperPort),
-			GossipPort: uint64(n.opt.GossipPort), Facts: n.server.Facts(ctx),
+			GossipPort: uint64(n.opt.GossipPort), Facts: n.facts(ctx),
 		},
 	)
 	snap, err := foundingSnapshot(db, 1)
@@ -76,7 +76,7 @@ func (n *Node) issueOwnBundle(a *trust.Authority, clusterID string, nodeID uint6
 
 // enterCluster makes this node the member nodeID. It writes the log before the identity.
 func (n *Node) enterCluster(ctx context.Context, b trust.Bundle, clusterID string, nodeID uint64, snap *raftpb.Snapshot) error {
-	if err := prepareLog(ctx, n.opt.LogPath(), logOptions(&trust.Identity{ClusterID: clusterID, NodeID: nodeID}), snap); err != nil {
+	if err := n.prepareLog(ctx, n.opt.LogPath(), logOptions(&trust.Identity{ClusterID: clusterID, NodeID: nodeID}), snap); err != nil {
 		return err
 	}
 	id, err := n.self.Join(b)

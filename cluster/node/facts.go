@@ -13,11 +13,18 @@ import (
 	"quorate/cluster/sanpath"
 )
 
+// facts returns the facts of this server, with the public key for raft's logs.
+func (n *Node) facts(ctx context.Context) *pb.NodeFacts {
+	facts := n.server.Facts(ctx)
+	facts.LogKey = n.logKey.PublicKey().Bytes()
+	return facts
+}
+
 // reportFacts keeps this node's facts and addresses in the database up to date.
 func (m *part) reportFacts() {
 	ticker := time.NewTicker(5 * time.Second)
 	defer ticker.Stop()
-	facts := m.n.server.Facts(m.ctx)
+	facts := m.n.facts(m.ctx)
 	for {
 		unreached, changed := m.agent.Unreached()
 		facts.UnreachedDisks, facts.Trust = unreached, m.follower.Report()

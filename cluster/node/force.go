@@ -100,7 +100,7 @@ func (n *Node) rewriteLog(ctx context.Context, m *part) error {
 	if err != nil {
 		return err
 	}
-	_, state, err := consensus.OpenLog(ctx, dev, logOptions(m.id))
+	_, state, err := consensus.OpenSealedLog(ctx, dev, logOptions(m.id), n.sealing(m.db))
 	if err = errors.Join(err, dev.Close()); err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (n *Node) rewriteLog(ctx context.Context, m *part) error {
 	if err != nil {
 		return err
 	}
-	if err := prepareLog(ctx, path+".new", logOptions(m.id), snap); err != nil {
+	if err := n.prepareLog(ctx, path+".new", logOptions(m.id), snap); err != nil {
 		return err
 	}
 	return swapInNewFile(path, path+".before")
@@ -154,8 +154,8 @@ func (n *Node) supersede(m *part, incarnation uint64) {
 }
 
 // archiveLog archives the log and starts an empty one, which the leader then fills.
-func archiveLog(ctx context.Context, path string, opt journal.Options) error {
-	if err := prepareLog(ctx, path+".new", opt, nil); err != nil {
+func (n *Node) archiveLog(ctx context.Context, path string, opt journal.Options) error {
+	if err := n.prepareLog(ctx, path+".new", opt, nil); err != nil {
 		return err
 	}
 	return swapInNewFile(path, path+".superseded")

@@ -81,7 +81,7 @@ func TestRecordedIncarnationSurvivesCrash(t *testing.T) {
 	if err := os.WriteFile(n.opt.LogPath(), []byte("old"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := archiveLog(context.Background(), n.opt.LogPath(), opt); err != nil {
+	if err := n.archiveLog(context.Background(), n.opt.LogPath(), opt); err != nil {
 		t.Fatal(err)
 	}
 	if kept, err := os.ReadFile(filepath.Join(dir, "raft.log.superseded")); err != nil || string(kept) != "old" {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"go.uber.org/zap"
 
 	"quorate/cluster"
 	"quorate/cluster/agent"
@@ -175,7 +176,13 @@ type hosting struct {
 	mu   sync.Mutex
 	inst *consensus.Replica // set while this node hosts the witness
 	keep bool               // see Core.SetKeep
+	// yieldUntil is when this node may take the witness again, after it could not decrypt the log.
+	yieldUntil time.Time
 }
+
+// notReaderPause is how long a node that cannot decrypt the witness's log leaves the witness to the others. It was added while the
+// witness was unreachable, and the next host encrypts the log for it too.
+const notReaderPause = 30 * time.Second
 
 func newHosting(m *part, voter uint64, at witnessLocation) *hosting {
 	h := &hosting{m: m, voter: voter, at: at}
@@ -218,7 +225,9 @@ func (h *hosting) setKeep(on bool) {
 }
 
 func (h *hosting) situation() quorum.Situation {
-	s := quorum.Situation{Self: h.m.id.NodeID, Wanted: true}
+	h.mu.Lock()
+	s := quorum.Situation{Self: h.m.id.NodeID, Wanted: time.Now().After(h.yieldUntil)}
+	h.mu.Unlock()
 	st := h.m.raft.Status()
 	switch {
 	case st.IsLeader:
@@ -234,10 +243,16 @@ func (h *hosting) situation() quorum.Situation {
 func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	ctx, cancel := context.WithTimeout(h.m.ctx, agent.OpenTimeout)
 	defer cancel()
-	log, state, err := consensus.OpenLog(ctx, w.Device, w.Journal)
+	db := replica.New()
+	log, state, err := consensus.OpenSealedLog(ctx, w.Device, w.Journal, h.m.n.sealing(db))
 	if voting := slices.Contains(h.m.raft.Status().Voters, h.voter); errors.Is(err, journal.ErrForeign) && !voting {
 		// This is a new witness, or a LUN that another voter used: the leader sends it the whole state.
-		log, state, err = consensus.CreateLog(ctx, w.Device, w.Journal, &raftpb.Snapshot{})
+		log, state, err = consensus.CreateSealedLog(ctx, w.Device, w.Journal, &raftpb.Snapshot{}, h.m.n.sealing(db))
+	}
+	if errors.Is(err, consensus.ErrNotReader) {
+		h.mu.Lock()
+		h.yieldUntil = time.Now().Add(notReaderPause)
+		h.mu.Unlock()
 	}
 	if err != nil {
 		return nil, witnessLogError(err)
@@ -248,7 +263,7 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	}
 	r, err := consensus.Start(consensus.Options{VoterConfig: consensus.VoterConfig{
 		CoreConfig: consensus.CoreConfig{
-			ID: h.voter, Log: log, State: state, Machine: replica.New(), Guard: guard, Witness: true, Host: h.m.id.NodeID,
+			ID: h.voter, Log: log, State: state, Machine: db, Guard: guard, Witness: true, Host: h.m.id.NodeID,
 			Confirm: w.Confirm, Logger: raftLogger{h.m.log.Named("raft-witness").Sugar()},
 			Send: func(ms []*raftpb.Message) { h.m.transport.Send(ms, w.Generation) },
 		},
@@ -263,7 +278,19 @@ func (h *hosting) start(w witness.Hosted) (witness.Instance, error) {
 	h.mu.Unlock()
 	h.m.transport.SetHosting(h.voter, w.Generation)
 	go h.recordHosting(w.Generation)
+	if h.at.share != "" {
+		go h.removeEarlierLogs(w.Generation)
+	}
 	return &instance{Replica: r, h: h}, nil
+}
+
+// removeEarlierLogs removes the log of the previous host of a witness on a share, which may be unencrypted.
+func (h *hosting) removeEarlierLogs(generation uint64) {
+	ctx, cancel := context.WithTimeout(h.m.ctx, agent.OpenTimeout)
+	defer cancel()
+	if err := h.m.n.server.Share(h.at.share, h.m.id.ClusterID).RemoveLogsBefore(ctx, generation); err != nil {
+		h.m.log.Info("an earlier log of the witness remains until its next takeover", zap.Error(err))
+	}
 }
 
 // recordHosting records the witness host in the database, for display to operators. A failure is harmless.
@@ -302,6 +329,10 @@ func (i *instance) Stop() {
 // witnessLogError recommends a new witness only if the log is lost. After a timeout or an I/O error the log
 // still exists.
 func witnessLogError(err error) error {
+	if errors.Is(err, consensus.ErrNotReader) {
+		return fmt.Errorf("the witness has not been reachable since this node was added; start a node that was in the cluster before, "+
+			"or give the cluster a new witness with `clusterctl quorum set`: %w", err)
+	}
 	if errors.Is(err, journal.ErrCorrupt) || errors.Is(err, journal.ErrForeign) {
 		return fmt.Errorf("the witness has a vote, but its log is lost; give the cluster a new witness with `clusterctl quorum set`: %w", err)
 	}

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/hpke"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -31,6 +32,7 @@ import (
 	"quorate/cluster/trust"
 	"quorate/csv/volume"
 	"quorate/disk/san"
+	"quorate/internal/secret"
 )
 
 // Node is a running clusterd.
@@ -38,8 +40,11 @@ type Node struct {
 	opt    options.Node
 	log    *zap.Logger
 	self   *trust.Self
-	san    *san.San
-	server *agent.Server
+	logKey hpke.PrivateKey // decrypts raft's logs
+	// logFilter hides the secrets of the database in log.
+	logFilter secret.LogFilter
+	san       *san.San
+	server    *agent.Server
 	// replace is passed to the agent; see Replace.
 	replace func(*agent.World)
 
@@ -68,7 +73,9 @@ func New(opt options.Node) (*Node, error) {
 	if err := opt.Validate(); err != nil {
 		return nil, fmt.Errorf("clusterd's options: %w", err)
 	}
-	n := &Node{opt: opt, log: opt.Log, ended: make(chan struct{})}
+	n := &Node{opt: opt, ended: make(chan struct{})}
+	n.log = n.logFilter.Wrap(opt.Log)
+	n.opt.Log = n.log
 	n.metrics = metrics.New(n)
 	return n, nil
 }
@@ -95,6 +102,9 @@ func (n *Node) Start() (err error) {
 		return err
 	}
 	if n.self, err = trust.OpenSelf(n.opt.IdentityDir(), n.opt.Name); err != nil {
+		return err
+	}
+	if n.logKey, err = n.self.LogKey(); err != nil {
 		return err
 	}
 	initiator, err := n.opt.InitiatorName()

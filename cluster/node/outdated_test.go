@@ -97,7 +97,7 @@ func TestOutdatedNodeAsksForUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := prepareLog(t.Context(), n.opt.LogPath(), logOptions(id), snap); err != nil {
+	if err := n.prepareLog(t.Context(), n.opt.LogPath(), logOptions(id), snap); err != nil {
 		t.Fatal(err)
 	}
 	isTooOld(t, startUnjoinedNode(t, dir))

@@ -90,7 +90,7 @@ func foundingSnapshot(db *cluster.Database, first uint64) (*raftpb.Snapshot, err
 
 // prepareLog creates the raft log of a joining or founding node. It must precede the identity: a member
 // without a log would not know what it has promised to other voters.
-func prepareLog(ctx context.Context, path string, opt journal.Options, snap *raftpb.Snapshot) error {
+func (n *Node) prepareLog(ctx context.Context, path string, opt journal.Options, snap *raftpb.Snapshot) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -105,7 +105,7 @@ func prepareLog(ctx context.Context, path string, opt journal.Options, snap *raf
 	if err := dev.Fill(ctx); err != nil {
 		return fmt.Errorf("allocate %d MiB for the log: %w", logSize>>20, err)
 	}
-	_, _, err = consensus.CreateLog(ctx, dev, opt, snap)
+	_, _, err = consensus.CreateSealedLog(ctx, dev, opt, snap, n.sealing(replica.New()))
 	return err
 }
 
@@ -118,7 +118,7 @@ func (n *Node) startMembership(id *trust.Identity, fresh *bool) error {
 		m.stop()
 	}
 	if errors.Is(err, cluster.ErrSuperseded) { // the new incarnation was recorded, but the old log is not archived yet
-		if err = archiveLog(context.Background(), n.opt.LogPath(), logOptions(id)); err == nil {
+		if err = n.archiveLog(context.Background(), n.opt.LogPath(), logOptions(id)); err == nil {
 			return n.startMembership(id, nil)
 		}
 	}
@@ -141,8 +141,11 @@ func (m *part) start(fresh bool) error {
 	if m.logFile, err = file.Open(opt.LogPath(), 0); err != nil {
 		return err
 	}
-	log, state, err := consensus.OpenLog(m.ctx, m.logFile, logOptions(m.id))
-	if err != nil {
+	log, state, err := consensus.OpenSealedLog(m.ctx, m.logFile, logOptions(m.id), m.n.sealing(m.db))
+	if errors.Is(err, consensus.ErrNotReader) {
+		return fmt.Errorf("%w: %s and %s are from different installations: restore both from the same copy, or evict the node "+
+			"and add it again", err, opt.LogPath(), opt.IdentityDir())
+	} else if err != nil {
 		return err
 	}
 	if err := m.initTimings(fresh); err != nil {
@@ -181,6 +184,8 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.pollLoad)
 	m.wg.Go(m.watchRemoval)
 	m.wg.Go(m.spendEnrollKey)
+	m.wg.Go(m.hideSecretsInLog)
+	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })
 	m.wg.Go(func() { protect.VerifyOnSchedule(m.ctx, m.admin) })

@@ -15,6 +15,7 @@ import (
 
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/notify"
+	"quorate/internal/secret"
 )
 
 // maxError limits the length of a reported error in characters, because it includes text from the remote
@@ -33,7 +34,7 @@ func Deliver(ctx context.Context, t *pb.NotifyTarget, m *notify.Message) error {
 	if err == nil {
 		return nil
 	}
-	text := []rune(notify.Line(err.Error()))
+	text := []rune(notify.Line(secret.Remover(secret.Values(t)).Replace(err.Error())))
 	return errors.New(string(text[:min(len(text), maxError)]))
 }
 

@@ -98,6 +98,8 @@ type Journal struct {
 	base  int64  // the end of the data that Compact wrote
 	index uint64 // next record's number
 	err   error
+	// erased is how many bytes of the idle area EraseIdle has overwritten since the last compaction.
+	erased int64
 	// buf is reused from record to record. An unacknowledged write may still read it, but no append follows a
 	// failed write.
 	buf []byte
@@ -227,8 +229,29 @@ func (j *Journal) Compact(ctx context.Context, snapshot []byte, keep [][]byte) e
 		return j.fail("compact", err)
 	}
 	j.seq, j.pos, j.base, j.index = seq, int64(len(buf)), int64(len(buf)), uint64(len(keep)+1)
+	j.erased = 0
 	return nil
 }
+
+// erasePiece is how many bytes one call of EraseIdle overwrites.
+const erasePiece = 1 << 20
+
+// EraseIdle overwrites the next piece of the idle area with zeros, and reports whether all of it is erased. The next Compact makes
+// that durable.
+func (j *Journal) EraseIdle(ctx context.Context) (done bool, err error) {
+	if j.err != nil || j.IdleErased() {
+		return j.err == nil, j.err
+	}
+	zeros := make([]byte, min(erasePiece, j.areaSize()-j.erased))
+	if err := j.dev.WriteAt(ctx, zeros, j.areaOffset(j.seq+1)+j.erased); err != nil {
+		return false, j.fail("erase", err)
+	}
+	j.erased += int64(len(zeros))
+	return j.IdleErased(), nil
+}
+
+// IdleErased reports whether EraseIdle has overwritten the whole idle area.
+func (j *Journal) IdleErased() bool { return j.erased == j.areaSize() }
 
 func (j *Journal) flush(ctx context.Context) error {
 	if mutant.On("append without flush") {

@@ -1,5 +1,10 @@
-// Package secret reads passwords, passphrases and tokens from files, so that they do not appear in process
-// listings. The secret is the first non-empty line. The file may have been saved by any editor.
+// Package secret keeps passwords, passphrases, tokens and keys out of places where others can read them.
+//
+// It reads them from files, so that they do not appear in process listings. The secret is the first non-empty
+// line. The file may have been saved by any editor.
+//
+// It finds them in protobuf messages by the option `secrecy` of their fields, and removes them from messages, texts
+// and logs.
 package secret
 
 import (

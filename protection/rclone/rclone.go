@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"quorate/internal/child"
+	"quorate/internal/secret"
 )
 
 // Remote is a directory in a bucket.
@@ -101,7 +102,8 @@ func (r Remote) run(ctx context.Context, name string, in io.Reader, out io.Write
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	default:
-		return fmt.Errorf("rclone fails for %s: %w: %q", r.URL, err, bytes.TrimSpace(said.text))
+		text := secret.Remover([]string{strings.TrimSpace(r.SecretKey)}).Replace(string(said.text))
+		return fmt.Errorf("rclone fails for %s: %w: %q", r.URL, err, strings.TrimSpace(text))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"quorate/disk"
@@ -77,7 +78,9 @@ func (s *Share) Format(ctx context.Context, incarnation uint64) error {
 func (s *Share) Remove(ctx context.Context) error {
 	names, err := s.files.Logs(ctx, s.folder)
 	for _, n := range append(names, s.head(), s.folder) {
-		err = errors.Join(err, s.files.Remove(ctx, n))
+		if failed := s.files.Remove(ctx, n); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
 	}
 	return err
 }

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"quorate/internal/secret"
 )
 
 // Agent is a service that an OCF resource agent runs (Open Cluster Framework, resource agent API
@@ -106,7 +108,7 @@ func (a Agent) act(ctx context.Context, in cgroup, action, level string, out *os
 }
 
 func (a Agent) refusal(action string, status int, out *os.File) error {
-	err := exitError(action+" of "+a.Name, status, out)
+	err := exitError(action+" of "+a.Name, status, out, secret.AmongParameters(a.Parameters)...)
 	if means := ocfMeans[status]; means != "" {
 		return fmt.Errorf("%s: %w", means, err)
 	}

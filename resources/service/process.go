@@ -1,7 +1,6 @@
 package service
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"time"
 
 	"quorate/internal/child"
+	"quorate/internal/secret"
 )
 
 // process is a program that runs to completion in a cgroup. Processes that it leaves behind stay there.
@@ -66,19 +66,25 @@ func (p process) run(ctx context.Context) (int, error) {
 	return 0, nil
 }
 
-// outputTail returns the end of a program's output, as one line.
-func outputTail(f *os.File) string {
+// outputTail returns the end of a program's output, as one line and without the given secrets.
+func outputTail(f *os.File, secrets ...string) string {
 	const most = 300
+	longest := 0
+	for _, s := range secrets {
+		longest = max(longest, len(s))
+	}
 	info, err := f.Stat()
 	if err != nil {
 		return ""
 	}
-	b := make([]byte, min(info.Size(), most))
+	b := make([]byte, min(info.Size(), int64(most+longest))) // a secret that reaches into the end is read whole
 	n, err := f.ReadAt(b, info.Size()-int64(len(b)))
 	if err != nil && !errors.Is(err, io.EOF) {
 		return ""
 	}
-	lines := strings.FieldsFunc(string(bytes.ToValidUTF8(b[:n], nil)), func(r rune) bool { return r == '\n' || r == '\r' })
+	text := secret.Remover(secrets).Replace(string(b[:n]))
+	text = strings.ToValidUTF8(text[max(0, len(text)-most):], "")
+	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
 	if len(lines) > 2 {
 		lines = lines[len(lines)-2:]
 	}
@@ -135,8 +141,8 @@ func (h Host) scratch() (*os.File, error) {
 }
 
 // exitError describes an exit status other than 0.
-func exitError(what string, status int, f *os.File) error {
-	if text := outputTail(f); text != "" {
+func exitError(what string, status int, f *os.File, secrets ...string) error {
+	if text := outputTail(f, secrets...); text != "" {
 		return fmt.Errorf("%s returned %d: %s", what, status, text)
 	}
 	return fmt.Errorf("%s returned %d without any output", what, status)

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 
 	"quorate/cluster/access/accesspb"
+	"quorate/internal/limit"
 )
 
 const introduction = `# API
@@ -34,7 +35,9 @@ The API speaks [Connect](https://connectrpc.com/docs/protocol/), gRPC and gRPC-W
 Remote clients reach the API at port 7400 of each node, over TLS with the certificate of a [user](security.md). ` +
 	`Each role includes the previous one: reader, operator, administrator, root on a node. ` +
 	`In JSON, names are written as ` + "`sinceMs`" + ` or ` + "`since_ms`" + `, 64-bit numbers are strings, and fields with no value ` +
-	`are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise.
+	`are left out. Times are in milliseconds since 1970, and sizes in bytes, unless a name says otherwise. ` +
+	`A request that exceeds the limit of a field is refused with ` + "`invalid_argument`" + `. ` +
+	`A whole request has at most 4 MiB, unless one of its fields may be larger.
 
 `
 
@@ -99,7 +102,7 @@ func page(out *protogen.GeneratedFile, f *protogen.File) {
 		}
 		out.P("| field | type | meaning |\n| --- | --- | --- |")
 		for _, field := range m.Fields {
-			out.P("| ", field.Desc.Name(), " | ", typeOf(field), " | ", text(field.Comments), " |")
+			out.P("| ", field.Desc.Name(), " | ", typeOf(field), limitOf(field), " | ", text(field.Comments), " |")
 		}
 		out.P()
 	}
@@ -177,6 +180,20 @@ func typeOf(f *protogen.Field) string {
 		return "list of " + name
 	}
 	return name
+}
+
+// limitOf returns the limits of a request's field.
+func limitOf(f *protogen.Field) string {
+	items, bytes := limit.Items(f.Desc), limit.Bytes(f.Desc)
+	switch {
+	case items > 0 && bytes > 0:
+		return fmt.Sprintf(", up to %d of %d bytes", items, bytes)
+	case items > 0:
+		return fmt.Sprintf(", up to %d", items)
+	case bytes > 0:
+		return fmt.Sprintf(", up to %d bytes", bytes)
+	}
+	return ""
 }
 
 // literal matches the characters that must be escaped in Markdown.

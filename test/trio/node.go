@@ -39,6 +39,7 @@ type Node struct {
 	unplug   context.CancelFunc // stops noded and the VMs; nil if the server is off
 	cut      atomic.Bool        // noded cannot reach any node
 	root     *client.Client
+	logged   kept // the log of clusterd
 
 	mu sync.Mutex
 	// mu guards everything below.
@@ -63,7 +64,7 @@ func (c *Cluster) server(i int, dir string) *Node {
 		QEMU:           c.qemu,
 		Metrics:        options.Metrics{Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t))},
 		Console:        options.Console{Listen: fmt.Sprintf("%s:%d", host, port.Reserve(c.t))},
-		DirectoryGuard: func(string) (string, error) { return "nfs4", nil }, Log: c.log(n.Name),
+		DirectoryGuard: func(string) (string, error) { return "nfs4", nil }, ShareGuard: func(string) error { return nil }, Log: n.log(),
 	}
 	if err := errors.Join(os.Mkdir(dir, 0o755), os.WriteFile(n.opt.MachineID, []byte(n.Name+"\n"), 0o600)); err != nil {
 		c.t.Fatal(err)
@@ -195,14 +196,13 @@ func (n *Node) Get(path string) (status int, text string) {
 }
 
 // log captures a node's log, and prints it if the test fails.
-func (c *Cluster) log(name string) *zap.Logger {
-	kept := &kept{}
-	c.t.Cleanup(func() {
-		if c.t.Failed() {
-			c.t.Logf("the log of %s:\n%s", name, kept)
+func (n *Node) log() *zap.Logger {
+	n.c.t.Cleanup(func() {
+		if n.c.t.Failed() {
+			n.c.t.Logf("the log of %s:\n%s", n.Name, &n.logged)
 		}
 	})
-	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(zap.NewDevelopmentEncoderConfig()), kept, zap.InfoLevel))
+	return zap.New(zapcore.NewCore(zapcore.NewConsoleEncoder(zap.NewDevelopmentEncoderConfig()), &n.logged, zap.InfoLevel))
 }
 
 // kept is an in-memory log, because lines that a node logs after the test has finished must not reach

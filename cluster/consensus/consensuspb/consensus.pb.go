@@ -77,6 +77,174 @@ func (x *Record) GetEntries() [][]byte {
 	return nil
 }
 
+// SealedSnapshot is the beginning of an encrypted log. A version that cannot decrypt logs reads it as a
+// raftpb.Snapshot whose data is the notice.
+type SealedSnapshot struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Notice        []byte                 `protobuf:"bytes,1,opt,name=notice,proto3" json:"notice,omitempty"`
+	Keys          []*SealedKey           `protobuf:"bytes,100,rep,name=keys,proto3" json:"keys,omitempty"`
+	Snapshot      []byte                 `protobuf:"bytes,101,opt,name=snapshot,proto3" json:"snapshot,omitempty"`                                 // raftpb.Snapshot, encrypted with the log's key
+	UnerasedAreas uint32                 `protobuf:"varint,102,opt,name=unerased_areas,json=unerasedAreas,proto3" json:"unerased_areas,omitempty"` // how many areas of the journal may have remains of an unencrypted log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealedSnapshot) Reset() {
+	*x = SealedSnapshot{}
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealedSnapshot) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealedSnapshot) ProtoMessage() {}
+
+func (x *SealedSnapshot) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealedSnapshot.ProtoReflect.Descriptor instead.
+func (*SealedSnapshot) Descriptor() ([]byte, []int) {
+	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *SealedSnapshot) GetNotice() []byte {
+	if x != nil {
+		return x.Notice
+	}
+	return nil
+}
+
+func (x *SealedSnapshot) GetKeys() []*SealedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *SealedSnapshot) GetSnapshot() []byte {
+	if x != nil {
+		return x.Snapshot
+	}
+	return nil
+}
+
+func (x *SealedSnapshot) GetUnerasedAreas() uint32 {
+	if x != nil {
+		return x.UnerasedAreas
+	}
+	return 0
+}
+
+// SealedKey is the log's key, encrypted for one reader.
+type SealedKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reader        []byte                 `protobuf:"bytes,1,opt,name=reader,proto3" json:"reader,omitempty"` // the reader's public key
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealedKey) Reset() {
+	*x = SealedKey{}
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealedKey) ProtoMessage() {}
+
+func (x *SealedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealedKey.ProtoReflect.Descriptor instead.
+func (*SealedKey) Descriptor() ([]byte, []int) {
+	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SealedKey) GetReader() []byte {
+	if x != nil {
+		return x.Reader
+	}
+	return nil
+}
+
+func (x *SealedKey) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+// SealedRecord is one record of an encrypted log. A version that cannot decrypt logs reads it as an empty Record.
+type SealedRecord struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Record        []byte                 `protobuf:"bytes,100,opt,name=record,proto3" json:"record,omitempty"` // Record, encrypted with the log's key
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SealedRecord) Reset() {
+	*x = SealedRecord{}
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SealedRecord) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SealedRecord) ProtoMessage() {}
+
+func (x *SealedRecord) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SealedRecord.ProtoReflect.Descriptor instead.
+func (*SealedRecord) Descriptor() ([]byte, []int) {
+	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SealedRecord) GetRecord() []byte {
+	if x != nil {
+		return x.Record
+	}
+	return nil
+}
+
 // Frame is one message between two nodes.
 type Frame struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
@@ -97,7 +265,7 @@ type Frame struct {
 
 func (x *Frame) Reset() {
 	*x = Frame{}
-	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[1]
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -109,7 +277,7 @@ func (x *Frame) String() string {
 func (*Frame) ProtoMessage() {}
 
 func (x *Frame) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[1]
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -122,7 +290,7 @@ func (x *Frame) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Frame.ProtoReflect.Descriptor instead.
 func (*Frame) Descriptor() ([]byte, []int) {
-	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{1}
+	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Frame) GetFrom() uint64 {
@@ -199,7 +367,7 @@ type Hosted struct {
 
 func (x *Hosted) Reset() {
 	*x = Hosted{}
-	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[2]
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -211,7 +379,7 @@ func (x *Hosted) String() string {
 func (*Hosted) ProtoMessage() {}
 
 func (x *Hosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[2]
+	mi := &file_cluster_consensus_consensuspb_consensus_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -224,7 +392,7 @@ func (x *Hosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hosted.ProtoReflect.Descriptor instead.
 func (*Hosted) Descriptor() ([]byte, []int) {
-	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{2}
+	return file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Hosted) GetVoter() uint64 {
@@ -249,7 +417,17 @@ const file_cluster_consensus_consensuspb_consensus_proto_rawDesc = "" +
 	"\x06Record\x12\x1d\n" +
 	"\n" +
 	"hard_state\x18\x01 \x01(\fR\thardState\x12\x18\n" +
-	"\aentries\x18\x02 \x03(\fR\aentries\"\x8d\x02\n" +
+	"\aentries\x18\x02 \x03(\fR\aentries\"\xa0\x01\n" +
+	"\x0eSealedSnapshot\x12\x16\n" +
+	"\x06notice\x18\x01 \x01(\fR\x06notice\x123\n" +
+	"\x04keys\x18d \x03(\v2\x1f.quorate.consensus.v1.SealedKeyR\x04keys\x12\x1a\n" +
+	"\bsnapshot\x18e \x01(\fR\bsnapshot\x12%\n" +
+	"\x0eunerased_areas\x18f \x01(\rR\runerasedAreas\"5\n" +
+	"\tSealedKey\x12\x16\n" +
+	"\x06reader\x18\x01 \x01(\fR\x06reader\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\"&\n" +
+	"\fSealedRecord\x12\x16\n" +
+	"\x06record\x18d \x01(\fR\x06record\"\x8d\x02\n" +
 	"\x05Frame\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\x04R\x04from\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\fR\amessage\x12\x1e\n" +
@@ -280,19 +458,23 @@ func file_cluster_consensus_consensuspb_consensus_proto_rawDescGZIP() []byte {
 	return file_cluster_consensus_consensuspb_consensus_proto_rawDescData
 }
 
-var file_cluster_consensus_consensuspb_consensus_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_cluster_consensus_consensuspb_consensus_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_cluster_consensus_consensuspb_consensus_proto_goTypes = []any{
-	(*Record)(nil), // 0: quorate.consensus.v1.Record
-	(*Frame)(nil),  // 1: quorate.consensus.v1.Frame
-	(*Hosted)(nil), // 2: quorate.consensus.v1.Hosted
+	(*Record)(nil),         // 0: quorate.consensus.v1.Record
+	(*SealedSnapshot)(nil), // 1: quorate.consensus.v1.SealedSnapshot
+	(*SealedKey)(nil),      // 2: quorate.consensus.v1.SealedKey
+	(*SealedRecord)(nil),   // 3: quorate.consensus.v1.SealedRecord
+	(*Frame)(nil),          // 4: quorate.consensus.v1.Frame
+	(*Hosted)(nil),         // 5: quorate.consensus.v1.Hosted
 }
 var file_cluster_consensus_consensuspb_consensus_proto_depIdxs = []int32{
-	2, // 0: quorate.consensus.v1.Frame.hosted:type_name -> quorate.consensus.v1.Hosted
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 0: quorate.consensus.v1.SealedSnapshot.keys:type_name -> quorate.consensus.v1.SealedKey
+	5, // 1: quorate.consensus.v1.Frame.hosted:type_name -> quorate.consensus.v1.Hosted
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_cluster_consensus_consensuspb_consensus_proto_init() }
@@ -306,7 +488,7 @@ func file_cluster_consensus_consensuspb_consensus_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_consensus_consensuspb_consensus_proto_rawDesc), len(file_cluster_consensus_consensuspb_consensus_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

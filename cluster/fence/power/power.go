@@ -21,6 +21,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"quorate/internal/secret"
 )
 
 // Switch is a fence agent with its options.
@@ -85,7 +87,8 @@ func (s Switch) do(ctx context.Context, action string) (status int, err error) {
 	case errors.As(err, &exit) && exit.ExitCode() == isOff && action == "status":
 		return isOff, nil
 	}
-	return 0, fmt.Errorf("%s (action %s): %s", s.Agent, action, lastMessage(errs.String(), err))
+	said := secret.Remover(secret.AmongParameters(s.Options)).Replace(errs.String())
+	return 0, fmt.Errorf("%s (action %s): %s", s.Agent, action, lastMessage(said, err))
 }
 
 // agent prepares the program. When the context ends, the program and all that it has started are killed.
