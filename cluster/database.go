@@ -32,8 +32,15 @@ type Database struct {
 func NewDatabase() *Database { return newDatabase(&pb.State{}) }
 
 func newDatabase(s *pb.State) *Database {
-	return &Database{s: s, recent: map[uint64]*pb.Result{}, holdings: HoldingsOf(s)}
+	d := &Database{s: s, recent: map[uint64]*pb.Result{}, holdings: HoldingsOf(s)}
+	for _, r := range s.Recent {
+		d.recent[r.Id] = r.Result
+	}
+	return d
 }
+
+// Clone returns a database with the same state that shares no memory with d.
+func (d *Database) Clone() *Database { return newDatabase(proto.CloneOf(d.s)) }
 
 // Found creates the database of a new cluster.
 func Found(c *pb.Cluster, first *pb.Node) *Database {
@@ -71,10 +78,7 @@ func (d *Database) Restore(data []byte) error {
 	case have > 0 && have < OldestFormat:
 		return fmt.Errorf("the database has format %d: %w", have, ErrTooOld)
 	}
-	d.s, d.recent, d.holdings = s, map[uint64]*pb.Result{}, HoldingsOf(s)
-	for _, r := range s.Recent {
-		d.recent[r.Id] = r.Result
-	}
+	*d = *newDatabase(s)
 	return nil
 }
 

@@ -64,15 +64,14 @@ func (l *leases) Renew(ctx context.Context, r *connect.Request[keeperpb.RenewReq
 	}
 }
 
-// decideRenewal decides a renewal request; leader is the ID of the leading node. The database is locked before the
-// leases, as in the controller: with the opposite order, a command waiting to be applied would block the
-// second database lock and cause a deadlock.
+// decideRenewal decides a renewal request; leader is the ID of the leading node. The leases are locked before the
+// database is read. So a controller that sees a node as down also sees every renewal that was granted by an earlier state.
 func (l *leases) decideRenewal(st consensus.Status, leader uint64, q *keeperpb.RenewRequest) *keeperpb.RenewResponse {
 	now := time.Now()
 	res := &keeperpb.RenewResponse{}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	l.m.db.View(func(s *pb.State) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
 		a := l.leases.Renew(now, leadership(st), s, q.NodeId, q.NodeEpoch)
 		l.leases.NoteDiskFault(q.NodeId, q.DiskFault)
 		res.Granted, res.Reason = a.Reason == "", a.Reason
@@ -87,8 +86,8 @@ func (l *leases) decideRenewal(st consensus.Status, leader uint64, q *keeperpb.R
 	return res
 }
 
-// heard returns when each node was last heard from, as input for the controller. The caller must hold the
-// database lock.
+// heard returns when each node was last heard from, as input for the controller. Call it after the view of the
+// database has begun: see decideRenewal.
 func (l *leases) heard(term uint64, nodes []uint64) map[uint64]cluster.Heard {
 	raft := l.m.transport.Heard()
 	l.mu.Lock()

@@ -4,7 +4,8 @@
 //
 // It is used throughout clusterd.
 //
-// Caveats: the local copy may be stale. Call Barrier before a read that must be current.
+// Caveats: the local copy may be stale. Call Barrier before a read that must be current. A reader delays no commit, so the state
+// that it sees may be superseded before it returns.
 package replica
 
 import (
@@ -19,16 +20,22 @@ import (
 
 // Database is the local copy of the database. Consensus updates it, and it is safe for concurrent reads.
 type Database struct {
-	mu sync.RWMutex
-	db *cluster.Database
-	// Both channels are closed and replaced: changed on every change other than events, told on every
+	// writing is held during a change, and guards spares. It is taken before mu.
+	writing sync.Mutex
+	spares  []*version
+
+	// mu guards the fields below. It is never held while a reader's function runs.
+	mu sync.Mutex
+	// current is replaced only with both locks held.
+	current *version
+	// Both channels are closed and replaced: changed on every change other than events, applied on every
 	// command.
 	changed, applied chan struct{}
 }
 
 // New returns an empty replica.
 func New() *Database {
-	return &Database{db: cluster.NewDatabase(), changed: make(chan struct{}), applied: make(chan struct{})}
+	return &Database{current: &version{db: cluster.NewDatabase()}, changed: make(chan struct{}), applied: make(chan struct{})}
 }
 
 // Apply implements consensus.Machine.
@@ -47,9 +54,20 @@ func (r *Database) Apply(index, term uint64, data []byte) (uint64, any, error) {
 
 // Commit applies a committed command, and wakes goroutines that wait for a change.
 func (r *Database) Commit(cmd *pb.Command, term uint64) (*pb.Result, error) {
-	r.mu.Lock()
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	unchanged := proto.CloneOf(cmd) // the database keeps parts of cmd, and later commands change them
+	res, err := r.applyToCurrent(cmd, term)
+	if err == nil {
+		r.passToSpares(entry{unchanged, term})
+	}
+	return res, err
+}
+
+func (r *Database) applyToCurrent(cmd *pb.Command, term uint64) (*pb.Result, error) {
+	r.lockForChange()
 	defer r.mu.Unlock()
-	res, err := r.db.Apply(cmd, term)
+	res, err := r.current.db.Apply(cmd, term)
 	if err != nil {
 		return nil, err
 	}
@@ -61,18 +79,26 @@ func (r *Database) Commit(cmd *pb.Command, term uint64) (*pb.Result, error) {
 }
 
 // Snapshot implements consensus.Machine.
-func (r *Database) Snapshot() ([]byte, error) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return r.db.Snapshot()
+func (r *Database) Snapshot() (data []byte, err error) {
+	r.Read(func(d *cluster.Database) { data, err = d.Snapshot() })
+	return data, err
 }
 
 // Restore implements consensus.Machine.
 func (r *Database) Restore(data []byte) error {
+	restored := cluster.NewDatabase()
+	if err := restored.Restore(data); err != nil {
+		return err
+	}
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	r.spares = nil
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	defer func() { r.changed, r.applied = notifyAndReplace(r.changed), notifyAndReplace(r.applied) }()
-	return r.db.Restore(data)
+	r.current = &version{db: restored}
+	r.changed = notifyAndReplace(r.changed)
+	r.applied = notifyAndReplace(r.applied)
+	return nil
 }
 
 // notifyAndReplace closes a channel to wake its waiters, and returns a new channel.
@@ -83,38 +109,44 @@ func notifyAndReplace(c chan struct{}) chan struct{} {
 
 // Force starts a new incarnation of the cluster from the current state, with the given node as its only
 // voter.
-func (r *Database) Force(node uint64, atMs int64) { r.db.Force(node, atMs) }
+func (r *Database) Force(node uint64, atMs int64) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	r.lockForChange()
+	defer r.mu.Unlock()
+	r.current.db.Force(node, atMs)
+	r.spares = nil
+}
 
-// View calls f with the state, which f must neither change nor keep.
+// View calls f with the state, which f must neither change nor keep. The state does not change while f runs.
 func (r *Database) View(f func(*pb.State)) {
 	r.Read(func(d *cluster.Database) { f(d.State()) })
 }
 
 // Read is like View, but passes the whole database. f must not modify it.
 func (r *Database) Read(f func(*cluster.Database)) {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	f(r.db)
+	v := r.acquire()
+	defer r.release(v)
+	f(v.db)
 }
 
 // Clone returns a copy of the state.
-func (r *Database) Clone() *pb.State {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	return proto.Clone(r.db.State()).(*pb.State)
+func (r *Database) Clone() (clone *pb.State) {
+	r.View(func(s *pb.State) { clone = proto.CloneOf(s) })
+	return clone
 }
 
 // Next returns a channel that is closed at the next change of anything but the
 // events.
 func (r *Database) Next() <-chan struct{} {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.changed
 }
 
 // NextEvent returns a channel that is closed when there may be a new event.
 func (r *Database) NextEvent() <-chan struct{} {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.applied
 }
