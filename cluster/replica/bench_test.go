@@ -15,6 +15,8 @@ import (
 func withVMs(t testing.TB, count int) *Database {
 	t.Helper()
 	s := cluster.Found(&pb.Cluster{Id: "c", Name: "c", Format: cluster.Format}, &pb.Node{Id: 1, Name: "s1"}).State()
+	s.Cluster.CsvEnabled = true
+	s.Volumes = map[string]*pb.Volume{"Volume1": {Name: "Volume1"}}
 	s.Groups = map[string]*pb.Group{}
 	for i := range count {
 		name := fmt.Sprint("vm", i)
