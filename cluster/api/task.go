@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"connectrpc.com/connect"
 
@@ -52,9 +53,13 @@ func (h *API) TaskList(ctx context.Context, r *connect.Request[apipb.TaskListReq
 		return nil, err
 	}
 	res, name := &apipb.TaskListResponse{}, r.Msg.Machine
+	length := utf8.RuneCountInString(name) // SameLabel decodes both names in full, which would repeat for each task
+	isMeant := func(other string) bool {
+		return utf8.RuneCountInString(other) == length && resources.SameLabel(other, name)
+	}
 	m.DB.View(func(s *pb.State) {
 		for _, t := range slices.Concat(cluster.OpenTasks(s), s.EndedTasks) {
-			if name == "" || resources.SameLabel(t.Machine, name) || resources.SameLabel(t.NewName, name) {
+			if name == "" || isMeant(t.Machine) || isMeant(t.NewName) {
 				res.Tasks = append(res.Tasks, taskInfo(s, t))
 			}
 		}
