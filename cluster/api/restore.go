@@ -59,6 +59,13 @@ func (h *API) ClusterRestore(
 	if err := m.Barrier(ctx); err != nil {
 		return err
 	}
+	b, withheld := b.WithoutRemovedRights(m.DB.Clone())
+	for _, text := range withheld {
+		tell.Warn("access", "%s", text)
+	}
+	if text := b.ReturningRights(m.DB.Clone()); text != "" {
+		tell.Warn("access", "%s", text)
+	}
 	restore := restoring{h: h, m: m, saved: b.State, force: r.Msg.Force, tell: tell}
 	restore.steps(ctx, "settings", backup.Settings(m.DB.Clone(), b.State, len(r.Msg.Nodes) > 0))
 	restore.volumes(ctx)
@@ -74,6 +81,9 @@ func (h *API) ClusterRestore(
 		tell.Warn("missing", "%s", text)
 	}
 	end := fmt.Sprintf("everything in the backup of %s is restored", b.Made.Format("2006-01-02 15:04 MST"))
+	if len(withheld) > 0 {
+		end += ", except for the access that is named above"
+	}
 	if restore.failed > 0 {
 		return rpcerr.Refusedf("%d steps failed, as shown above: solve the problems, and repeat the command, which restores only what "+
 			"is missing", restore.failed)

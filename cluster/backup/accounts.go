@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -36,6 +37,7 @@ func accounts(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Accounts)) {
 		if a := saved.Accounts[name]; a.PasswordHash != "" && cluster.AccountNamed(now, name) == nil {
 			add := &pb.AccountAdd{Account: proto.CloneOf(a), ByRoot: true}
+			_, _ = rand.Read(add.Account.Stamp) // no earlier session or access file fits the new stamp; Read never fails
 			out = append(out, Step{"user " + name, &pb.Command{Kind: &pb.Command_AccountAdd{AccountAdd: add}}})
 		}
 	}

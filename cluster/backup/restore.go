@@ -67,7 +67,7 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		add(len(n.GetPower().GetOptions()) > 0 && is.Power == nil, "fence agent of "+n.Name,
 			&pb.Command{Kind: &pb.Command_PowerSet{PowerSet: &pb.PowerSet{Node: is.Id, Switch: n.Power}}})
 	}
-	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved), accounts(now, saved))
+	return slices.Concat(out, networks(now, saved, nodes), notifications(now, saved), accounts(now, saved), peers(now, saved))
 }
 
 // notifications returns the steps for the notification targets that were saved completely.
@@ -147,9 +147,9 @@ func Policies(now, saved *pb.State) (out []Step) {
 	return slices.Concat(out, backupsOfMachines(now, saved), replicas(now, saved))
 }
 
-// replicas returns the steps for peer clusters and replicated VMs. They run before any VM starts, because a
-// peer may have taken the VM over. A peer without its key is restored too; its VMs then wait for an operator.
-func replicas(now, saved *pb.State) (out []Step) {
+// peers returns the steps for peer clusters. They run early, while the cluster is still new: see WithoutRemovedRights. A peer without
+// its key is restored too; its VMs then wait for an operator.
+func peers(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
 		if now.Peers[name] == nil {
 			out = append(out, Step{
@@ -157,6 +157,11 @@ func replicas(now, saved *pb.State) (out []Step) {
 			})
 		}
 	}
+	return out
+}
+
+// replicas returns the steps for replicated VMs. They run before any VM starts, because a peer may have taken the VM over.
+func replicas(now, saved *pb.State) (out []Step) {
 	for _, name := range slices.Sorted(maps.Keys(saved.Replicas)) {
 		if now.Replicas[name] == nil {
 			restore := &pb.ReplicaRestore{Replica: proto.CloneOf(saved.Replicas[name])}
