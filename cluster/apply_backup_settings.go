@@ -152,7 +152,7 @@ func (d *Database) dropScheduled(c *pb.Command, name, why string) {
 // before this time.
 func (d *Database) firstBackups(c *pb.Command) *pb.Backups {
 	var b *pb.Backups
-	if len(d.s.BackupSchedules) > 0 {
+	if len(d.s.BackupSchedules) > 0 || FormatOf(d.s) >= tenureFormat {
 		b = &pb.Backups{AddedMs: c.AtMs}
 	}
 	return d.namedNow(c, b)
@@ -182,6 +182,10 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 			b.Latest, b.AddedMs = nil, c.AtMs
 		}
 		interruptBackup(g, "it was renamed")
+	}
+	if FormatOf(d.s) >= tenureFormat {
+		g.Backups = cmp.Or(g.Backups, &pb.Backups{})
+		g.Backups.AddedMs = TenureOf(g)
 	}
 	g.Backups = d.namedNow(c, g.Backups)
 }

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -18,32 +19,45 @@ import (
 // Rights by tag take two interceptors. tagChecks sees a request after its names are resolved, and refuses it unless it is about the
 // caller's VMs. tagFilter sees every response and error last, and removes what is about other VMs.
 
-// tagChecks is an interceptor for the calls that access.Guard has allowed only because of the caller's rights by tag.
+// tagChecks is an interceptor that checks the calls that access.Guard has allowed only because of the caller's rights by tag. It also
+// ends those calls, and the streams of all users, when the right to them is lost.
 type tagChecks struct{ h *API }
 
 // checkerFor returns nil if the caller's role for the whole cluster allows the procedure.
-func (t tagChecks) checkerFor(ctx context.Context, procedure string) (*tagChecker, error) {
-	caller := access.CallerOf(ctx)
-	needed, byTag := caller.NeedsTagFor(procedure)
+func (t tagChecks) checkerFor(w *rightsWatch) *tagChecker {
+	needed, byTag := w.caller.NeedsTagFor(w.procedure)
 	if !byTag {
-		return nil, nil
+		return nil
 	}
-	m, err := t.h.member()
-	return &tagChecker{h: t.h, m: m, caller: caller, needed: needed}, err
+	return &tagChecker{h: t.h, m: w.m, caller: w.caller, needed: needed, watch: w}
 }
 
 // WrapUnary implements connect.Interceptor.
 func (t tagChecks) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 	return func(ctx context.Context, r connect.AnyRequest) (connect.AnyResponse, error) {
-		checker, err := t.checkerFor(ctx, r.Spec().Procedure)
-		if err == nil && checker != nil {
-			err = checker.check(ctx, r.Any())
+		procedure := r.Spec().Procedure
+		m, err := t.h.member()
+		if err == nil {
+			ctx = withClaimCheck(ctx, m, procedure)
 		}
-		if err != nil {
+		if _, byTag := access.CallerOf(ctx).NeedsTagFor(procedure); !byTag {
+			return next(ctx, r)
+		} else if err != nil {
 			return nil, err
 		}
+		watched, w := watchRights(ctx, m, procedure)
+		defer w.stop()
+		checker := t.checkerFor(w)
+		if err := checker.admit(ctx, r.Any()); err != nil {
+			return nil, err
+		}
+		if w.dependsOnVMs() { // other calls may end the caller's own session, as a change of the password does
+			ctx = watched
+		}
 		res, err := next(ctx, r)
-		if err == nil && checker != nil {
+		if err != nil && ctx.Err() != nil {
+			return nil, cmp.Or(w.loss(), err)
+		} else if err == nil {
 			checker.filterStored(ctx, res.Any())
 		}
 		return res, err
@@ -58,54 +72,40 @@ func (tagChecks) WrapStreamingClient(next connect.StreamingClientFunc) connect.S
 // WrapStreamingHandler implements connect.Interceptor.
 func (t tagChecks) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
 	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
-		checker, err := t.checkerFor(ctx, conn.Spec().Procedure)
+		if !access.CallerOf(ctx).IsUser() {
+			return next(ctx, conn)
+		}
+		m, err := t.h.member()
 		if err != nil {
 			return err
-		} else if checker != nil {
+		}
+		procedure := conn.Spec().Procedure
+		ctx, w := watchRights(withClaimCheck(ctx, m, procedure), m, procedure)
+		defer w.stop()
+		conn = watchedConn{StreamingHandlerConn: conn, watch: w, ended: ctx.Done()}
+		if checker := t.checkerFor(w); checker != nil {
 			conn = &checkedConn{StreamingHandlerConn: conn, ctx: ctx, checker: checker}
 		}
-		return next(ctx, conn)
+		err = next(ctx, conn)
+		return cmp.Or(w.loss(), err)
 	}
 }
 
-// checkedConn checks the first request of a stream. An open screen or serial console is checked at every message, so that it ends
-// when its VM loses the tag.
+// checkedConn checks the first request of a stream.
 type checkedConn struct {
 	connect.StreamingHandlerConn
 	ctx     context.Context
 	checker *tagChecker
 	begun   bool
-	console string // the VM of a screen or a serial console; set by the first Receive, before any Send
 }
 
 // Receive implements connect.StreamingHandlerConn.
 func (c *checkedConn) Receive(msg any) error {
-	if err := c.StreamingHandlerConn.Receive(msg); err != nil {
+	if err := c.StreamingHandlerConn.Receive(msg); err != nil || c.begun {
 		return err
-	}
-	if c.begun {
-		return c.checkConsole()
-	}
-	if chunk, is := msg.(*apipb.Chunk); is {
-		c.console = chunk.Name
 	}
 	c.begun = true
-	return c.checker.check(c.ctx, msg)
-}
-
-// Send implements connect.StreamingHandlerConn.
-func (c *checkedConn) Send(msg any) error {
-	if err := c.checkConsole(); err != nil {
-		return err
-	}
-	return c.StreamingHandlerConn.Send(msg)
-}
-
-func (c *checkedConn) checkConsole() error {
-	if c.console == "" {
-		return nil
-	}
-	return c.checker.checkVM(c.ctx, c.console)
+	return c.checker.admit(c.ctx, msg)
 }
 
 // tagFilter is an interceptor for the users who have no role for the whole cluster.

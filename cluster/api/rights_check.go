@@ -29,6 +29,7 @@ type tagChecker struct {
 	m      *member.Member
 	caller access.Caller
 	needed access.Role // the lowest role that may make the call
+	watch  *rightsWatch
 }
 
 // tagRefusalError is a refusal by a tagChecker.
@@ -44,6 +45,20 @@ func needsClusterRole(what string) error {
 	return refuseByTag(connect.CodePermissionDenied, "%s needs a role for the whole cluster: ask an administrator of the cluster", what)
 }
 
+// admit checks a request against the current database, because the VM may just have been handed over through another node. Readers
+// and consoles do not wait for that, so that they work without quorum. The watch ends their streams when the replica has the change.
+func (c *tagChecker) admit(ctx context.Context, request any) error {
+	if _, isConsole := request.(*apipb.Chunk); !isConsole && c.needed != access.Reader {
+		if err := c.m.Barrier(ctx); err != nil {
+			return err
+		}
+	}
+	if err := c.check(ctx, request); err != nil {
+		return err
+	}
+	return c.watch.check()
+}
+
 // check refuses a request unless it is about the caller's VMs only. A request without a rule is refused. Requests for lists pass,
 // because their responses are filtered.
 func (c *tagChecker) check(ctx context.Context, request any) error {
@@ -57,11 +72,13 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 		return nil
 	case *apipb.VmShowRequest, *apipb.VmStartRequest, *apipb.VmStopRequest, *apipb.VmControlRequest, *apipb.VmSaveRequest,
 		*apipb.VmDiscardStateRequest, *apipb.VmMoveRequest, *apipb.VmMoveStorageRequest, *apipb.VmScreenshotRequest, *apipb.VmSendKeysRequest,
-		*apipb.VmAddRequest, *apipb.VmRemoveRequest, *apipb.VmDeleteRequest, *apipb.VmTemplateRequest, *apipb.Chunk,
+		*apipb.VmRemoveRequest, *apipb.VmDeleteRequest, *apipb.VmTemplateRequest, *apipb.Chunk,
 		*apipb.CheckpointListRequest, *apipb.CheckpointCreateRequest, *apipb.CheckpointRevertRequest, *apipb.CheckpointDeleteRequest:
 		return c.checkVM(ctx, r.(interface{ GetName() string }).GetName())
 	case *apipb.LiveMigrateRequest, *apipb.QuickMigrateRequest, *apipb.MigrationCheckRequest, *apipb.MigrationCancelRequest:
 		return c.checkVM(ctx, r.(interface{ GetVm() string }).GetVm())
+	case *apipb.VmAddRequest:
+		return c.checkAdd(ctx, r)
 	case *apipb.ExplainRequest:
 		return c.checkVM(ctx, r.Group)
 	case *apipb.ReplicaRequest:
@@ -96,9 +113,9 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 
 // tagsOf returns the tags of each VM with the given name. Several volumes may each have a VM with that name that is not highly
 // available. A service, and a VM whose settings cannot be read, have no tags.
-func (c *tagChecker) tagsOf(ctx context.Context, name string) (each [][]string) {
+func tagsOf(ctx context.Context, m *member.Member, name string) (each [][]string) {
 	var volumes []string
-	c.m.DB.View(func(s *pb.State) {
+	m.DB.View(func(s *pb.State) {
 		switch g := s.Groups[name]; {
 		case g.GetType() == cluster.TypeVM:
 			each = [][]string{slices.Clone(g.Tags)}
@@ -106,13 +123,13 @@ func (c *tagChecker) tagsOf(ctx context.Context, name string) (each [][]string) 
 			each = [][]string{nil}
 		case vm.CheckName(name) == nil:
 			volumes = slices.DeleteFunc(slices.Collect(maps.Keys(s.Volumes)), func(volume string) bool {
-				return agent.NotDirect(volume, s.Volumes[volume].Status[c.m.ID.NodeID].GetState()) != nil
+				return agent.NotDirect(volume, s.Volumes[volume].Status[m.ID.NodeID].GetState()) != nil
 			})
 		}
 	})
 	for _, volume := range volumes {
 		reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
-		folder := c.m.Folder(volume, name)
+		folder := m.Folder(volume, name)
 		settings, err := agent.Awaited(reading, func() (vm.Settings, error) {
 			if _, err := os.Lstat(vm.SettingsPath(folder)); err != nil {
 				return vm.Settings{}, err
@@ -145,7 +162,13 @@ func (c *tagChecker) checkRole(name string, each [][]string, needed access.Role)
 }
 
 func (c *tagChecker) checkVM(ctx context.Context, name string) error {
-	return c.checkRole(name, c.tagsOf(ctx, name), c.needed)
+	if err := c.checkRole(name, tagsOf(ctx, c.m, name), c.needed); err != nil {
+		return err
+	}
+	if c.m.Known(name) {
+		c.watch.dependOn(name)
+	}
+	return nil
 }
 
 // checkHighlyAvailable is checkVM for what the database keeps by name, such as a replica. Anybody may create a directory with that name.
@@ -175,7 +198,7 @@ func (c *tagChecker) checkFreeName(ctx context.Context, typed string) error {
 		}
 	})
 	name = c.m.MachineNamed(ctx, name)
-	if each := c.tagsOf(ctx, name); replicated || len(each) > 0 && c.checkRole(name, each, access.Administrator) != nil {
+	if each := tagsOf(ctx, c.m, name); replicated || len(each) > 0 && c.checkRole(name, each, access.Administrator) != nil {
 		return refuseByTag(connect.CodeFailedPrecondition, "the name %q is in use: choose another", typed)
 	}
 	return nil
@@ -191,15 +214,18 @@ func (c *tagChecker) checkCreate(ctx context.Context, r *apipb.VmCreateRequest) 
 }
 
 func (c *tagChecker) checkChange(ctx context.Context, r *apipb.VmChangeRequest) error {
-	each := c.tagsOf(ctx, r.Name)
-	if err := c.checkRole(r.Name, each, c.needed); err != nil {
+	if err := c.checkVM(ctx, r.Name); err != nil {
 		return err
 	}
 	if r.GetAddDisk().GetPath() != "" {
 		return needsClusterRole("adding an existing file as a disk")
 	}
 	if tags := r.GetSet().GetTags(); tags != nil {
-		return c.checkTags(each[0], tags.All)
+		for _, before := range tagsOf(ctx, c.m, r.Name) {
+			if err := c.checkTags(before, tags.All); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

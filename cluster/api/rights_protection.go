@@ -10,17 +10,18 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster/access"
-	"quorate/cluster/agent"
 	"quorate/cluster/answer"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/member"
+	"quorate/cluster/protect"
+	"quorate/internal/shell"
 	"quorate/internal/trash"
 	"quorate/resources"
-	"quorate/resources/vm"
 )
 
-// Restore points and entries of the trash outlive their VMs, and another VM can take the name. So they belong to a user by the
-// UUID of their VM.
+// Restore points and entries of the trash outlive their VMs, and another VM can take the name or have the UUID. See member.Holder for
+// whose they are.
 
 // checkProtection is check for backups and the trash.
 func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
@@ -42,6 +43,9 @@ func (c *tagChecker) checkProtection(ctx context.Context, request any) error {
 		}
 		return c.checkPoint(ctx, r.Point)
 	case *apipb.BackupRestoreRequest:
+		if r.KeepIdentity { // the copy would stay with the caller when the VM is handed over
+			return needsClusterRole("a copy with the UUID and the addresses of its original")
+		}
 		if err := c.checkPoint(ctx, r.Point); err != nil || r.NewName == "" {
 			return err
 		} else if r.Disk != "" {
@@ -80,15 +84,6 @@ func (c *tagChecker) checkBackupCancel(ctx context.Context, r *apipb.BackupCance
 	return c.checkEach(ctx, []string{name, cmp.Or(r.Machine, name)})
 }
 
-// uuidOf returns the UUID of a highly available VM, or "" if its settings cannot be read.
-func (c *tagChecker) uuidOf(ctx context.Context, name string) string {
-	reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
-	defer cancel()
-	folder := c.m.HomeOf(name)
-	settings, _ := agent.Awaited(reading, func() (vm.Settings, error) { return vm.Load(folder) })
-	return settings.UUID
-}
-
 // checkPoint also writes the restore point that it has checked into the request, so that the handler finds no other.
 func (c *tagChecker) checkPoint(ctx context.Context, choice *apipb.BackupChoice) error {
 	name := choice.GetMachine()
@@ -99,50 +94,67 @@ func (c *tagChecker) checkPoint(ctx context.Context, choice *apipb.BackupChoice)
 	if err != nil && connect.CodeOf(err) != connect.CodeNotFound {
 		return err
 	}
-	if err != nil || res.Msg.Uuid == "" || res.Msg.Uuid != c.uuidOf(ctx, name) {
+	if err != nil || !protect.PointsFor(ctx, c.m, c.caller, c.needed, name)(res.Msg) {
 		return refuseByTag(connect.CodeNotFound, "%s has no restore point %q: see `clusterctl backup list`", name, cmp.Or(choice.Point, "latest"))
 	}
 	choice.Point, choice.Target = res.Msg.Id, res.Msg.Target
 	return nil
 }
 
-// trashTags returns the tags that decide who has an entry: those of the VM to which it belongs, and those in the entry itself if it
-// is a whole VM.
-func (c *tagChecker) trashTags(ctx context.Context, e *apipb.TrashEntry, vms []vm.Place) (each [][]string) {
-	for _, p := range vms {
-		if e.Uuid != "" && strings.EqualFold(p.UUID, e.Uuid) {
-			each = append(each, p.Tags)
+// checkAdd also keeps a copy from taking the UUID of somebody else's deleted VM, which could not come back with it.
+func (c *tagChecker) checkAdd(ctx context.Context, r *apipb.VmAddRequest) error {
+	if err := c.checkVM(ctx, r.Name); err != nil || r.NewIdentity || c.m.Known(r.Name) {
+		return err
+	}
+	for _, holders := range c.m.Holders(ctx) {
+		isAdded := func(h member.Holder) bool { return h.Deleted == nil && h.Name == r.Name }
+		isRival := func(h member.Holder) bool {
+			return h.Deleted != nil && h.Tenure != 0 && !c.caller.RoleFor(h.Tags).Includes(c.needed)
+		}
+		if slices.ContainsFunc(holders, isAdded) && slices.ContainsFunc(holders, isRival) {
+			return refuseByTag(connect.CodeFailedPrecondition, "%s has the UUID of a deleted VM of other users: give it its own with "+
+				"`clusterctl vm add %s --new-identity`, or ask an administrator of the cluster", r.Name, shell.Quote(r.Name))
 		}
 	}
-	if e.Kind == trash.Deleted || e.Kind == trash.Replaced {
-		reading, cancel := context.WithTimeout(ctx, agent.SettingsRead)
-		defer cancel()
-		content := c.m.Bin(e.Volume).Content(e.Id)
-		settings, _ := agent.Awaited(reading, func() (vm.Settings, error) {
-			settings, _, err := vm.Revival{From: content, Name: e.Machine, Folder: c.m.Folder(e.Volume, e.Machine)}.Settings()
-			return settings, err
-		})
-		each = append(each, settings.Tags)
+	return nil
+}
+
+// trashTags returns the lists of tags for each of which the caller needs a role to have an entry. A deleted VM has its own. Anything
+// else follows the VM that has made it. If that is uncertain, the caller needs both a VM with the UUID and the tags of that time.
+func (c *tagChecker) trashTags(ctx context.Context, e member.Trashed, all member.Holders) (each [][]string) {
+	if e.Kind == trash.Deleted {
+		return [][]string{c.m.TagsIn(ctx, e)}
+	}
+	holders := all.MakersOf(e)
+	if len(holders) == 0 {
+		holders = all.Of(e.UUID)
+		isOwn := func(h member.Holder) bool { return c.caller.RoleFor(h.Tags).Includes(c.needed) }
+		if then := c.m.TagsIn(ctx, e); then != nil && slices.ContainsFunc(holders, isOwn) {
+			return [][]string{then}
+		}
+	}
+	for _, h := range holders {
+		each = append(each, h.Tags)
 	}
 	return each
 }
 
 // ownTrash returns the entries that the caller may see.
-func (c *tagChecker) ownTrash(ctx context.Context, entries []*apipb.TrashEntry, vms []vm.Place) []*apipb.TrashEntry {
-	return slices.DeleteFunc(entries, func(e *apipb.TrashEntry) bool {
-		return c.checkRole(e.Machine, c.trashTags(ctx, e, vms), access.Reader) != nil
+func (c *tagChecker) ownTrash(ctx context.Context, entries []member.Trashed, all member.Holders) []member.Trashed {
+	return slices.DeleteFunc(entries, func(e member.Trashed) bool {
+		return c.checkRole(e.Machine, c.trashTags(ctx, e, all), access.Reader) != nil
 	})
 }
 
 // checkTrashRestore also writes the entry that it has checked into the request, so that the handler finds no other.
 func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestoreRequest) error {
-	list, err := c.h.TrashList(ctx, connect.NewRequest(&apipb.TrashListRequest{Volume: r.Volume}))
+	entries, _, err := c.m.ListTrash(ctx, r.Volume)
 	if err != nil {
 		return err
 	}
-	named, vms := strings.TrimSpace(r.Entry), c.m.PlacesOnVolumes()
-	meant := c.ownTrash(ctx, slices.DeleteFunc(list.Msg.Entries, func(e *apipb.TrashEntry) bool {
-		return !strings.EqualFold(e.Id, named) && !resources.SameLabel(e.Machine, named)
+	named, vms := strings.TrimSpace(r.Entry), c.m.Holders(ctx)
+	meant := c.ownTrash(ctx, slices.DeleteFunc(entries, func(e member.Trashed) bool {
+		return !strings.EqualFold(e.ID, named) && (e.WithMachine || !resources.SameLabel(e.Machine, named))
 	}), vms)
 	switch len(meant) {
 	case 0:
@@ -153,7 +165,7 @@ func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestor
 			"the trash has several entries for %q: name one by its ID, from `clusterctl trash list`", named)
 	}
 	e := meant[0]
-	r.Entry, r.Volume = e.Id, e.Volume
+	r.Entry, r.Volume = e.ID, e.Volume
 	if err := c.checkRole(e.Machine, c.trashTags(ctx, e, vms), c.needed); err != nil || e.Kind != trash.Deleted && e.Kind != trash.Replaced {
 		return err
 	}
@@ -164,15 +176,15 @@ func (c *tagChecker) checkTrashRestore(ctx context.Context, r *apipb.TrashRestor
 func (c *tagChecker) filterStored(ctx context.Context, response any) {
 	switch res := response.(type) {
 	case *apipb.TrashListResponse:
-		res.Entries = c.ownTrash(ctx, res.Entries, c.m.PlacesOnVolumes())
+		entries, _, _ := c.m.ListTrash(ctx, "") // it fails only for a named volume
+		own := map[[2]string]bool{}
+		for _, e := range c.ownTrash(ctx, entries, c.m.Holders(ctx)) {
+			own[[2]string{e.Volume, e.ID}] = true
+		}
+		res.Entries = slices.DeleteFunc(res.Entries, func(e *apipb.TrashEntry) bool { return !own[[2]string{e.Volume, e.Id}] })
 	case *apipb.BackupListResponse:
-		view, uuids := currentView(c.m, c.caller), map[string]string{}
-		res.Points = slices.DeleteFunc(res.Points, func(p *apipb.BackupPointInfo) bool {
-			if _, read := uuids[p.Machine]; !read && view.Sees(p.Machine) {
-				uuids[p.Machine] = c.uuidOf(ctx, p.Machine)
-			}
-			return p.Uuid == "" || p.Uuid != uuids[p.Machine]
-		})
+		own := protect.PointsFor(ctx, c.m, c.caller, c.needed, "")
+		res.Points = slices.DeleteFunc(res.Points, func(p *apipb.BackupPointInfo) bool { return !own(p) })
 		if len(res.Faults) > 0 { // they may name deleted VMs
 			res.Faults = []string{"not all restore points can be read: an administrator of the cluster sees the details"}
 		}

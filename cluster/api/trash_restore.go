@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"quorate/cluster"
+	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/member"
@@ -36,6 +37,8 @@ type trashRestore struct {
 	req   *apipb.TrashRestoreRequest
 	entry member.Trashed
 	out   *apipb.TrashRestoreResponse
+	// user is the caller, or the user for whom a node has forwarded the request.
+	user access.Caller
 }
 
 // TrashRestore implements the service.
@@ -53,7 +56,12 @@ func (h *API) TrashRestore(
 		if err != nil {
 			return nil, err
 		}
-		t := trashRestore{h, m, r.Msg, entry, &apipb.TrashRestoreResponse{Entry: entry.Info(m.TrashKeep())}}
+		t := trashRestore{h, m, r.Msg, entry, &apipb.TrashRestoreResponse{Entry: entry.Info(m.TrashKeep())}, access.CallerOf(ctx)}
+		if t.user.For != "" {
+			if t.user, err = rightsByName(m, t.user.For); err != nil {
+				return nil, err
+			}
+		}
 		switch {
 		case entry.Kind == trash.Deleted, entry.Kind == trash.Replaced:
 			err = t.machine(ctx)
@@ -83,9 +91,12 @@ func (h *API) TrashRestore(
 func (t trashRestore) content() string { return t.m.Bin(t.entry.Volume).Content(t.entry.ID) }
 
 // owner finds the VM that an entry belongs to, under its current name. A new VM with the old name does not
-// match.
+// match, nor does a copy that belongs to other users.
 func (t trashRestore) owner() (place vm.Place, found bool) {
 	same := func(p vm.Place) bool {
+		if t.user.AdministersByTagOnly() && !t.user.RoleFor(p.Tags).Includes(access.Administrator) {
+			return false
+		}
 		return t.entry.UUID != "" && strings.EqualFold(p.UUID, t.entry.UUID) || t.entry.UUID == "" && p.Name == t.entry.Machine
 	}
 	// A copy that is not highly available may have the same UUID.
@@ -257,6 +268,9 @@ func (t trashRestore) revive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := t.retag(ctx, revival); err != nil {
+		return err
+	}
 	old := member.PlaceOf(revival.Folder)
 	switch err := revival.Do(); {
 	case errors.Is(err, vm.ErrExists), errors.Is(err, vm.ErrLocked):
@@ -264,6 +278,7 @@ func (t trashRestore) revive(ctx context.Context) error {
 	case err != nil:
 		return err
 	}
+	t.m.PublishTags(ctx, t.out.Name)
 	if err := t.m.Bin(t.entry.Volume).Forget(t.entry.ID); err != nil {
 		t.warn("its description stays in the trash for an hour", err)
 	}
@@ -325,6 +340,9 @@ func (t trashRestore) planRevival(ctx context.Context) (vm.Revival, error) {
 		return r, rpcerr.Refusedf("%s cannot be renamed: %w", t.entry.Entry, err)
 	}
 	other, shared := t.m.SharedWithOthers(vm.Place{Settings: settings, Folder: r.Folder}, name)
+	if other == "" {
+		other, shared = t.rivalFor(ctx, r), "a UUID"
+	}
 	if other != "" && (t.req.NewName == "" || name == r.Name) {
 		return r, rpcerr.Refusedf("%s has %s, which %s has now: with --as NAME it gets a UUID and addresses of its own",
 			t.entry.Entry, shared, other)

@@ -273,6 +273,11 @@ func (h *API) VmShow(ctx context.Context, r *connect.Request[apipb.VmShowRequest
 	if err != nil {
 		return nil, err
 	}
+	if r.Msg.Console {
+		if err := checkGuestOutput(ctx, m, r.Msg.Name); err != nil {
+			return nil, err
+		}
+	}
 	var owner uint64
 	m.DB.View(func(s *pb.State) { owner = s.Groups[r.Msg.Name].GetOwner() })
 	res := &apipb.VmShowResponse{}
@@ -383,6 +388,7 @@ func (h *API) pipe(ctx context.Context, s *connect.BidiStream[apipb.Chunk, apipb
 		return fmt.Errorf("connect to %s: %w", first.Name, err)
 	}
 	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
 	go func() {
 		defer conn.Close()
 		for data := first.Data; ; {

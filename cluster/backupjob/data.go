@@ -80,6 +80,7 @@ func (s Server) Write(ctx context.Context, job Job) (*pb.BackupPoint, error) {
 	}
 	defer files.close()
 	job.UUID = files.settings.UUID
+	labelOwner(r.Labels, job.tenure, files.settings.Tags)
 	deliver, err := s.destination(ctx, job, r)
 	if err != nil {
 		return nil, err

@@ -71,6 +71,8 @@ type Job struct {
 	UUID, Directory string
 	// Added is when the VM got its name in this cluster, or zero if unknown.
 	Added time.Time
+	// tenure is recorded in the restore point: see cluster.TenureOf.
+	tenure int64
 	// Off means that the VM is read from its files. Full means that the restore point must not depend on an
 	// earlier one.
 	Off, Full bool
@@ -206,7 +208,7 @@ func (r *Runner) describe(act cluster.RunBackup, number uint64) (job Job, err er
 		job = Job{
 			Machine: g.Name, Point: j.PointId, Target: proto.CloneOf(s.BackupTargets[j.Target]), Cluster: s.Cluster.Name, Schedule: j.Schedule,
 			ClusterID: s.Cluster.Id, Added: AddedAt(g), Off: act.Off, Full: cluster.NeedsFullBackup(g, j.Target),
-			Compress: cluster.Compresses(s, s.BackupTargets[j.Target]),
+			Compress: cluster.Compresses(s, s.BackupTargets[j.Target]), tenure: cluster.TenureOf(g),
 		}
 		if r := s.Replicas[g.Name]; cluster.IsReplicaTarget(j.Target) {
 			job.Target, job.Peer, job.Standing = &pb.BackupTarget{Name: j.Target}, proto.CloneOf(s.Peers[r.Peer]), cluster.StandingOf(s, r)

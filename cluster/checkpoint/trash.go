@@ -49,7 +49,7 @@ func (s Server) keepDiscarded(ctx context.Context, folder string, cp *pb.Checkpo
 	name := filepath.Base(folder)
 	settings, _ := vm.Load(folder) // without a UUID, the VM is identified by name
 	s.Discard(folder, trash.Entry{
-		ID: TrashID(name, base, cp.Reverted), Kind: trash.Reverted, Machine: name, UUID: settings.UUID,
+		ID: TrashID(name, base, cp.Reverted), Kind: trash.Reverted, Machine: name, UUID: settings.UUID, Tags: settings.Tags,
 		Checkpoint: trash.CheckpointInfo{ID: base.Id, AtMS: base.AtMs, Name: base.Name},
 	}, func(content string) error { return DisksOf(folder, was).ExportLayer(was.Top, content) })
 	return nil

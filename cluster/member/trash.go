@@ -119,7 +119,7 @@ func (m *Member) NoteTrash(ctx context.Context, kind, subject, format string, ar
 // MachineEntry describes a VM that is about to go to the trash, with its policy and its rules.
 func (m *Member) MachineEntry(kind, name, folder string) trash.Entry {
 	settings, _ := vm.Load(folder) // a VM with damaged settings goes to the trash too
-	e := trash.Entry{Kind: kind, Machine: name, UUID: settings.UUID}
+	e := trash.Entry{Kind: kind, Machine: name, UUID: settings.UUID, Tenure: m.tenureOf(name)}
 	m.DB.View(func(s *pb.State) {
 		if s.Groups[name] == nil {
 			return
@@ -187,7 +187,9 @@ type diskDiscarder struct {
 // Discard implements changes.Discarder.
 func (d *diskDiscarder) Discard(s vm.Settings, disk vm.Disk, path string) (kept bool, err error) {
 	d.volume = cmp.Or(d.m.VolumeOf(disk.Path), d.volume)
-	d.id, err = d.m.Discard(d.volume, diskEntry(s, disk), trash.Move(path))
+	entry := diskEntry(s, disk)
+	entry.Tenure = d.m.tenureOf(s.Name)
+	d.id, err = d.m.Discard(d.volume, entry, trash.Move(path))
 	return d.id != "", err
 }
 

@@ -14,7 +14,6 @@ import (
 	"connectrpc.com/connect"
 
 	"quorate/cluster"
-	"quorate/cluster/access"
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
@@ -264,26 +263,6 @@ func (h *Handlers) BackupRestore(
 	return out.Send(to)
 }
 
-// keepCurrentTags keeps a user with rights by tag from bringing back earlier tags, which would give the VM to other users.
-func keepCurrentTags(ctx context.Context, r reading, p vm.FromPoint, to *apipb.BackupUpdate) (vm.FromPoint, error) {
-	caller := access.CallerOf(ctx)
-	if !caller.AdministersByTagOnly() {
-		return p, nil
-	}
-	var tags []string
-	r.m.DB.View(func(s *pb.State) {
-		if replaced := s.Groups[to.Name]; replaced != nil {
-			tags = slices.Clone(replaced.Tags)
-		} else {
-			tags = caller.AdministeredAmong(s.Groups[r.Machine].GetTags())
-		}
-	})
-	return p.WithSettings(func(s vm.Settings) (vm.Settings, error) {
-		s.Tags = tags
-		return s, nil
-	})
-}
-
 // restore creates a VM from a restore point, or only checks that this is possible.
 func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[apipb.BackupRestoreRequest]) (*apipb.BackupUpdate, error) {
 	to, err := planRestore(ctx, r, req.Msg)
@@ -294,15 +273,15 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 	if err != nil {
 		return nil, withRPCCode(err)
 	}
-	if p, err = keepCurrentTags(ctx, r, p, to); err != nil {
-		return nil, withRPCCode(err)
-	}
 	if p, err = r.connectAsAsked(p, req.Msg, to); err != nil {
 		return nil, err
 	}
 	p.Replace, p.Keeps = to.Replaces, r.m.TakesDisks
 	if p.Renew, err = needsNewIdentity(ctx, r, p, to.Name, req.Msg); err != nil {
 		return nil, err
+	}
+	if p, err = r.withCurrentTags(ctx, p, to); err != nil {
+		return nil, withRPCCode(err)
 	}
 	if err := cmp.Or(r.checkPlace(p, req.Msg, to), r.checkRestore(ctx, p, to)); err != nil {
 		return nil, err
@@ -327,7 +306,7 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 		return nil, withRPCCode(err)
 	}
 	if err := r.m.Replaced(ctx, old); err != nil {
-		to.Warning = fmt.Sprintf("the disks that the replaced VM had on other volumes are still there: %v", err)
+		addWarning(to, fmt.Sprintf("the disks that the replaced VM had on other volumes are still there: %v", err))
 	}
 	to.Trash = r.m.KeptInTrash(to.Volume, to.Trash)
 	record(ctx, r.m, note("backup-restored", to.Name, "%s was restored on %s from the restore point %s of %s in %s",
@@ -339,7 +318,7 @@ func (h *Handlers) restore(ctx context.Context, r reading, req *connect.Request[
 			err = errors.New(said.Message())
 		}
 		if err != nil {
-			to.Warning = fmt.Sprintf("it is not highly available yet, until `clusterctl vm add %s` succeeds: %v", shell.Quote(to.Name), err)
+			addWarning(to, fmt.Sprintf("it is not highly available yet, until `clusterctl vm add %s` succeeds: %v", shell.Quote(to.Name), err))
 		}
 	}
 	if req.Msg.Start != nil && r.m.Known(to.Name) { // under the claim, so that no other operation takes the disks for complete

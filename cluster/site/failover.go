@@ -185,6 +185,7 @@ func (f *failover) replaceDisks(ctx context.Context, planned bool) (point protec
 		err = f.makeMachine(ctx, p, point)
 	}
 	if err == nil {
+		f.m.PublishTags(ctx, f.name) // before the VM runs, because it may have been handed over at the peer
 		if err := f.m.Replaced(ctx, old); err != nil {
 			f.reportStep("Warning: the disks that the earlier copy of %s had on other volumes are still there: %v", f.name, err)
 		}
@@ -213,7 +214,7 @@ func (f *failover) requestPoint(ctx context.Context, r *sitepb.Request) (protect
 // machineOf describes the VM of a restore point. It replaces the VM in the directory only if both have the
 // same UUID.
 func (f *failover) machineOf(ctx context.Context, point protection.Point) (vm.FromPoint, error) {
-	p, err := f.fromPoint(ctx, point, f.folder)
+	p, err := f.withCurrentTags(ctx, point, f.folder)
 	p.Discard = f.discardOldCopy
 	p.KeepGeneration = !f.req.Force // only a forced failover loses writes
 	p.Replace, p.Check = true, func(s vm.Settings) error {
@@ -264,7 +265,7 @@ func (f *failover) copyWithHandOver(ctx context.Context, p vm.FromPoint, first p
 			return err
 		}
 		ctx = context.WithoutCancel(ctx) // the VM is now stopped at both sites
-		final, err := f.fromPoint(ctx, last, f.folder)
+		final, err := f.withCurrentTags(ctx, last, f.folder)
 		if err != nil || !p.SameMachine(final) || f.patch(ctx, first, last, paths) != nil {
 			return errChanged
 		}

@@ -50,7 +50,7 @@ func (h *Sites) ReplicaTest(
 	}
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "as a test of the replica of " + r.Msg.Machine}
 	err = k.m.Claims.Run(ctx, task, func(ctx context.Context) error {
-		p, err := k.fromPoint(ctx, point, k.m.Folder(k.peer.Volume, name))
+		p, err := k.withCurrentTags(ctx, point, k.m.Folder(k.peer.Volume, name))
 		if err != nil {
 			return err
 		}

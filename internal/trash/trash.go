@@ -73,6 +73,10 @@ type Entry struct {
 	// Machine is the name that the VM had when the entry was created.
 	Machine string `json:"machine"`
 	UUID    string `json:"uuid,omitempty"`
+	// Tenure distinguishes a highly available VM from copies with its UUID, and Tags are the tags that the VM of a disk or of a
+	// reverted state had. Entries of earlier versions have neither.
+	Tenure int64    `json:"tenure,omitempty"`
+	Tags   []string `json:"tags,omitempty"`
 	// Group is the database record of a deleted VM that was highly available.
 	Group      json.RawMessage `json:"group,omitempty"`
 	Disk       DiskInfo        `json:"disk,omitzero"`

@@ -85,6 +85,7 @@ func (h *Holder) Run(ctx context.Context, begin *pb.TaskBegin, do func(context.C
 	if c := claimOf(ctx); c != nil && (c.begin.Machine == begin.Machine || c.begin.NewName == begin.Machine) {
 		return do(ctx)
 	}
+	do = afterCheck(begin.Machine, do)
 	hasClaims := false
 	h.DB.View(func(s *pb.State) {
 		hasClaims = h.Cluster != nil && cluster.Has(s, cluster.TaskFormat) == nil
