@@ -28,6 +28,7 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyAnnotation,
 	(*Database).applyKnownDirectory,
 	(*Database).applyTrash,
+	(*Database).applyQuota,
 	(*Database).applyVirtualNetwork,
 }
 

@@ -170,7 +170,7 @@ var layers = []string{
 	"cluster/internal/claim", "cluster/internal/relay", "cluster/backupjob", "cluster/checkpoint", "cluster/internal/fill",
 	"cluster/agent", "cluster/answer",
 	"cluster/internal/tagview",
-	"cluster/notifier", "cluster/member", "cluster/internal/signin",
+	"cluster/notifier", "cluster/member", "cluster/internal/signin", "cluster/internal/quota",
 	"cluster/protect", "cluster/site", "cluster/metrics", "cluster/console", "cluster/keys",
 	"cluster/seed", "cluster/api", "cluster/node",
 }

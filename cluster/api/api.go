@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
 	"quorate/cluster/member"
@@ -56,6 +57,8 @@ type Config struct {
 	Leases keeperpbconnect.LeaseServiceHandler
 	// Console is set before the first request.
 	Console Console
+	// Quotas has the reservations of the calls in progress. The caller of New runs its Sweep.
+	Quotas *quota.Keeper
 	// SignIn checks the passwords of users.
 	SignIn *signin.Service
 }
@@ -81,6 +84,9 @@ type API struct {
 
 // New returns the API of a node.
 func New(conf Config) *API {
+	if conf.Quotas == nil {
+		conf.Quotas = &quota.Keeper{}
+	}
 	h := &API{Config: conf, instance: uuid.NewString(), validations: make(slots, maxValidations)}
 	h.Handlers, h.Sites = protect.New(h.member, h.VmAdd), site.New(h.member, h)
 	h.Starter = h

@@ -14,6 +14,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/replica"
 	"quorate/cluster/seed"
@@ -67,6 +68,13 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 		return nil, err
 	}
 	if err := m.FlattenFor(ctx, &c, name, r.Msg.Checkpoint); err != nil {
+		return nil, err
+	}
+	demand := quota.Demand{Machine: next, Tags: settings.Tags, Size: quota.SizeOf(settings)}
+	if c.Tags != nil {
+		demand.Tags = c.Tags
+	}
+	if err := quota.Admit(ctx, demand); err != nil {
 		return nil, err
 	}
 	var over func()

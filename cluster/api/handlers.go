@@ -33,6 +33,7 @@ func (h *API) Services() http.Handler {
 	mux.Handle(apipbconnect.NewNodeServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewClusterServiceHandler(h, opts))
 	mux.Handle(apipbconnect.NewInventoryServiceHandler(inventoryService{h}, opts))
+	mux.Handle(apipbconnect.NewQuotaServiceHandler(quotaService{h}, opts))
 	mux.Handle(apipbconnect.NewUploadServiceHandler(uploadService{h}, opts))
 	mux.Handle(keeperpbconnect.NewLeaseServiceHandler(h.Leases, bounded.Requests(bounded.Request)))
 	return mux

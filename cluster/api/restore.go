@@ -265,7 +265,7 @@ func (r *restoring) start(ctx context.Context) {
 		var is *pb.Group
 		r.m.DB.View(func(s *pb.State) { is = s.Groups[name] })
 		if is == nil || is.Type == cluster.TypeCluster || is.Desire == pb.Desire_DESIRE_STARTED ||
-			r.saved.Groups[name].Desire != pb.Desire_DESIRE_STARTED {
+			r.saved.Groups[name].Desire != pb.Desire_DESIRE_STARTED || len(backup.MissingParameters(r.saved.Groups[name], is)) > 0 {
 			continue
 		}
 		_, err := r.h.VmStart(ctx, connect.NewRequest(&apipb.VmStartRequest{Name: name}))

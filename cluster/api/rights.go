@@ -45,6 +45,8 @@ func (t tagChecks) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc {
 		} else if err != nil {
 			return nil, err
 		}
+		ctx, endQuota := t.h.Quotas.Enforce(ctx, m)
+		defer endQuota()
 		watched, w := watchRights(ctx, m, procedure)
 		defer w.stop()
 		checker := t.checkerFor(w)
@@ -84,6 +86,9 @@ func (t tagChecks) WrapStreamingHandler(next connect.StreamingHandlerFunc) conne
 		defer w.stop()
 		conn = watchedConn{StreamingHandlerConn: conn, watch: w, ended: ctx.Done()}
 		if checker := t.checkerFor(w); checker != nil {
+			var endQuota func()
+			ctx, endQuota = t.h.Quotas.Enforce(ctx, m)
+			defer endQuota()
 			conn = &checkedConn{StreamingHandlerConn: conn, ctx: ctx, checker: checker}
 		}
 		err = next(ctx, conn)

@@ -56,6 +56,9 @@ func (c *tagChecker) admit(ctx context.Context, request any) error {
 	if err := c.check(ctx, request); err != nil {
 		return err
 	}
+	if err := c.checkQuota(ctx, request); err != nil {
+		return err
+	}
 	return c.watch.check()
 }
 
@@ -65,7 +68,7 @@ func (c *tagChecker) check(ctx context.Context, request any) error {
 	switch r := request.(type) {
 	case *apipb.VersionRequest, *apipb.DescribeRequest, *apipb.StatusRequest, *apipb.ClusterCpuRequest, *apipb.MediaListRequest,
 		*apipb.MigrationListRequest, *apipb.BackupStatusRequest, *apipb.BackupTargetListRequest, *apipb.ReplicaListRequest,
-		*apipb.TrashListRequest, *apipb.TaskListRequest, *apipb.BackupJobsRequest, *apipb.BackupListRequest:
+		*apipb.TrashListRequest, *apipb.TaskListRequest, *apipb.BackupJobsRequest, *apipb.BackupListRequest, *apipb.QuotaListRequest:
 		return nil
 	case *apipb.UserRenewRequest, *apipb.ConsoleLoginRequest, *apipb.OwnAccountRequest, *apipb.OwnPasswordSetRequest,
 		*apipb.OwnSecondFactorSetRequest: // about the caller

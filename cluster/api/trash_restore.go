@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/access"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/cluster/protect"
@@ -133,6 +134,11 @@ func (t trashRestore) disk(ctx context.Context) (*apipb.TrashRestoreResponse, er
 	place, found := t.owner()
 	if !found {
 		return nil, t.errNoOwner()
+	}
+	// A disk whose size cannot be read is refused later, when it is added.
+	size, _ := t.m.Host.SizeOf(filepath.Dir(t.content()), vm.Disk{Path: filepath.Base(t.content()), Format: t.entry.Disk.Format})
+	if err := quota.Admit(ctx, quota.Demand{Machine: place.Name, AddedDisk: size}); err != nil {
+		return nil, err
 	}
 	if t.out.Name = place.Name; t.req.Check {
 		return nil, t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_DISK_CHANGE, place.Name)
@@ -251,7 +257,14 @@ func (t trashRestore) machine(ctx context.Context) error {
 	if err := t.m.Claims.Refusal(ctx, pb.Operation_OPERATION_RESTORE, t.out.Name); err != nil {
 		return err
 	}
-	if _, err := t.planRevival(ctx); err != nil || t.req.Check {
+	revival, err := t.planRevival(ctx)
+	if err != nil {
+		return err
+	}
+	settings, _, _ := revival.Settings() // a VM with invalid settings cannot start
+	tags, _ := t.currentTags(ctx, revival, settings.Tags)
+	demand := quota.Demand{Machine: t.out.Name, Tags: tags, Size: quota.SizeIn(ctx, revival.From, settings)}
+	if err := quota.Admit(ctx, demand); err != nil || t.req.Check {
 		return err
 	}
 	return t.claim(ctx, pb.Operation_OPERATION_RESTORE, t.revive)

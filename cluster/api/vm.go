@@ -18,6 +18,7 @@ import (
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/internal/relay"
 	"quorate/cluster/member"
 	"quorate/cluster/seed"
@@ -125,6 +126,7 @@ func (h *API) VmAdd(ctx context.Context, r *connect.Request[apipb.VmAddRequest])
 		res, err := addVM(ctx, m, r)
 		return connect.NewResponse(res), err
 	}
+	quota.Joins(ctx, r.Msg.Name)
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_SETTINGS_CHANGE, Machine: r.Msg.Name, Detail: "to make it highly available"}
 	return claimed(ctx, m, r, task, addVM)
 }

@@ -58,6 +58,10 @@ func Settings(now, saved *pb.State, newCluster bool) (out []Step) {
 		&pb.Command{Kind: &pb.Command_TrashSet{TrashSet: &pb.TrashSet{KeepMs: was.GetTrashKeepMs()}}})
 	add(was.Balance != nil && is.Balance == nil,
 		"balancing", &pb.Command{Kind: &pb.Command_BalanceSet{BalanceSet: &pb.BalanceSet{Settings: was.Balance, Fields: cluster.BalanceFields}}})
+	for _, q := range saved.Quotas {
+		has := slices.ContainsFunc(now.Quotas, func(is *pb.Quota) bool { return cluster.HasTag([]string{is.Tag}, []string{q.Tag}) })
+		add(!has, "quota of the tag "+q.Tag, &pb.Command{Kind: &pb.Command_QuotaSet{QuotaSet: proto.CloneOf(q)}})
+	}
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		n, is := saved.Nodes[id], now.Nodes[nodes[id]]
 		add(n.Site != "" && is.Site == "", "site of "+n.Name,
@@ -239,6 +243,9 @@ func (b *Backup) Missing(now *pb.State) (out []string) {
 			out = append(out, fmt.Sprintf("the backup has no key for %s, the archive of %s: set it with `clusterctl backup target set`",
 				a.Url, name))
 		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(b.State.Groups)) {
+		out = append(out, MissingParameters(b.State.Groups[name], now.Groups[name])...)
 	}
 	users := onlyNames(now.GetCluster().GetTrust()).Administrators
 	for _, a := range b.State.GetCluster().GetTrust().GetAdministrators() {

@@ -39,6 +39,7 @@ type Client struct {
 	Node      apipbconnect.NodeServiceClient
 	Enrolment apipbconnect.EnrolmentServiceClient
 	Accounts  apipbconnect.AccountServiceClient
+	Quotas    apipbconnect.QuotaServiceClient
 
 	transports []*http.Transport
 }
@@ -92,6 +93,7 @@ func newClient(rt http.RoundTripper, url string, transports ...*http.Transport) 
 		Node:      apipbconnect.NewNodeServiceClient(h, url),
 		Enrolment: apipbconnect.NewEnrolmentServiceClient(h, url),
 		Accounts:  apipbconnect.NewAccountServiceClient(h, url),
+		Quotas:    apipbconnect.NewQuotaServiceClient(h, url),
 
 		transports: transports,
 	}

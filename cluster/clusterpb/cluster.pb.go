@@ -1494,46 +1494,48 @@ func (Code) EnumDescriptor() ([]byte, []int) {
 
 // State is the whole database.
 type State struct {
-	state           protoimpl.MessageState     `protogen:"open.v1"`
-	Cluster         *Cluster                   `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
-	Nodes           map[uint64]*Node           `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
-	Quorum          *Quorum                    `protobuf:"bytes,3,opt,name=quorum,proto3" json:"quorum,omitempty"`
-	Disks           map[string]*Disk           `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // by identity (VPD 0x83)
-	Volumes         map[string]*Volume         `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
-	Groups          map[string]*Group          `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`   // by name
-	Events          []*Event                   `protobuf:"bytes,7,rep,name=events,proto3" json:"events,omitempty"`                                                                             // the newest, oldest first
-	NextEvent       uint64                     `protobuf:"varint,8,opt,name=next_event,json=nextEvent,proto3" json:"next_event,omitempty"`
-	Recent          []*Applied                 `protobuf:"bytes,9,rep,name=recent,proto3" json:"recent,omitempty"` // results of the newest commands
-	NextNode        uint64                     `protobuf:"varint,10,opt,name=next_node,json=nextNode,proto3" json:"next_node,omitempty"`
-	NextMigration   uint64                     `protobuf:"varint,11,opt,name=next_migration,json=nextMigration,proto3" json:"next_migration,omitempty"`                                                                                 // the ID counter of migrations and storage moves
-	Portals         []string                   `protobuf:"bytes,12,rep,name=portals,proto3" json:"portals,omitempty"`                                                                                                                   // SAN portals that every node logs in to
-	Networks        map[string]*Network        `protobuf:"bytes,50,rep,name=networks,proto3" json:"networks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                       // by subnet
-	NextSave        uint64                     `protobuf:"varint,160,opt,name=next_save,json=nextSave,proto3" json:"next_save,omitempty"`                                                                                               // the last ID given to a save
-	VirtualNetworks map[string]*VirtualNetwork `protobuf:"bytes,170,rep,name=virtual_networks,json=virtualNetworks,proto3" json:"virtual_networks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
-	Affinities      map[string]*Affinity       `protobuf:"bytes,200,rep,name=affinities,proto3" json:"affinities,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                  // by name
-	Failovers       []*FailoverRecord          `protobuf:"bytes,210,rep,name=failovers,proto3" json:"failovers,omitempty"`                                                                                                              // the newest, oldest first
-	NextFailover    uint64                     `protobuf:"varint,211,opt,name=next_failover,json=nextFailover,proto3" json:"next_failover,omitempty"`
-	Notify          map[string]*NotifyTarget   `protobuf:"bytes,920,rep,name=notify,proto3" json:"notify,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`      // by name
-	Peers           map[string]*Peer           `protobuf:"bytes,1080,rep,name=peers,proto3" json:"peers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // by name
-	Replicas        map[string]*Replica        `protobuf:"bytes,1081,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM
-	Invitation      *Invitation                `protobuf:"bytes,1082,opt,name=invitation,proto3" json:"invitation,omitempty"`                                                                       // the open invitation
-	Alive           *Alive                     `protobuf:"bytes,1083,opt,name=alive,proto3" json:"alive,omitempty"`
-	BackupTargets   map[string]*BackupTarget   `protobuf:"bytes,1020,rep,name=backup_targets,json=backupTargets,proto3" json:"backup_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // by name
-	BackupSchedules map[string]*BackupSchedule `protobuf:"bytes,1021,rep,name=backup_schedules,json=backupSchedules,proto3" json:"backup_schedules,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
-	EndedBackups    []*BackupJob               `protobuf:"bytes,1022,rep,name=ended_backups,json=endedBackups,proto3" json:"ended_backups,omitempty"`                                                                                    // the newest, oldest first
-	NextBackup      uint64                     `protobuf:"varint,1023,opt,name=next_backup,json=nextBackup,proto3" json:"next_backup,omitempty"`                                                                                         // the last ID given to a backup job or attempt
-	BackupReporting *BackupReporting           `protobuf:"bytes,1900,opt,name=backup_reporting,json=backupReporting,proto3" json:"backup_reporting,omitempty"`                                                                           // unset: no daily reports
-	Tasks           map[string]*Tasks          `protobuf:"bytes,1400,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                            // by VM: operations that the fields of its group drive
-	Claims          []*Task                    `protobuf:"bytes,1401,rep,name=claims,proto3" json:"claims,omitempty"`                                                                                                                    // operations that a request handler runs, oldest first
-	EndedTasks      []*Task                    `protobuf:"bytes,1402,rep,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`                                                                                          // the newest, oldest first
-	NextTask        uint64                     `protobuf:"varint,1403,opt,name=next_task,json=nextTask,proto3" json:"next_task,omitempty"`                                                                                               // the last ID given to a task
-	Leftovers       []*Leftover                `protobuf:"bytes,1404,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
-	Directories     []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"`                                                                                                          // the most recently reported last
-	Accounts        map[string]*Account        `protobuf:"bytes,1750,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                      // by name
-	UserDirectories map[string]*UserDirectory  `protobuf:"bytes,1751,rep,name=user_directories,json=userDirectories,proto3" json:"user_directories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
-	NextControl     uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"`                                                                                      // the last ID given to a control or a shutdown
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state             protoimpl.MessageState     `protogen:"open.v1"`
+	Cluster           *Cluster                   `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`
+	Nodes             map[uint64]*Node           `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty" protobuf_key:"varint,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Quorum            *Quorum                    `protobuf:"bytes,3,opt,name=quorum,proto3" json:"quorum,omitempty"`
+	Disks             map[string]*Disk           `protobuf:"bytes,4,rep,name=disks,proto3" json:"disks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`     // by identity (VPD 0x83)
+	Volumes           map[string]*Volume         `protobuf:"bytes,5,rep,name=volumes,proto3" json:"volumes,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
+	Groups            map[string]*Group          `protobuf:"bytes,6,rep,name=groups,proto3" json:"groups,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`   // by name
+	Events            []*Event                   `protobuf:"bytes,7,rep,name=events,proto3" json:"events,omitempty"`                                                                             // the newest, oldest first
+	NextEvent         uint64                     `protobuf:"varint,8,opt,name=next_event,json=nextEvent,proto3" json:"next_event,omitempty"`
+	Recent            []*Applied                 `protobuf:"bytes,9,rep,name=recent,proto3" json:"recent,omitempty"` // results of the newest commands
+	NextNode          uint64                     `protobuf:"varint,10,opt,name=next_node,json=nextNode,proto3" json:"next_node,omitempty"`
+	NextMigration     uint64                     `protobuf:"varint,11,opt,name=next_migration,json=nextMigration,proto3" json:"next_migration,omitempty"`                                                                                 // the ID counter of migrations and storage moves
+	Portals           []string                   `protobuf:"bytes,12,rep,name=portals,proto3" json:"portals,omitempty"`                                                                                                                   // SAN portals that every node logs in to
+	Networks          map[string]*Network        `protobuf:"bytes,50,rep,name=networks,proto3" json:"networks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                       // by subnet
+	NextSave          uint64                     `protobuf:"varint,160,opt,name=next_save,json=nextSave,proto3" json:"next_save,omitempty"`                                                                                               // the last ID given to a save
+	VirtualNetworks   map[string]*VirtualNetwork `protobuf:"bytes,170,rep,name=virtual_networks,json=virtualNetworks,proto3" json:"virtual_networks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
+	Affinities        map[string]*Affinity       `protobuf:"bytes,200,rep,name=affinities,proto3" json:"affinities,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                  // by name
+	Failovers         []*FailoverRecord          `protobuf:"bytes,210,rep,name=failovers,proto3" json:"failovers,omitempty"`                                                                                                              // the newest, oldest first
+	NextFailover      uint64                     `protobuf:"varint,211,opt,name=next_failover,json=nextFailover,proto3" json:"next_failover,omitempty"`
+	Notify            map[string]*NotifyTarget   `protobuf:"bytes,920,rep,name=notify,proto3" json:"notify,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`      // by name
+	Peers             map[string]*Peer           `protobuf:"bytes,1080,rep,name=peers,proto3" json:"peers,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // by name
+	Replicas          map[string]*Replica        `protobuf:"bytes,1081,rep,name=replicas,proto3" json:"replicas,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by VM
+	Invitation        *Invitation                `protobuf:"bytes,1082,opt,name=invitation,proto3" json:"invitation,omitempty"`                                                                       // the open invitation
+	Alive             *Alive                     `protobuf:"bytes,1083,opt,name=alive,proto3" json:"alive,omitempty"`
+	BackupTargets     map[string]*BackupTarget   `protobuf:"bytes,1020,rep,name=backup_targets,json=backupTargets,proto3" json:"backup_targets,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`       // by name
+	BackupSchedules   map[string]*BackupSchedule `protobuf:"bytes,1021,rep,name=backup_schedules,json=backupSchedules,proto3" json:"backup_schedules,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
+	EndedBackups      []*BackupJob               `protobuf:"bytes,1022,rep,name=ended_backups,json=endedBackups,proto3" json:"ended_backups,omitempty"`                                                                                    // the newest, oldest first
+	NextBackup        uint64                     `protobuf:"varint,1023,opt,name=next_backup,json=nextBackup,proto3" json:"next_backup,omitempty"`                                                                                         // the last ID given to a backup job or attempt
+	BackupReporting   *BackupReporting           `protobuf:"bytes,1900,opt,name=backup_reporting,json=backupReporting,proto3" json:"backup_reporting,omitempty"`                                                                           // unset: no daily reports
+	Tasks             map[string]*Tasks          `protobuf:"bytes,1400,rep,name=tasks,proto3" json:"tasks,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                            // by VM: operations that the fields of its group drive
+	Claims            []*Task                    `protobuf:"bytes,1401,rep,name=claims,proto3" json:"claims,omitempty"`                                                                                                                    // operations that a request handler runs, oldest first
+	EndedTasks        []*Task                    `protobuf:"bytes,1402,rep,name=ended_tasks,json=endedTasks,proto3" json:"ended_tasks,omitempty"`                                                                                          // the newest, oldest first
+	NextTask          uint64                     `protobuf:"varint,1403,opt,name=next_task,json=nextTask,proto3" json:"next_task,omitempty"`                                                                                               // the last ID given to a task
+	Leftovers         []*Leftover                `protobuf:"bytes,1404,rep,name=leftovers,proto3" json:"leftovers,omitempty"`
+	Directories       []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"`                                                                                                          // the most recently reported last
+	Accounts          map[string]*Account        `protobuf:"bytes,1750,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                      // by name
+	UserDirectories   map[string]*UserDirectory  `protobuf:"bytes,1751,rep,name=user_directories,json=userDirectories,proto3" json:"user_directories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
+	Quotas            []*Quota                   `protobuf:"bytes,2140,rep,name=quotas,proto3" json:"quotas,omitempty"`                                                                                                                    // sorted by tag
+	QuotaReservations []*QuotaReservation        `protobuf:"bytes,2141,rep,name=quota_reservations,json=quotaReservations,proto3" json:"quota_reservations,omitempty"`                                                                     // oldest first
+	NextControl       uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"`                                                                                      // the last ID given to a control or a shutdown
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *State) Reset() {
@@ -1814,6 +1816,20 @@ func (x *State) GetAccounts() map[string]*Account {
 func (x *State) GetUserDirectories() map[string]*UserDirectory {
 	if x != nil {
 		return x.UserDirectories
+	}
+	return nil
+}
+
+func (x *State) GetQuotas() []*Quota {
+	if x != nil {
+		return x.Quotas
+	}
+	return nil
+}
+
+func (x *State) GetQuotaReservations() []*QuotaReservation {
+	if x != nil {
+		return x.QuotaReservations
 	}
 	return nil
 }
@@ -12989,6 +13005,10 @@ type Command struct {
 	//	*Command_UserDirectoryGrant
 	//	*Command_GroupControl
 	//	*Command_GroupControlEnd
+	//	*Command_QuotaSet
+	//	*Command_QuotaRemove
+	//	*Command_QuotaReserve
+	//	*Command_QuotaRelease
 	//	*Command_GroupTags
 	//	*Command_GroupGuest
 	//	*Command_ShutdownBegin
@@ -14397,6 +14417,42 @@ func (x *Command) GetGroupControlEnd() *GroupControlEnd {
 	return nil
 }
 
+func (x *Command) GetQuotaSet() *Quota {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_QuotaSet); ok {
+			return x.QuotaSet
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetQuotaRemove() *QuotaRemove {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_QuotaRemove); ok {
+			return x.QuotaRemove
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetQuotaReserve() *QuotaReservation {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_QuotaReserve); ok {
+			return x.QuotaReserve
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetQuotaRelease() *QuotaRelease {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_QuotaRelease); ok {
+			return x.QuotaRelease
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetGroupTags() *GroupTags {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_GroupTags); ok {
@@ -15152,6 +15208,22 @@ type Command_GroupControlEnd struct {
 	GroupControlEnd *GroupControlEnd `protobuf:"bytes,1701,opt,name=group_control_end,json=groupControlEnd,proto3,oneof"`
 }
 
+type Command_QuotaSet struct {
+	QuotaSet *Quota `protobuf:"bytes,2140,opt,name=quota_set,json=quotaSet,proto3,oneof"` // changes only the limits that it has
+}
+
+type Command_QuotaRemove struct {
+	QuotaRemove *QuotaRemove `protobuf:"bytes,2141,opt,name=quota_remove,json=quotaRemove,proto3,oneof"`
+}
+
+type Command_QuotaReserve struct {
+	QuotaReserve *QuotaReservation `protobuf:"bytes,2142,opt,name=quota_reserve,json=quotaReserve,proto3,oneof"`
+}
+
+type Command_QuotaRelease struct {
+	QuotaRelease *QuotaRelease `protobuf:"bytes,2143,opt,name=quota_release,json=quotaRelease,proto3,oneof"`
+}
+
 type Command_GroupTags struct {
 	GroupTags *GroupTags `protobuf:"bytes,1702,opt,name=group_tags,json=groupTags,proto3,oneof"`
 }
@@ -15517,6 +15589,14 @@ func (*Command_UserDirectoryGrant) isCommand_Kind() {}
 func (*Command_GroupControl) isCommand_Kind() {}
 
 func (*Command_GroupControlEnd) isCommand_Kind() {}
+
+func (*Command_QuotaSet) isCommand_Kind() {}
+
+func (*Command_QuotaRemove) isCommand_Kind() {}
+
+func (*Command_QuotaReserve) isCommand_Kind() {}
+
+func (*Command_QuotaRelease) isCommand_Kind() {}
 
 func (*Command_GroupTags) isCommand_Kind() {}
 
@@ -25107,6 +25187,273 @@ func (x *GroupVolumes) GetKeep() bool {
 	return false
 }
 
+// Quota limits what users with rights by tag can give to the VMs with a tag. A limit of 0 is no limit.
+type Quota struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tag           string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	MemoryMib     *int64                 `protobuf:"varint,2,opt,name=memory_mib,json=memoryMib,proto3,oneof" json:"memory_mib,omitempty"`
+	Cpus          *int64                 `protobuf:"varint,3,opt,name=cpus,proto3,oneof" json:"cpus,omitempty"`
+	Disk          *int64                 `protobuf:"varint,4,opt,name=disk,proto3,oneof" json:"disk,omitempty"`                                          // bytes
+	Priority      *Priority              `protobuf:"varint,5,opt,name=priority,proto3,enum=quorate.cluster.v1.Priority,oneof" json:"priority,omitempty"` // the highest
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Quota) Reset() {
+	*x = Quota{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Quota) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Quota) ProtoMessage() {}
+
+func (x *Quota) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Quota.ProtoReflect.Descriptor instead.
+func (*Quota) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
+}
+
+func (x *Quota) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+func (x *Quota) GetMemoryMib() int64 {
+	if x != nil && x.MemoryMib != nil {
+		return *x.MemoryMib
+	}
+	return 0
+}
+
+func (x *Quota) GetCpus() int64 {
+	if x != nil && x.Cpus != nil {
+		return *x.Cpus
+	}
+	return 0
+}
+
+func (x *Quota) GetDisk() int64 {
+	if x != nil && x.Disk != nil {
+		return *x.Disk
+	}
+	return 0
+}
+
+func (x *Quota) GetPriority() Priority {
+	if x != nil && x.Priority != nil {
+		return *x.Priority
+	}
+	return Priority_PRIORITY_MEDIUM
+}
+
+type QuotaRemove struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tag           string                 `protobuf:"bytes,1,opt,name=tag,proto3" json:"tag,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaRemove) Reset() {
+	*x = QuotaRemove{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaRemove) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaRemove) ProtoMessage() {}
+
+func (x *QuotaRemove) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaRemove.ProtoReflect.Descriptor instead.
+func (*QuotaRemove) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
+}
+
+func (x *QuotaRemove) GetTag() string {
+	if x != nil {
+		return x.Tag
+	}
+	return ""
+}
+
+// QuotaReservation is what an operation in progress makes of a VM.
+type QuotaReservation struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Token   uint64                 `protobuf:"varint,1,opt,name=token,proto3" json:"token,omitempty"` // random
+	Node    uint64                 `protobuf:"varint,2,opt,name=node,proto3" json:"node,omitempty"`   // the node that serves the call
+	Machine string                 `protobuf:"bytes,3,opt,name=machine,proto3" json:"machine,omitempty"`
+	Tags    []string               `protobuf:"bytes,4,rep,name=tags,proto3" json:"tags,omitempty"` // in addition to those that the VM has
+	// The VM will have at least this memory, these vCPUs and these bytes of disks.
+	MemoryMib     int64 `protobuf:"varint,5,opt,name=memory_mib,json=memoryMib,proto3" json:"memory_mib,omitempty"`
+	Cpus          int64 `protobuf:"varint,6,opt,name=cpus,proto3" json:"cpus,omitempty"`
+	Disk          int64 `protobuf:"varint,7,opt,name=disk,proto3" json:"disk,omitempty"`
+	AddedDisk     int64 `protobuf:"varint,8,opt,name=added_disk,json=addedDisk,proto3" json:"added_disk,omitempty"` // bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaReservation) Reset() {
+	*x = QuotaReservation{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaReservation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaReservation) ProtoMessage() {}
+
+func (x *QuotaReservation) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaReservation.ProtoReflect.Descriptor instead.
+func (*QuotaReservation) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
+}
+
+func (x *QuotaReservation) GetToken() uint64 {
+	if x != nil {
+		return x.Token
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetNode() uint64 {
+	if x != nil {
+		return x.Node
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetMachine() string {
+	if x != nil {
+		return x.Machine
+	}
+	return ""
+}
+
+func (x *QuotaReservation) GetTags() []string {
+	if x != nil {
+		return x.Tags
+	}
+	return nil
+}
+
+func (x *QuotaReservation) GetMemoryMib() int64 {
+	if x != nil {
+		return x.MemoryMib
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetCpus() int64 {
+	if x != nil {
+		return x.Cpus
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetDisk() int64 {
+	if x != nil {
+		return x.Disk
+	}
+	return 0
+}
+
+func (x *QuotaReservation) GetAddedDisk() int64 {
+	if x != nil {
+		return x.AddedDisk
+	}
+	return 0
+}
+
+type QuotaRelease struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tokens        []uint64               `protobuf:"varint,1,rep,packed,name=tokens,proto3" json:"tokens,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *QuotaRelease) Reset() {
+	*x = QuotaRelease{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *QuotaRelease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*QuotaRelease) ProtoMessage() {}
+
+func (x *QuotaRelease) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use QuotaRelease.ProtoReflect.Descriptor instead.
+func (*QuotaRelease) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
+}
+
+func (x *QuotaRelease) GetTokens() []uint64 {
+	if x != nil {
+		return x.Tokens
+	}
+	return nil
+}
+
 // GroupFiles reports which files of a running VM were deleted.
 type GroupFiles struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -25119,7 +25466,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25131,7 +25478,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25144,7 +25491,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -25259,7 +25606,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\"\xe0\x1b\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\x1a\x1cinternal/fieldpb/field.proto\"\xea\x1c\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -25309,7 +25656,9 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x12E\n" +
 	"\vdirectories\x18\xc8\v \x03(\v2\".quorate.cluster.v1.KnownDirectoryR\vdirectories\x12D\n" +
 	"\baccounts\x18\xd6\r \x03(\v2'.quorate.cluster.v1.State.AccountsEntryR\baccounts\x12Z\n" +
-	"\x10user_directories\x18\xd7\r \x03(\v2..quorate.cluster.v1.State.UserDirectoriesEntryR\x0fuserDirectories\x12\"\n" +
+	"\x10user_directories\x18\xd7\r \x03(\v2..quorate.cluster.v1.State.UserDirectoriesEntryR\x0fuserDirectories\x122\n" +
+	"\x06quotas\x18\xdc\x10 \x03(\v2\x19.quorate.cluster.v1.QuotaR\x06quotas\x12T\n" +
+	"\x12quota_reservations\x18\xdd\x10 \x03(\v2$.quorate.cluster.v1.QuotaReservationR\x11quotaReservations\x12\"\n" +
 	"\fnext_control\x18\xa4\r \x01(\x04R\vnextControl\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
@@ -26434,7 +26783,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xdcb\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\x8ee\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -26633,7 +26982,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x15user_directory_remove\x18\xdc\r \x01(\v2'.quorate.cluster.v1.UserDirectoryRemoveB\x04\x88\xb5\x18\x10H\x00R\x13userDirectoryRemove\x12a\n" +
 	"\x14user_directory_grant\x18\xdd\r \x01(\v2&.quorate.cluster.v1.UserDirectoryGrantB\x04\x88\xb5\x18\x10H\x00R\x12userDirectoryGrant\x12N\n" +
 	"\rgroup_control\x18\xa4\r \x01(\v2 .quorate.cluster.v1.GroupControlB\x04\x88\xb5\x18\x10H\x00R\fgroupControl\x12X\n" +
-	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12E\n" +
+	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12?\n" +
+	"\tquota_set\x18\xdc\x10 \x01(\v2\x19.quorate.cluster.v1.QuotaB\x04\x88\xb5\x18\x11H\x00R\bquotaSet\x12K\n" +
+	"\fquota_remove\x18\xdd\x10 \x01(\v2\x1f.quorate.cluster.v1.QuotaRemoveB\x04\x88\xb5\x18\x11H\x00R\vquotaRemove\x12R\n" +
+	"\rquota_reserve\x18\xde\x10 \x01(\v2$.quorate.cluster.v1.QuotaReservationB\x04\x88\xb5\x18\x11H\x00R\fquotaReserve\x12N\n" +
+	"\rquota_release\x18\xdf\x10 \x01(\v2 .quorate.cluster.v1.QuotaReleaseB\x04\x88\xb5\x18\x11H\x00R\fquotaRelease\x12E\n" +
 	"\n" +
 	"group_tags\x18\xa6\r \x01(\v2\x1d.quorate.cluster.v1.GroupTagsB\x04\x88\xb5\x18\x10H\x00R\tgroupTags\x12H\n" +
 	"\vgroup_guest\x18\xa7\r \x01(\v2\x1e.quorate.cluster.v1.GroupGuestB\x04\x88\xb5\x18\x10H\x00R\n" +
@@ -27355,7 +27708,33 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
 	"\avolumes\x18\x03 \x03(\tR\avolumes\x12\x12\n" +
-	"\x04keep\x18\x04 \x01(\bR\x04keep\"J\n" +
+	"\x04keep\x18\x04 \x01(\bR\x04keep\"\xdc\x01\n" +
+	"\x05Quota\x12\x10\n" +
+	"\x03tag\x18\x01 \x01(\tR\x03tag\x12\"\n" +
+	"\n" +
+	"memory_mib\x18\x02 \x01(\x03H\x00R\tmemoryMib\x88\x01\x01\x12\x17\n" +
+	"\x04cpus\x18\x03 \x01(\x03H\x01R\x04cpus\x88\x01\x01\x12\x17\n" +
+	"\x04disk\x18\x04 \x01(\x03H\x02R\x04disk\x88\x01\x01\x12=\n" +
+	"\bpriority\x18\x05 \x01(\x0e2\x1c.quorate.cluster.v1.PriorityH\x03R\bpriority\x88\x01\x01B\r\n" +
+	"\v_memory_mibB\a\n" +
+	"\x05_cpusB\a\n" +
+	"\x05_diskB\v\n" +
+	"\t_priority\"\x1f\n" +
+	"\vQuotaRemove\x12\x10\n" +
+	"\x03tag\x18\x01 \x01(\tR\x03tag\"\xd0\x01\n" +
+	"\x10QuotaReservation\x12\x14\n" +
+	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\x04R\x04node\x12\x18\n" +
+	"\amachine\x18\x03 \x01(\tR\amachine\x12\x12\n" +
+	"\x04tags\x18\x04 \x03(\tR\x04tags\x12\x1d\n" +
+	"\n" +
+	"memory_mib\x18\x05 \x01(\x03R\tmemoryMib\x12\x12\n" +
+	"\x04cpus\x18\x06 \x01(\x03R\x04cpus\x12\x12\n" +
+	"\x04disk\x18\a \x01(\x03R\x04disk\x12\x1d\n" +
+	"\n" +
+	"added_disk\x18\b \x01(\x03R\taddedDisk\"&\n" +
+	"\fQuotaRelease\x12\x16\n" +
+	"\x06tokens\x18\x01 \x03(\x04R\x06tokens\"J\n" +
 	"\n" +
 	"GroupFiles\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
@@ -27552,7 +27931,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 314)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 318)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -27862,484 +28241,495 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*MachineIdentity)(nil),               // 305: quorate.cluster.v1.MachineIdentity
 	(*GroupIdentify)(nil),                 // 306: quorate.cluster.v1.GroupIdentify
 	(*GroupVolumes)(nil),                  // 307: quorate.cluster.v1.GroupVolumes
-	(*GroupFiles)(nil),                    // 308: quorate.cluster.v1.GroupFiles
-	nil,                                   // 309: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 310: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 311: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 312: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 313: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 314: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 315: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 316: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 317: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 318: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 319: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 320: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 321: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 322: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 323: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 324: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 325: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 326: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 327: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 328: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 329: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 330: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 331: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 332: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 333: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 334: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 335: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 336: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 337: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 338: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 339: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 340: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 341: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 342: google.protobuf.MessageOptions
+	(*Quota)(nil),                         // 308: quorate.cluster.v1.Quota
+	(*QuotaRemove)(nil),                   // 309: quorate.cluster.v1.QuotaRemove
+	(*QuotaReservation)(nil),              // 310: quorate.cluster.v1.QuotaReservation
+	(*QuotaRelease)(nil),                  // 311: quorate.cluster.v1.QuotaRelease
+	(*GroupFiles)(nil),                    // 312: quorate.cluster.v1.GroupFiles
+	nil,                                   // 313: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 314: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 315: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 316: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 317: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 318: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 319: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 320: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 321: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 322: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 323: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 324: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 325: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 326: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 327: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 328: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 329: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 330: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 331: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 332: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 333: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 334: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 335: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 336: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 337: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 338: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 339: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 340: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 341: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 342: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 343: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 344: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 345: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 346: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	54,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	309, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	313, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
 	103, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	310, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	311, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	312, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	314, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	315, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	316, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
 	147, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
 	148, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	313, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	314, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	315, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	317, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	318, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	319, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	51,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	316, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	317, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	318, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	320, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	321, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	322, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	46,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	47,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	319, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	320, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	323, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	324, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	42,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
 	39,  // 20: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
-	321, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	325, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	27,  // 22: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	27,  // 23: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	29,  // 24: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
 	291, // 25: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	322, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	323, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
-	0,   // 28: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	1,   // 29: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	27,  // 30: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	31,  // 31: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	32,  // 32: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 33: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	147, // 34: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	35,  // 35: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	40,  // 36: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	324, // 37: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	37,  // 38: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	42,  // 39: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	43,  // 40: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	325, // 41: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	326, // 42: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	327, // 43: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	2,   // 44: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	44,  // 45: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	45,  // 46: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 47: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	44,  // 48: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	3,   // 49: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	50,  // 50: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	52,  // 51: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	50,  // 52: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	53,  // 53: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 54: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	50,  // 55: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	50,  // 56: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	50,  // 57: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	50,  // 58: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	81,  // 59: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	80,  // 60: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	78,  // 61: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	79,  // 62: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	75,  // 63: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	73,  // 64: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	55,  // 65: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	130, // 66: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	56,  // 67: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	72,  // 68: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 69: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	59,  // 70: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	57,  // 71: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	61,  // 72: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	62,  // 73: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	63,  // 74: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	57,  // 75: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	58,  // 76: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	57,  // 77: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	59,  // 78: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	58,  // 79: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
-	60,  // 80: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	63,  // 81: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
-	4,   // 82: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	57,  // 83: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
-	5,   // 84: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 85: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	74,  // 86: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 87: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 88: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	76,  // 89: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	77,  // 90: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 91: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	82,  // 92: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 93: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	328, // 94: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	91,  // 95: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 96: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	102, // 97: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	92,  // 98: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	90,  // 99: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	87,  // 100: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	89,  // 101: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	86,  // 102: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	329, // 103: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 104: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	330, // 105: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	331, // 106: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	100, // 107: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	98,  // 108: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	97,  // 109: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	96,  // 110: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	95,  // 111: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	94,  // 112: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	93,  // 113: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	99,  // 114: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	332, // 115: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 116: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	101, // 117: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 118: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 119: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	333, // 120: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	105, // 121: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	334, // 122: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	108, // 123: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	107, // 124: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	111, // 125: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	110, // 126: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 127: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	144, // 128: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	146, // 129: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	142, // 130: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	143, // 131: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	123, // 132: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	136, // 133: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	121, // 134: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	120, // 135: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	116, // 136: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	41,  // 137: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	114, // 138: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	115, // 139: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	145, // 140: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	137, // 141: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	305, // 142: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	124, // 143: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	128, // 144: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	17,  // 145: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 146: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 147: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 148: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 149: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 150: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	335, // 151: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	117, // 152: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	118, // 153: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 154: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 155: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	113, // 156: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 157: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 158: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 159: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 160: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	128, // 161: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 162: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	336, // 163: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	22,  // 164: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	141, // 165: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	138, // 166: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	139, // 167: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	263, // 168: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	140, // 169: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	267, // 170: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	136, // 171: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 172: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 173: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	143, // 174: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	119, // 175: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	145, // 176: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	145, // 177: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 178: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	143, // 179: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	82,  // 180: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	149, // 181: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 182: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	196, // 183: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	200, // 184: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	201, // 185: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	206, // 186: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	207, // 187: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	197, // 188: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	208, // 189: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	211, // 190: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	212, // 191: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	210, // 192: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	214, // 193: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	215, // 194: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	216, // 195: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	217, // 196: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	199, // 197: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	226, // 198: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	245, // 199: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	246, // 200: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	247, // 201: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	248, // 202: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	272, // 203: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	280, // 204: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	281, // 205: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	282, // 206: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	283, // 207: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	213, // 208: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	198, // 209: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	284, // 210: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	286, // 211: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	287, // 212: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	288, // 213: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	195, // 214: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	209, // 215: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	218, // 216: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	219, // 217: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	225, // 218: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	220, // 219: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	221, // 220: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	222, // 221: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	273, // 222: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	274, // 223: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	275, // 224: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	276, // 225: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	277, // 226: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	278, // 227: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	279, // 228: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	223, // 229: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	249, // 230: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	250, // 231: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	251, // 232: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	252, // 233: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	253, // 234: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	271, // 235: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	270, // 236: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	176, // 237: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	177, // 238: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	178, // 239: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	179, // 240: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	180, // 241: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	181, // 242: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	182, // 243: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	183, // 244: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	184, // 245: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	185, // 246: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	186, // 247: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	187, // 248: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	188, // 249: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	189, // 250: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	254, // 251: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	255, // 252: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	256, // 253: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	257, // 254: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	258, // 255: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	261, // 256: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	262, // 257: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	269, // 258: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	268, // 259: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	172, // 260: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	173, // 261: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	174, // 262: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	289, // 263: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	293, // 264: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	294, // 265: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	295, // 266: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	296, // 267: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	297, // 268: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	298, // 269: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	299, // 270: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	300, // 271: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	301, // 272: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	302, // 273: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	303, // 274: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	227, // 275: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	232, // 276: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	233, // 277: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	234, // 278: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	244, // 279: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	235, // 280: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	236, // 281: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	237, // 282: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	238, // 283: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	239, // 284: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	240, // 285: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	241, // 286: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	242, // 287: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	243, // 288: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	202, // 289: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	203, // 290: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	205, // 291: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	204, // 292: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	228, // 293: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	229, // 294: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	230, // 295: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	231, // 296: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	190, // 297: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	191, // 298: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	192, // 299: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	193, // 300: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	194, // 301: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	159, // 302: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	160, // 303: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	161, // 304: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	162, // 305: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	163, // 306: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	164, // 307: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	165, // 308: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	166, // 309: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	167, // 310: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	168, // 311: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	169, // 312: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	170, // 313: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	175, // 314: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	171, // 315: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	292, // 316: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	304, // 317: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	64,  // 318: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	65,  // 319: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	66,  // 320: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	67,  // 321: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	68,  // 322: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	69,  // 323: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	70,  // 324: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	71,  // 325: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	125, // 326: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	126, // 327: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	127, // 328: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	129, // 329: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	131, // 330: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	132, // 331: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	133, // 332: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	134, // 333: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	135, // 334: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	306, // 335: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	308, // 336: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	307, // 337: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	151, // 338: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	152, // 339: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	153, // 340: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	154, // 341: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	155, // 342: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	157, // 343: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	158, // 344: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	291, // 345: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	224, // 346: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 347: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	156, // 348: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 349: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 350: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 351: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 352: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	44,  // 353: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 354: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	39,  // 355: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	44,  // 356: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	46,  // 357: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	45,  // 358: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	49,  // 359: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	49,  // 360: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	44,  // 361: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	48,  // 362: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	72,  // 363: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	85,  // 364: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	101, // 365: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	86,  // 366: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	92,  // 367: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	91,  // 368: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	104, // 369: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	105, // 370: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 371: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	109, // 372: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	107, // 373: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	112, // 374: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	121, // 375: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	116, // 376: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	114, // 377: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 378: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	122, // 379: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	78,  // 380: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	75,  // 381: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	73,  // 382: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 383: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 384: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	79,  // 385: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 386: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	145, // 387: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	144, // 388: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	141, // 389: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	259, // 390: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	260, // 391: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	139, // 392: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	136, // 393: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	137, // 394: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	264, // 395: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	337, // 396: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	265, // 397: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	338, // 398: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	267, // 399: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	82,  // 400: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	81,  // 401: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 402: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	285, // 403: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	90,  // 404: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	339, // 405: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	290, // 406: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 407: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	305, // 408: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	85,  // 409: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	104, // 410: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	106, // 411: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	112, // 412: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	83,  // 413: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	84,  // 414: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	122, // 415: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 416: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 417: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 418: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 419: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 420: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 421: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 422: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 423: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	44,  // 424: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 425: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	88,  // 426: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	88,  // 427: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	109, // 428: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	266, // 429: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	340, // 430: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	340, // 431: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	340, // 432: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	341, // 433: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	341, // 434: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	342, // 435: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	436, // [436:436] is the sub-list for method output_type
-	436, // [436:436] is the sub-list for method input_type
-	436, // [436:436] is the sub-list for extension type_name
-	430, // [430:436] is the sub-list for extension extendee
-	0,   // [0:430] is the sub-list for field type_name
+	326, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	327, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	308, // 28: quorate.cluster.v1.State.quotas:type_name -> quorate.cluster.v1.Quota
+	310, // 29: quorate.cluster.v1.State.quota_reservations:type_name -> quorate.cluster.v1.QuotaReservation
+	0,   // 30: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
+	1,   // 31: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	27,  // 32: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	31,  // 33: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	32,  // 34: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 35: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	147, // 36: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	35,  // 37: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	40,  // 38: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	328, // 39: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	37,  // 40: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	42,  // 41: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	43,  // 42: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	329, // 43: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	330, // 44: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	331, // 45: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	2,   // 46: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	44,  // 47: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	45,  // 48: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 49: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	44,  // 50: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	3,   // 51: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	50,  // 52: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	52,  // 53: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	50,  // 54: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	53,  // 55: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 56: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	50,  // 57: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	50,  // 58: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	50,  // 59: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	50,  // 60: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	81,  // 61: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	80,  // 62: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	78,  // 63: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	79,  // 64: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	75,  // 65: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	73,  // 66: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	55,  // 67: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	130, // 68: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	56,  // 69: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	72,  // 70: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 71: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
+	59,  // 72: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	57,  // 73: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	61,  // 74: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	62,  // 75: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	63,  // 76: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	57,  // 77: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	58,  // 78: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	57,  // 79: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	59,  // 80: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	58,  // 81: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	60,  // 82: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	63,  // 83: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	4,   // 84: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	57,  // 85: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	5,   // 86: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 87: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	74,  // 88: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 89: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 90: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	76,  // 91: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	77,  // 92: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 93: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	82,  // 94: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 95: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	332, // 96: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	91,  // 97: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 98: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	102, // 99: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	92,  // 100: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	90,  // 101: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	87,  // 102: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	89,  // 103: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	86,  // 104: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	333, // 105: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 106: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	334, // 107: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	335, // 108: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	100, // 109: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	98,  // 110: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	97,  // 111: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	96,  // 112: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	95,  // 113: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	94,  // 114: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	93,  // 115: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	99,  // 116: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	336, // 117: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 118: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	101, // 119: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 120: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 121: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	337, // 122: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	105, // 123: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	338, // 124: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	108, // 125: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	107, // 126: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	111, // 127: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	110, // 128: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 129: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	144, // 130: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	146, // 131: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	142, // 132: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	143, // 133: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	123, // 134: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	136, // 135: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	121, // 136: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	120, // 137: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	116, // 138: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	41,  // 139: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	114, // 140: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	115, // 141: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	145, // 142: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	137, // 143: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	305, // 144: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	124, // 145: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	128, // 146: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	17,  // 147: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 148: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 149: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 150: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 151: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 152: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	339, // 153: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	117, // 154: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	118, // 155: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 156: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 157: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	113, // 158: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 159: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 160: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 161: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 162: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	128, // 163: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 164: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	340, // 165: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 166: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	141, // 167: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	138, // 168: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	139, // 169: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	263, // 170: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	140, // 171: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	267, // 172: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	136, // 173: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 174: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 175: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	143, // 176: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	119, // 177: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	145, // 178: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	145, // 179: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 180: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	143, // 181: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	82,  // 182: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	149, // 183: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 184: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	196, // 185: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	200, // 186: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	201, // 187: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	206, // 188: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	207, // 189: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	197, // 190: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	208, // 191: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	211, // 192: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	212, // 193: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	210, // 194: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	214, // 195: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	215, // 196: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	216, // 197: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	217, // 198: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	199, // 199: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	226, // 200: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	245, // 201: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	246, // 202: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	247, // 203: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	248, // 204: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	272, // 205: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	280, // 206: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	281, // 207: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	282, // 208: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	283, // 209: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	213, // 210: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	198, // 211: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	284, // 212: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	286, // 213: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	287, // 214: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	288, // 215: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	195, // 216: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	209, // 217: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	218, // 218: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	219, // 219: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	225, // 220: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	220, // 221: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	221, // 222: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	222, // 223: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	273, // 224: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	274, // 225: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	275, // 226: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	276, // 227: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	277, // 228: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	278, // 229: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	279, // 230: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	223, // 231: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	249, // 232: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	250, // 233: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	251, // 234: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	252, // 235: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	253, // 236: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	271, // 237: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	270, // 238: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	176, // 239: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	177, // 240: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	178, // 241: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	179, // 242: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	180, // 243: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	181, // 244: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	182, // 245: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	183, // 246: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	184, // 247: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	185, // 248: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	186, // 249: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	187, // 250: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	188, // 251: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	189, // 252: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	254, // 253: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	255, // 254: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	256, // 255: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	257, // 256: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	258, // 257: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	261, // 258: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	262, // 259: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	269, // 260: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	268, // 261: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	172, // 262: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	173, // 263: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	174, // 264: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	289, // 265: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	293, // 266: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	294, // 267: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	295, // 268: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	296, // 269: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	297, // 270: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	298, // 271: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	299, // 272: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	300, // 273: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	301, // 274: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	302, // 275: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	303, // 276: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	227, // 277: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	232, // 278: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	233, // 279: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	234, // 280: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	244, // 281: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	235, // 282: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	236, // 283: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	237, // 284: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	238, // 285: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	239, // 286: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	240, // 287: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	241, // 288: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	242, // 289: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	243, // 290: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	202, // 291: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	203, // 292: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	205, // 293: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	204, // 294: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	228, // 295: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	229, // 296: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	230, // 297: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	231, // 298: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	190, // 299: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	191, // 300: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	192, // 301: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	193, // 302: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	194, // 303: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	159, // 304: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	160, // 305: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	161, // 306: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	162, // 307: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	163, // 308: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	164, // 309: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	165, // 310: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	166, // 311: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	167, // 312: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	168, // 313: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	169, // 314: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	170, // 315: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	175, // 316: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	171, // 317: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	292, // 318: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	304, // 319: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	64,  // 320: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	65,  // 321: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	66,  // 322: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	67,  // 323: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	68,  // 324: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	69,  // 325: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	70,  // 326: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	71,  // 327: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	125, // 328: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	126, // 329: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	308, // 330: quorate.cluster.v1.Command.quota_set:type_name -> quorate.cluster.v1.Quota
+	309, // 331: quorate.cluster.v1.Command.quota_remove:type_name -> quorate.cluster.v1.QuotaRemove
+	310, // 332: quorate.cluster.v1.Command.quota_reserve:type_name -> quorate.cluster.v1.QuotaReservation
+	311, // 333: quorate.cluster.v1.Command.quota_release:type_name -> quorate.cluster.v1.QuotaRelease
+	127, // 334: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	129, // 335: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	131, // 336: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	132, // 337: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	133, // 338: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	134, // 339: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	135, // 340: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	306, // 341: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	312, // 342: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	307, // 343: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	151, // 344: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	152, // 345: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	153, // 346: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	154, // 347: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	155, // 348: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	157, // 349: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	158, // 350: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	291, // 351: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	224, // 352: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 353: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	156, // 354: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 355: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 356: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 357: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 358: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	44,  // 359: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 360: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	39,  // 361: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	44,  // 362: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	46,  // 363: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	45,  // 364: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 365: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	49,  // 366: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	44,  // 367: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	48,  // 368: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	72,  // 369: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	85,  // 370: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	101, // 371: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	86,  // 372: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	92,  // 373: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	91,  // 374: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	104, // 375: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	105, // 376: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 377: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	109, // 378: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	107, // 379: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	112, // 380: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	121, // 381: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	116, // 382: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	114, // 383: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 384: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	122, // 385: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	78,  // 386: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	75,  // 387: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	73,  // 388: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 389: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 390: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	79,  // 391: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 392: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	145, // 393: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	144, // 394: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	141, // 395: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	259, // 396: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	260, // 397: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	139, // 398: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	136, // 399: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	137, // 400: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	264, // 401: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	341, // 402: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	265, // 403: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	342, // 404: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	267, // 405: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	82,  // 406: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	81,  // 407: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 408: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	285, // 409: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	90,  // 410: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	343, // 411: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	290, // 412: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 413: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	305, // 414: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	19,  // 415: quorate.cluster.v1.Quota.priority:type_name -> quorate.cluster.v1.Priority
+	85,  // 416: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	104, // 417: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	106, // 418: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	112, // 419: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	83,  // 420: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	84,  // 421: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	122, // 422: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 423: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 424: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 425: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 426: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 427: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 428: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 429: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 430: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	44,  // 431: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 432: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	88,  // 433: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	88,  // 434: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	109, // 435: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	266, // 436: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	344, // 437: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	344, // 438: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	344, // 439: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	345, // 440: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	345, // 441: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	346, // 442: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	443, // [443:443] is the sub-list for method output_type
+	443, // [443:443] is the sub-list for method input_type
+	443, // [443:443] is the sub-list for extension type_name
+	437, // [437:443] is the sub-list for extension extendee
+	0,   // [0:437] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -28496,6 +28886,10 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_UserDirectoryGrant)(nil),
 		(*Command_GroupControl)(nil),
 		(*Command_GroupControlEnd)(nil),
+		(*Command_QuotaSet)(nil),
+		(*Command_QuotaRemove)(nil),
+		(*Command_QuotaReserve)(nil),
+		(*Command_QuotaRelease)(nil),
 		(*Command_GroupTags)(nil),
 		(*Command_GroupGuest)(nil),
 		(*Command_ShutdownBegin)(nil),
@@ -28526,13 +28920,14 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	}
 	file_cluster_clusterpb_cluster_proto_msgTypes[261].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[263].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[282].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   314,
+			NumMessages:   318,
 			NumExtensions: 6,
 			NumServices:   0,
 		},

@@ -11,7 +11,7 @@ import (
 // placementPage shows the capacity of the nodes, the rules that keep VMs together or apart, and the load balancing.
 func placementPage(a viewRequest) error {
 	a.Health = a.worst(a.T("Where VMs run"), "reserve", "capacity")
-	a.showPanels(a.capacityPanel(), a.rulesPanel(), a.balancePanel())
+	a.showPanels(a.capacityPanel(), a.quotasPanel(), a.rulesPanel(), a.balancePanel())
 	return nil
 }
 

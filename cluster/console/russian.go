@@ -1,7 +1,7 @@
 package console
 
 // russian holds the Russian translations of the pages.
-var russian = merged(russianCommon, russianVM, russianPower, russianCluster, russianAccount)
+var russian = merged(russianCommon, russianVM, russianPower, russianCluster, russianAccount, russianQuota)
 
 // russianCommon holds the texts that several sections share.
 var russianCommon = map[string]string{

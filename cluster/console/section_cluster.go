@@ -79,6 +79,8 @@ func clusterWizards() map[string]wizard {
 		"trash-keep":       setTrashTime,
 
 		"placement":        setPlacement,
+		"quota":            setQuota,
+		"quota-remove":     removeQuota,
 		"rule":             setRule,
 		"rule-remove":      removeRule,
 		"balance":          setBalance,

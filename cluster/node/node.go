@@ -22,6 +22,7 @@ import (
 	"quorate/cluster/api"
 	"quorate/cluster/api/apipb/apipbconnect"
 	"quorate/cluster/console"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/listen"
 	"quorate/cluster/member"
@@ -55,6 +56,7 @@ type Node struct {
 	api     *api.API
 	console *console.Console
 	signIn  *signin.Service
+	quotas  quota.Keeper
 	cleanup []func() // run last to first by Stop
 	stopped sync.Once
 
@@ -135,7 +137,9 @@ func (n *Node) Start() (err error) {
 	})
 	n.server.Replace = n.replace
 	n.signIn = signin.New(n.Joined, n.log.Named("signin"))
-	n.api = api.New(api.Config{Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}, SignIn: n.signIn})
+	n.api = api.New(api.Config{
+		Node: n, Server: n.server, Self: n.self, Enrolment: n.enroll, Leases: nodeLeases{n}, SignIn: n.signIn, Quotas: &n.quotas,
+	})
 	if n.console, err = console.New(console.Config{
 		Cluster: n.api, Node: n.opt.Name, Dir: n.opt.StateDir, Log: n.log.Named("console"), SignIn: n.signIn,
 	}); err != nil {

@@ -185,6 +185,7 @@ func (m *part) start(fresh bool) error {
 	m.wg.Go(m.watchRemoval)
 	m.wg.Go(m.spendEnrollKey)
 	m.wg.Go(m.hideSecretsInLog)
+	m.wg.Go(func() { m.n.quotas.Sweep(m.admin) })
 	m.wg.Go(func() { m.admin.EraseFormerWitnesses(func() bool { return m.leaderStatus().IsLeader }) })
 	m.wg.Go(func() { m.n.signIn.Run(m.admin) })
 	m.wg.Go(func() { protect.EndTrials(m.ctx, m.admin) })

@@ -31,7 +31,7 @@ var Kinds = []string{
 	"node-unmonitored", "node-up",
 	"node-updated", "note", "notify-added", "notify-failed", "notify-removed", "notify-restored", "peer-added",
 	"peer-confirmed", "peer-lost", "peer-removed", "peer-restored", "peer-set", "placement-set", "power-cut",
-	"power-restored", "quorum-forced", "quorum-set", "recovery-code-used",
+	"power-restored", "quorum-forced", "quorum-set", "quota-removed", "quota-set", "recovery-code-used",
 	"replica-conflict", "replica-current", "replica-disabled",
 	"replica-enabled", "replica-failed-over", "replica-handed-over", "replica-late", "replica-stays", "replica-taken",
 	"replica-tested", "resource-added", "resource-changed", "resource-failed", "resource-forced", "resource-removed",

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"quorate/cluster/api/apipb"
+	"quorate/cluster/internal/quota"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
@@ -19,6 +20,9 @@ func (r reading) checkRestore(ctx context.Context, p vm.FromPoint, to *apipb.Bac
 	settings, _, files, err := p.Settings()
 	if err != nil {
 		return withRPCCode(err)
+	}
+	if err := quota.Admit(ctx, quota.Demand{Machine: to.Name, Tags: settings.Tags, Size: quota.SizeOf(settings)}); err != nil {
+		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if _, stored := p.Sizes[name]; !stored {

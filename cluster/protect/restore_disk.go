@@ -12,6 +12,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/quota"
 	"quorate/cluster/member"
 	"quorate/cluster/names"
 	"quorate/internal/rpcerr"
@@ -38,6 +39,14 @@ func (r reading) restoreDisk(ctx context.Context, req *apipb.BackupRestoreReques
 	task := &pb.TaskBegin{Operation: pb.Operation_OPERATION_RESTORE, Machine: name, Detail: "from the restore point " + r.ID}
 	err = r.m.Claims.Run(ctx, task, func(ctx context.Context) (err error) {
 		if to, err = r.planDisk(ctx, name, disks[0], req); err != nil {
+			return err
+		}
+		added := disks[0].Size
+		if to.Replaces {
+			present, _ := changes.Counterpart(member.PlaceOf(r.m.Folder(to.Volume, name)).Settings, disks[0])
+			added -= present.Size
+		}
+		if err := quota.Admit(ctx, quota.Demand{Machine: name, AddedDisk: added}); err != nil {
 			return err
 		}
 		return r.writeDisk(ctx, disks[0], to)

@@ -62,9 +62,15 @@ func TestNoLUNHasASecret(t *testing.T) {
 	if out, err := osexec.Command("cmp", "-n", "129M", s.Lab.LUNFile("Q"), "/dev/zero").CombinedOutput(); err != nil {
 		t.Errorf("the former witness is not erased: %s", out)
 	}
-	witness, err := s.QuorumOf("s1")
-	s.Check(err)
-	host := witness.Witness.Host
+	host := ""
+	s.Eventually("the new witness has a host", func() error {
+		quorum, err := s.QuorumOf("s1")
+		host = quorum.Witness.Host
+		if err == nil && host == "" {
+			err = errors.New("it has none")
+		}
+		return err
+	})
 	s.Kill(host)
 	s.Eventually("the other node has quorum with the encrypted witness", func() error {
 		if out, code := s.Sh(s.Other(host), "clusterctl notify remove new"); code != 0 {

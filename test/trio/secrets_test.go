@@ -113,6 +113,7 @@ func plantSecrets(t *testing.T, c *Cluster) {
 	addUserWithSecondFactor(t, c, "anna")
 	saved := backup.Of(storedState(t, n), time.Now(), true)
 	s := saved.State
+	s.Cluster.Id = "of a lost cluster" // a cluster does not take directories and peers from its own backup
 	for _, node := range s.Nodes {
 		node.Power = &pb.PowerSwitch{Agent: "fence_talkative", Options: map[string]string{"ip": "bmc", "passwd": "marker-of-" + node.Name}}
 	}

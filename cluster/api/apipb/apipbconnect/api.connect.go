@@ -39,6 +39,8 @@ const (
 	InventoryServiceName = "quorate.api.v1.InventoryService"
 	// UploadServiceName is the fully-qualified name of the UploadService service.
 	UploadServiceName = "quorate.api.v1.UploadService"
+	// QuotaServiceName is the fully-qualified name of the QuotaService service.
+	QuotaServiceName = "quorate.api.v1.QuotaService"
 )
 
 // These constants are the fully-qualified names of the RPCs defined in this package. They're
@@ -597,6 +599,13 @@ const (
 	// UploadServiceUploadCancelProcedure is the fully-qualified name of the UploadService's
 	// UploadCancel RPC.
 	UploadServiceUploadCancelProcedure = "/quorate.api.v1.UploadService/UploadCancel"
+	// QuotaServiceQuotaListProcedure is the fully-qualified name of the QuotaService's QuotaList RPC.
+	QuotaServiceQuotaListProcedure = "/quorate.api.v1.QuotaService/QuotaList"
+	// QuotaServiceQuotaSetProcedure is the fully-qualified name of the QuotaService's QuotaSet RPC.
+	QuotaServiceQuotaSetProcedure = "/quorate.api.v1.QuotaService/QuotaSet"
+	// QuotaServiceQuotaRemoveProcedure is the fully-qualified name of the QuotaService's QuotaRemove
+	// RPC.
+	QuotaServiceQuotaRemoveProcedure = "/quorate.api.v1.QuotaService/QuotaRemove"
 )
 
 // EnrolmentServiceClient is a client for the quorate.api.v1.EnrolmentService service.
@@ -6765,4 +6774,132 @@ func (UnimplementedUploadServiceHandler) UploadList(context.Context, *connect.Re
 
 func (UnimplementedUploadServiceHandler) UploadCancel(context.Context, *connect.Request[apipb.UploadCancelRequest]) (*connect.Response[apipb.UploadCancelResponse], error) {
 	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.UploadService.UploadCancel is not implemented"))
+}
+
+// QuotaServiceClient is a client for the quorate.api.v1.QuotaService service.
+type QuotaServiceClient interface {
+	// QuotaList lists the quotas with their usage. A user with rights by tag gets only those of the own tags.
+	QuotaList(context.Context, *connect.Request[apipb.QuotaListRequest]) (*connect.Response[apipb.QuotaListResponse], error)
+	// QuotaSet creates a quota, or changes some of its limits. It changes no VM.
+	QuotaSet(context.Context, *connect.Request[apipb.QuotaSetRequest]) (*connect.Response[apipb.QuotaInfo], error)
+	// QuotaRemove removes the quota of a tag.
+	QuotaRemove(context.Context, *connect.Request[apipb.QuotaRemoveRequest]) (*connect.Response[apipb.QuotaRemoveResponse], error)
+}
+
+// NewQuotaServiceClient constructs a client for the quorate.api.v1.QuotaService service. By
+// default, it uses the Connect protocol with the binary Protobuf Codec, asks for gzipped responses,
+// and sends uncompressed requests. To use the gRPC or gRPC-Web protocols, supply the
+// connect.WithGRPC() or connect.WithGRPCWeb() options.
+//
+// The URL supplied here should be the base URL for the Connect or gRPC server (for example,
+// http://api.acme.com or https://acme.com/grpc).
+func NewQuotaServiceClient(httpClient connect.HTTPClient, baseURL string, opts ...connect.ClientOption) QuotaServiceClient {
+	baseURL = strings.TrimRight(baseURL, "/")
+	quotaServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("QuotaService").Methods()
+	return &quotaServiceClient{
+		quotaList: connect.NewClient[apipb.QuotaListRequest, apipb.QuotaListResponse](
+			httpClient,
+			baseURL+QuotaServiceQuotaListProcedure,
+			connect.WithSchema(quotaServiceMethods.ByName("QuotaList")),
+			connect.WithClientOptions(opts...),
+		),
+		quotaSet: connect.NewClient[apipb.QuotaSetRequest, apipb.QuotaInfo](
+			httpClient,
+			baseURL+QuotaServiceQuotaSetProcedure,
+			connect.WithSchema(quotaServiceMethods.ByName("QuotaSet")),
+			connect.WithClientOptions(opts...),
+		),
+		quotaRemove: connect.NewClient[apipb.QuotaRemoveRequest, apipb.QuotaRemoveResponse](
+			httpClient,
+			baseURL+QuotaServiceQuotaRemoveProcedure,
+			connect.WithSchema(quotaServiceMethods.ByName("QuotaRemove")),
+			connect.WithClientOptions(opts...),
+		),
+	}
+}
+
+// quotaServiceClient implements QuotaServiceClient.
+type quotaServiceClient struct {
+	quotaList   *connect.Client[apipb.QuotaListRequest, apipb.QuotaListResponse]
+	quotaSet    *connect.Client[apipb.QuotaSetRequest, apipb.QuotaInfo]
+	quotaRemove *connect.Client[apipb.QuotaRemoveRequest, apipb.QuotaRemoveResponse]
+}
+
+// QuotaList calls quorate.api.v1.QuotaService.QuotaList.
+func (c *quotaServiceClient) QuotaList(ctx context.Context, req *connect.Request[apipb.QuotaListRequest]) (*connect.Response[apipb.QuotaListResponse], error) {
+	return c.quotaList.CallUnary(ctx, req)
+}
+
+// QuotaSet calls quorate.api.v1.QuotaService.QuotaSet.
+func (c *quotaServiceClient) QuotaSet(ctx context.Context, req *connect.Request[apipb.QuotaSetRequest]) (*connect.Response[apipb.QuotaInfo], error) {
+	return c.quotaSet.CallUnary(ctx, req)
+}
+
+// QuotaRemove calls quorate.api.v1.QuotaService.QuotaRemove.
+func (c *quotaServiceClient) QuotaRemove(ctx context.Context, req *connect.Request[apipb.QuotaRemoveRequest]) (*connect.Response[apipb.QuotaRemoveResponse], error) {
+	return c.quotaRemove.CallUnary(ctx, req)
+}
+
+// QuotaServiceHandler is an implementation of the quorate.api.v1.QuotaService service.
+type QuotaServiceHandler interface {
+	// QuotaList lists the quotas with their usage. A user with rights by tag gets only those of the own tags.
+	QuotaList(context.Context, *connect.Request[apipb.QuotaListRequest]) (*connect.Response[apipb.QuotaListResponse], error)
+	// QuotaSet creates a quota, or changes some of its limits. It changes no VM.
+	QuotaSet(context.Context, *connect.Request[apipb.QuotaSetRequest]) (*connect.Response[apipb.QuotaInfo], error)
+	// QuotaRemove removes the quota of a tag.
+	QuotaRemove(context.Context, *connect.Request[apipb.QuotaRemoveRequest]) (*connect.Response[apipb.QuotaRemoveResponse], error)
+}
+
+// NewQuotaServiceHandler builds an HTTP handler from the service implementation. It returns the
+// path on which to mount the handler and the handler itself.
+//
+// By default, handlers support the Connect, gRPC, and gRPC-Web protocols with the binary Protobuf
+// and JSON codecs. They also support gzip compression.
+func NewQuotaServiceHandler(svc QuotaServiceHandler, opts ...connect.HandlerOption) (string, http.Handler) {
+	quotaServiceMethods := apipb.File_cluster_api_apipb_api_proto.Services().ByName("QuotaService").Methods()
+	quotaServiceQuotaListHandler := connect.NewUnaryHandler(
+		QuotaServiceQuotaListProcedure,
+		svc.QuotaList,
+		connect.WithSchema(quotaServiceMethods.ByName("QuotaList")),
+		connect.WithHandlerOptions(opts...),
+	)
+	quotaServiceQuotaSetHandler := connect.NewUnaryHandler(
+		QuotaServiceQuotaSetProcedure,
+		svc.QuotaSet,
+		connect.WithSchema(quotaServiceMethods.ByName("QuotaSet")),
+		connect.WithHandlerOptions(opts...),
+	)
+	quotaServiceQuotaRemoveHandler := connect.NewUnaryHandler(
+		QuotaServiceQuotaRemoveProcedure,
+		svc.QuotaRemove,
+		connect.WithSchema(quotaServiceMethods.ByName("QuotaRemove")),
+		connect.WithHandlerOptions(opts...),
+	)
+	return "/quorate.api.v1.QuotaService/", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case QuotaServiceQuotaListProcedure:
+			quotaServiceQuotaListHandler.ServeHTTP(w, r)
+		case QuotaServiceQuotaSetProcedure:
+			quotaServiceQuotaSetHandler.ServeHTTP(w, r)
+		case QuotaServiceQuotaRemoveProcedure:
+			quotaServiceQuotaRemoveHandler.ServeHTTP(w, r)
+		default:
+			http.NotFound(w, r)
+		}
+	})
+}
+
+// UnimplementedQuotaServiceHandler returns CodeUnimplemented from all methods.
+type UnimplementedQuotaServiceHandler struct{}
+
+func (UnimplementedQuotaServiceHandler) QuotaList(context.Context, *connect.Request[apipb.QuotaListRequest]) (*connect.Response[apipb.QuotaListResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.QuotaService.QuotaList is not implemented"))
+}
+
+func (UnimplementedQuotaServiceHandler) QuotaSet(context.Context, *connect.Request[apipb.QuotaSetRequest]) (*connect.Response[apipb.QuotaInfo], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.QuotaService.QuotaSet is not implemented"))
+}
+
+func (UnimplementedQuotaServiceHandler) QuotaRemove(context.Context, *connect.Request[apipb.QuotaRemoveRequest]) (*connect.Response[apipb.QuotaRemoveResponse], error) {
+	return nil, connect.NewError(connect.CodeUnimplemented, errors.New("quorate.api.v1.QuotaService.QuotaRemove is not implemented"))
 }
