@@ -158,6 +158,7 @@ var goldenCommands = map[string]string{
 		"--failback 22-6",
 	"rule_set":            "rule set controllers --apart --strict dc1 dc2",
 	"rule_list":           "rule list",
+	"quota_list":          "quota list",
 	"rule_remove":         "rule remove shop",
 	"explain_vm":          "explain vm vWS08-SQL01",
 	"explain_node":        "explain node s1",
