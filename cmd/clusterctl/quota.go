@@ -53,7 +53,7 @@ already, their users cannot add to that.`,
 	f.StringVar(&c.disk, "disk", "", "total `size` of disks, or unlimited")
 	f.StringVar(&c.priority, "priority", "", "highest `priority`: high, medium, low or no-auto-start")
 	for _, flag := range []string{"memory", "cpus", "disk"} {
-		complete(cmd, flag, cobra.FixedCompletions([]string{noLimit}, cobra.ShellCompDirectiveNoFileComp))
+		complete(cmd, flag, cobra.NoFileCompletions)
 	}
 	complete(cmd, "priority", cobra.FixedCompletions([]string{"high", "medium", "low", "no-auto-start"}, cobra.ShellCompDirectiveNoFileComp))
 	cmd.RunE = c.app.once(func(ctx context.Context, cl *client.Client, args []string) error {
