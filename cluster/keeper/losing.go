@@ -60,8 +60,8 @@ func (k *Keeper) stopAll(why string) {
 	}
 	k.log.Error("fenced: all I/O is stopped and the VMs are killed", zap.String("reason", why),
 		zap.Uint64("epoch", epoch), zap.Int("machines", n), zap.Int("volumes", len(volumes)))
-	k.dropDirectories()
 	k.endFilesystems(0) // the next steps unblock their I/O
+	k.dropDirectories()
 	k.dropDisks(why)
 	k.endAll(volumes)
 	k.o.Kill() // catches a VM that was being started meanwhile

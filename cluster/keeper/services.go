@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -105,6 +104,7 @@ const leftoversLimit = 2 * time.Second
 // endFilesystems removes the leftovers of groups, such as exports, and then their mounted disks. It waits
 // only for limit, because the kernel may first need a response from this very process.
 func (k *Keeper) endFilesystems(limit time.Duration) {
+	endMounts := filesystem.PrepareEnd(k.o.StorageDir, k.o.disksDir()) // now, while their volumes are still mounted
 	runWithTimeout(limit, func() {
 		runWithTimeout(leftoversLimit, func() {
 			ctx, cancel := context.WithTimeout(context.Background(), leftoversLimit)
@@ -119,8 +119,8 @@ func (k *Keeper) endFilesystems(limit time.Duration) {
 			}
 			all.Wait()
 		})
-		if err := errors.Join(filesystem.EndAll(k.o.StorageDir), filesystem.EndAll(k.o.disksDir())); err != nil {
-			k.log.Warn("a group's disk is still mounted, but cannot be written to", zap.Error(err))
+		if err := endMounts(); err != nil {
+			k.log.Warn("a group's disk could not be shut down and unmounted", zap.Error(err))
 		}
 	})
 }

@@ -1,14 +1,16 @@
 // Package filesystem mounts the disks of resource groups: file systems (ext4, XFS) in an image on a shared
 // volume or on a whole LUN, mounted only on the node that owns the group.
 //
-// It keeps no state: a mount outlives clusterd and is found again in the mount table. clusterd decides which
-// node may mount; the gate below the mount ensures that a node without a lease cannot write. clusterd calls
-// it, and so does noded, which removes the mounts after a lost lease (EndAll).
+// It stores nothing: a mount outlives clusterd and is found again in the mount table, by the image of its loop
+// device and never by its mount point. clusterd decides which node may mount; the gate below the mount ensures
+// that a node without a lease cannot write. clusterd calls it, and so does noded, which removes the mounts after
+// a lost lease (EndAll).
 //
 // Caveats: a lazy umount does not stop the use of a file system. A process with an open file continues to
 // write, and by then another node may own the image. So a file system that cannot be unmounted is shut down
-// first, and its device is drained. The last umount of a file system whose volume is gone blocks until its
-// I/O completes, so noded, which serves that I/O, must not wait for the umount.
+// first, and its device is cut off. The same holds for a copy of the mount in another mount namespace. The last
+// umount of a file system whose volume is gone blocks until its I/O completes, so noded, which serves that I/O,
+// must not wait for the umount.
 package filesystem
 
 import (
@@ -17,7 +19,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -29,6 +30,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/disk"
+	"quorate/internal/beneath"
 	"quorate/internal/child"
 	"quorate/internal/mounttable"
 )
@@ -39,78 +41,97 @@ type Filesystem struct{ Image, Mount string }
 // Create creates an image of this size, in bytes, with an empty file system. An existing image is not
 // changed, and is not an error.
 func Create(ctx context.Context, image string, size int64) error {
-	if _, err := os.Stat(image); err == nil {
-		return nil
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	dir, err := beneath.MakeDir(filepath.Dir(image), 0o755)
+	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(image), 0o755); err != nil {
+	defer dir.Close()
+	if f, err := beneath.File(image, os.O_RDONLY, 0); err == nil {
+		return f.Close()
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	// Use a temporary name until the image is complete.
 	made := image + ".new"
-	f, err := os.OpenFile(made, os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600) // its contents are private
+	pinned := func(path string) string { return filepath.Join(beneath.Path(dir), filepath.Base(path)) }
+	_ = os.Remove(pinned(made))                                          // if a leftover stays, the next call fails
+	f, err := beneath.File(made, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600) // its contents are private
 	if err != nil {
 		return err
 	}
 	const block = 4096 // the last block is whole, whatever the size: the image is read and written directly
-	if err := errors.Join(f.Truncate((size+block-1)/block*block), f.Close()); err != nil {
-		return err
+	if err = f.Truncate((size + block - 1) / block * block); err == nil {
+		err = format(ctx, f, "ext4")
 	}
-	if err := Format(ctx, made, "ext4"); err != nil {
-		return errors.Join(err, os.Remove(made))
+	if err := errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(pinned(made)))
 	}
-	return os.Rename(made, image)
+	return os.Rename(pinned(made), pinned(image))
 }
 
 // Format makes an empty file system, ext4 or xfs, on an image, whatever it contains.
 func Format(ctx context.Context, image, kind string) error {
-	if kind == "xfs" { // with sectors that suit every LUN
-		return run(ctx, "mkfs.xfs", "-q", "-f", "-K", "-s", "size=4096", image)
+	f, err := beneath.File(image, os.O_RDONLY, 0)
+	if err != nil {
+		return err
 	}
-	return run(ctx, "mkfs.ext4", "-q", "-F", "-E", "nodiscard", image)
+	defer f.Close()
+	return format(ctx, f, kind)
 }
 
-// run runs a program, and formats its error.
-func run(ctx context.Context, name string, args ...string) error {
+func format(ctx context.Context, image *os.File, kind string) error {
+	if kind == "xfs" { // with sectors that suit every LUN
+		return runOn(ctx, image, "mkfs.xfs", "-q", "-f", "-K", "-s", "size=4096")
+	}
+	return runOn(ctx, image, "mkfs.ext4", "-q", "-F", "-E", "nodiscard")
+}
+
+// runOn runs a program whose last argument is an open image, and formats its error.
+func runOn(ctx context.Context, image *os.File, name string, args ...string) error {
+	const inherited = "/proc/self/fd/3" // the first of ExtraFiles
 	var out bytes.Buffer
-	cmd := exec.CommandContext(ctx, name, args...)
+	cmd := exec.CommandContext(ctx, name, append(args, inherited)...)
 	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.ExtraFiles = []*os.File{image}
 	if err := child.Run(cmd); err != nil {
-		return fmt.Errorf("%s: %w: %s", name, err, bytes.TrimSpace(out.Bytes()))
+		return fmt.Errorf("%s: %w: %s", name, err, strings.ReplaceAll(strings.TrimSpace(out.String()), inherited, image.Name()))
 	}
 	return nil
 }
 
-// Start checks the file system and mounts it.
+// Start checks the file system and mounts it, without set-user-ID programs and devices. It follows only root's own links
+// to the mount point.
 func (f Filesystem) Start(ctx context.Context) error {
-	info, err := os.Stat(f.Image)
+	if err := f.endRemains(); err != nil {
+		return err
+	}
+	image, err := f.openImage()
 	if err != nil {
 		return fmt.Errorf("its image cannot be used: %w", err)
 	}
-	if mode := info.Mode(); mode.IsRegular() && mode.Perm()&0o007 != 0 { // created by an earlier version
-		_ = os.Chmod(f.Image, mode.Perm()&^0o007) // a network share may refuse the change
-	}
-	if m, err := mountedAt(f.Mount); err != nil || m != nil {
-		return errors.Join(err, fmt.Errorf("%s is already mounted at %s", m, f.Mount))
-	}
-	holds, err := signature(f.Image)
+	defer image.Close()
+	holds, err := signature(image)
 	if err != nil {
 		return fmt.Errorf("its image cannot be read: %w", err)
 	}
-	if err := os.MkdirAll(f.Mount, 0o755); err != nil {
+	point, err := beneath.MakeDir(f.Mount, 0o755)
+	if err != nil {
+		return fmt.Errorf("%s cannot be a mount point: %w", f.Mount, err)
+	}
+	defer point.Close()
+	if err := checkVacant(point); err != nil {
 		return err
 	}
 	switch holds {
 	case disk.Ext:
-		if err := check(ctx, f.Image); err != nil {
+		if err := check(ctx, image); err != nil {
 			return err
 		}
-		return f.mount("ext4", "errors=remount-ro")
+		return f.mount(image, point, "ext4", "errors=remount-ro")
 	case disk.XFS:
 		// This file system needs no fsck: mounting replays the journal, and data is verified when it is read.
 		// An earlier instance that was shut down, but is still open in some process, has the same UUID.
-		if err := f.mount("xfs", "nouuid"); err != nil {
+		if err := f.mount(image, point, "xfs", "nouuid"); err != nil {
 			return fmt.Errorf("if the file system is damaged, run xfs_repair while the group is off: %w", err)
 		}
 		return nil
@@ -118,30 +139,77 @@ func (f Filesystem) Start(ctx context.Context) error {
 	return fmt.Errorf("%s has no file system that can be mounted; it contains %s", f.Image, cmp.Or(holds, "nothing"))
 }
 
-// signature identifies the contents of an image, as disk.Signature does.
-func signature(image string) (string, error) {
-	f, err := os.Open(image)
+// endRemains refuses a file system that is mounted, and ends what is left of an earlier mount.
+func (f Filesystem) endRemains() error {
+	own, err := f.mounts()
 	if err != nil {
-		return "", err
+		return err
 	}
-	defer f.Close()
+	if i := slices.IndexFunc(own, mount.isLive); i >= 0 {
+		return fmt.Errorf("%s is already mounted at %s", f.Image, own[i].at)
+	}
+	return f.end(own)
+}
+
+// openImage opens the image for writing. It refuses one whose mount would not be found again.
+func (f Filesystem) openImage() (*os.File, error) {
+	table, err := mounttable.Read()
+	if err != nil {
+		return nil, err
+	}
+	image, err := beneath.File(f.Image, os.O_RDWR, 0)
+	if err != nil {
+		return nil, err
+	}
+	if at, err := beneath.RealPath(image); err != nil || at != beneath.Canonical(table, f.Image) {
+		return nil, errors.Join(fmt.Errorf("a link on its volume leads from %s to %s: move the image itself there", f.Image, at), image.Close())
+	}
+	if info, err := image.Stat(); err == nil && info.Mode().Perm()&0o007 != 0 { // created by an earlier version
+		_ = image.Chmod(info.Mode().Perm() &^ 0o007) // a network share may refuse the change
+	}
+	return image, nil
+}
+
+// checkVacant refuses a mount point at which a mount would hide another. The hidden one could not be unmounted.
+func checkVacant(point *os.File) error {
+	at, err := beneath.RealPath(point)
+	if err != nil {
+		return err
+	}
+	all, _, err := mounts()
+	for _, m := range all {
+		if m.at == at {
+			return fmt.Errorf("%s is already mounted at %s", m.image, at)
+		}
+	}
+	for _, m := range all {
+		if isBelow(at, m.at) && !m.cut {
+			return fmt.Errorf("a mount at %s would hide %s, which is mounted at %s: choose another mount point, or, "+
+				"if that is a disk of the group, let it need this one", at, m.image, m.at)
+		}
+	}
+	return err
+}
+
+// signature identifies the contents of an image, as disk.Signature does.
+func signature(image *os.File) (string, error) {
 	head := make([]byte, disk.SignatureSize)
-	if _, err := io.ReadFull(f, head); err != nil {
+	if _, err := image.ReadAt(head, 0); err != nil {
 		return "", err
 	}
 	return disk.Signature(head), nil
 }
 
 // check replays the journal and repairs what can be repaired without data loss (fsck(8)).
-func check(ctx context.Context, image string) error {
+func check(ctx context.Context, image *os.File) error {
 	const mended = 1
-	err := run(ctx, "e2fsck", "-p", image)
+	err := runOn(ctx, image, "e2fsck", "-p")
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == mended {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("the file system has errors: run e2fsck %s while the group is off: %w", image, err)
+		return fmt.Errorf("the file system has errors: run e2fsck %s while the group is off: %w", image.Name(), err)
 	}
 	return nil
 }
@@ -149,24 +217,31 @@ func check(ctx context.Context, image string) error {
 // busyPause is the time until the next attempt if an umount found open files.
 const busyPause = 100 * time.Millisecond
 
-// Stop unmounts the file system. While files are open, it retries until ctx is done.
+// Stop unmounts the file system, wherever it is mounted. While files are open, it retries until ctx is done. When it
+// returns nil, nothing more is written.
 func (f Filesystem) Stop(ctx context.Context) error {
 	for {
-		m, err := mountedAt(f.Mount)
-		if err != nil || m == nil || m.image != f.Image {
+		own, err := f.mounts()
+		if err != nil {
 			return err
 		}
-		err = unix.Unmount(f.Mount, 0)
-		if err != nil && !errors.Is(err, unix.EBUSY) {
-			return fmt.Errorf("unmount %s: %w", f.Mount, err)
+		live := slices.DeleteFunc(slices.Clone(own), func(m mount) bool { return m.cut })
+		if len(live) == 0 {
+			f.awaitRelease(ctx)
+			return f.end(own)
 		}
+		m := live[len(live)-1]
+		err = m.unmount()
 		if err == nil {
-			continue // another mount may be underneath
+			continue
 		}
-		localServer.releaseClients(m, time.Now())
+		if !errors.Is(err, unix.EBUSY) {
+			return fmt.Errorf("unmount %s: %w", m.at, err)
+		}
+		localServer.releaseClients(&m, time.Now())
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("unmount %s: some files are still open: %w", f.Mount, ctx.Err())
+			return fmt.Errorf("unmount %s: some files are still open: %w", m.at, ctx.Err())
 		case <-time.After(busyPause):
 		}
 	}
@@ -175,17 +250,23 @@ func (f Filesystem) Stop(ctx context.Context) error {
 // Check reports whether the file system is mounted; an error means that it is not writable. Unless quick is
 // set, Check also trims the file system once a day.
 func (f Filesystem) Check(_ context.Context, quick bool) (bool, error) {
-	m, err := mountedAt(f.Mount)
-	switch {
-	case err != nil:
+	own, err := f.mounts()
+	if err != nil {
 		return true, err
-	case m == nil || m.image != f.Image:
-		return false, nil
-	case m.readOnly:
+	}
+	i := slices.IndexFunc(own, mount.isLive)
+	if i < 0 {
+		return f.checkUnlisted()
+	}
+	m := own[i]
+	if m.readOnly {
 		return true, errors.New("its file system had an error and is now read-only")
 	}
-	if _, err := os.Stat(f.Mount); err != nil { // XFS shuts down if it cannot write its journal
+	if _, err := os.Lstat(m.at); err != nil { // XFS shuts down if it cannot write its journal
 		return true, fmt.Errorf("its file system had an error: %w", err)
+	}
+	if m.grantsRoot {
+		m.restrict()
 	}
 	if !quick {
 		m.trimWhenDue(time.Now())
@@ -193,23 +274,41 @@ func (f Filesystem) Check(_ context.Context, quick bool) (bool, error) {
 	return true, nil
 }
 
+// checkUnlisted is Check for a file system that is not in the mount table. If it is still in use, it must be stopped.
+func (f Filesystem) checkUnlisted() (bool, error) {
+	if d, known := f.lastDevice(); known && d.writes() {
+		return true, fmt.Errorf("it was unmounted from %s while it was still in use", f.Mount)
+	}
+	return false, nil
+}
+
 // Force shuts the file system down even if files are open. When it returns nil, nothing more is written.
 func (f Filesystem) Force(context.Context) error {
-	m, err := mountedAt(f.Mount)
-	if err != nil || m == nil || m.image != f.Image {
+	own, err := f.mounts()
+	if err != nil {
 		return err
 	}
-	return m.end()
+	return f.end(own)
+}
+
+// end ends the given mounts, and cuts off the last device, which may be in use without a mount in the table.
+func (f Filesystem) end(own []mount) error {
+	err := endMounts(own)
+	if d, known := f.lastDevice(); known {
+		err = errors.Join(err, d.cutOff())
+	}
+	return err
 }
 
 // EndAll shuts down and unmounts every file system whose image is below a directory.
-func EndAll(dir string) error {
-	all, err := below(dir)
-	errs := []error{err}
-	for _, m := range all {
-		errs = append(errs, m.end())
-	}
-	return errors.Join(errs...)
+func EndAll(dir string) error { return PrepareEnd(dir)() }
+
+// PrepareEnd finds the file systems whose images are below some directories, without accessing them, and returns the
+// function that shuts them down and unmounts them. Call it before a volume is unmounted lazily: after that, the kernel
+// no longer tells which volume has an image.
+func PrepareEnd(dirs ...string) (end func() error) {
+	all, err := below(dirs...)
+	return func() error { return errors.Join(err, endMounts(all)) }
 }
 
 // Mounted returns the mount points that EndAll would remove. It does not access them.
@@ -217,104 +316,9 @@ func Mounted(dir string) []string {
 	all, _ := below(dir)
 	var out []string
 	for _, m := range all {
-		out = append(out, m.at)
+		if m.isLive() {
+			out = append(out, m.at)
+		}
 	}
 	return out
-}
-
-// below returns the mounts whose image is below a directory.
-func below(dir string) ([]mount, error) {
-	all, err := mounts()
-	return slices.DeleteFunc(all, func(m mount) bool { return !strings.HasPrefix(m.image, strings.TrimSuffix(dir, "/")+"/") }), err
-}
-
-// mount is an entry of the kernel's list for an image.
-type mount struct {
-	device, image, at string
-	major, minor      int // the device's numbers
-	readOnly          bool
-}
-
-// String implements fmt.Stringer.
-func (m *mount) String() string {
-	if m == nil {
-		return "nothing"
-	}
-	return m.image
-}
-
-// end shuts the file system down, waits for the writes in progress, and unmounts it.
-func (m *mount) end() error {
-	there, err := m.shutdown()
-	if err != nil && !errors.Is(err, unix.EIO) { // the file system was already shut down
-		return fmt.Errorf("shut down %s: %w", m.at, err)
-	}
-	if err == nil && !there {
-		return nil
-	}
-	turn := m.trimLock() // a late trim might hit data of the next node
-	turn.Lock()
-	defer turn.Unlock()
-	device, err := os.OpenFile(m.device, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	// The device's cache is written first, so that the kernel does not do it later. An error
-	// because the volume is gone is harmless.
-	_ = device.Sync()
-	if err := drain(device); err != nil {
-		return errors.Join(err, device.Close())
-	}
-	localServer.releaseClients(m, time.Now())
-	err = unix.Unmount(m.at, unix.MNT_DETACH)
-	if errors.Is(err, unix.EINVAL) { // noded or clusterd has unmounted it concurrently
-		err = nil
-	}
-	return errors.Join(device.Close(), err)
-}
-
-// shutdown stops all further writes of the file system. It returns false if the mount point now belongs to
-// another file system, which may be the node's own.
-func (m *mount) shutdown() (there bool, err error) {
-	dir, there, err := m.open()
-	if err != nil || !there {
-		return false, err
-	}
-	defer dir.Close()
-	// EXT4_IOC_SHUTDOWN, with EXT4_GOING_FLAGS_NOLOGFLUSH; XFS_IOC_GOINGDOWN is the same.
-	const shutdown, withoutFlush = 0x8004587d, 2
-	return true, unix.IoctlSetPointerInt(int(dir.Fd()), shutdown, withoutFlush)
-}
-
-// mountedAt returns the mount at a path, or nil.
-func mountedAt(at string) (*mount, error) {
-	all, err := mounts()
-	for i := len(all) - 1; i >= 0; i-- {
-		if all[i].at == at {
-			return &all[i], err
-		}
-	}
-	return nil, err
-}
-
-// mounts returns the mounts of loop devices and all others, the latest last.
-func mounts() ([]mount, error) {
-	table, err := mounttable.Read()
-	if err != nil {
-		return nil, err
-	}
-	var out []mount
-	for _, entry := range table {
-		// Since Linux 6.15, ext4 shows emergency_ro or shutdown when it no longer accepts writes.
-		readOnly := slices.ContainsFunc([]string{"ro", "emergency_ro", "shutdown"}, entry.Has)
-		m := mount{device: entry.Source, image: entry.Source, at: entry.Point, readOnly: readOnly}
-		if _, err := fmt.Sscanf(entry.Device, "%d:%d", &m.major, &m.minor); err != nil {
-			return nil, fmt.Errorf("the kernel's mount table has the invalid device %q: %w", entry.Device, err)
-		}
-		if b, err := os.ReadFile(filepath.Join("/sys/block", filepath.Base(entry.Source), "loop/backing_file")); err == nil {
-			m.image = imageName(b)
-		}
-		out = append(out, m)
-	}
-	return out, nil
 }

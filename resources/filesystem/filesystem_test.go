@@ -172,13 +172,12 @@ func TestSyncedIsThereAfterForce(t *testing.T) {
 func TestOnlyItselfIsShutDown(t *testing.T) {
 	below, ctx := made(t)
 	must(t, below.Start(ctx))
-	inner := Filesystem{Image: below.Image + "2", Mount: filepath.Join(below.Mount, "inner")}
+	inner := Filesystem{Image: filepath.Join(below.Image+".d", "inner.img"), Mount: filepath.Join(below.Mount, "inner")}
 	must(t, Create(ctx, inner.Image, 32<<20))
 	must(t, inner.Start(ctx))
-	m, err := mountedAt(inner.Mount)
-	must(t, err)
+	end := PrepareEnd(filepath.Dir(inner.Image))
 	must(t, inner.Stop(ctx))
-	must(t, m.end())
+	must(t, end())
 	must(t, os.WriteFile(filepath.Join(below.Mount, "x"), []byte("it can be written to"), 0o600))
 	runs(t, below, true)
 }
@@ -194,13 +193,13 @@ func TestFreedSpaceIsTrimmed(t *testing.T) {
 			x := filepath.Join(f.Mount, "x")
 			allocated := func() int64 {
 				var st unix.Stat_t
-				must(t, run(ctx, "sync", "-f", f.Mount))
+				must(t, exec.CommandContext(ctx, "sync", "-f", f.Mount).Run())
 				must(t, unix.Stat(f.Image, &st))
 				return st.Blocks * 512
 			}
 			removed := func() int64 { // the space that the image occupies afterwards
 				must(t, os.WriteFile(x, bytes.Repeat([]byte("data"), size/4), 0o600))
-				must(t, run(ctx, "sync", "-f", f.Mount))
+				must(t, exec.CommandContext(ctx, "sync", "-f", f.Mount).Run())
 				must(t, os.Remove(x))
 				return allocated()
 			}

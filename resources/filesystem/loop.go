@@ -1,16 +1,16 @@
 package filesystem
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 )
 
 // loopTries is how often another loop device is requested if some other process takes it first.
@@ -18,22 +18,21 @@ const loopTries = 16
 
 // mount mounts the image with a loop device, which is removed with the mount. mount(8) would first access the
 // files of all existing loop devices, and block on any file that does not respond.
-func (f Filesystem) mount(kind, options string) error {
-	image, err := os.OpenFile(f.Image, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer image.Close()
+func (f Filesystem) mount(image, point *os.File, kind, options string) error {
 	device, err := loop(image)
 	if err != nil {
 		return fmt.Errorf("make a loop device of %s: %w", f.Image, err)
 	}
 	defer device.Close()
-	if err := unix.Mount(device.Name(), f.Mount, kind, 0, options); err != nil {
+	if err := unix.Mount(device.Name(), beneath.Path(point), kind, withoutPrivileges, options); err != nil {
 		return fmt.Errorf("mount %s at %s: %w", f.Image, f.Mount, err)
 	}
-	return nil
+	_, err = f.mounts() // which remembers the device
+	return err
 }
+
+// withoutPrivileges are the flags of every mount: whoever wrote the file system chose the owners and modes of its files.
+const withoutPrivileges = unix.MS_NOSUID | unix.MS_NODEV
 
 // loop returns a device for an image, which exists as long as it is open or mounted. With direct
 // I/O, the device forwards many requests at once; without it, one after the other.
@@ -67,39 +66,84 @@ func loop(image *os.File) (*os.File, error) {
 	return nil, err
 }
 
-// drain waits until a loop device has finished all its requests. The device has a separate queue for each
-// cgroup, and a flush overtakes the writes of the other queues. Setting its status, here to the same value,
-// waits for all requests first (loop_set_status in Linux's drivers/block/loop.c, since 4.11). The status is
-// read from /sys, because LOOP_GET_STATUS64 queries the image's file system, which may hang.
-func drain(device *os.File) error {
-	dir := filepath.Join("/sys/block", filepath.Base(device.Name()), "loop")
-	var info unix.LoopInfo64
-	name, err := os.ReadFile(filepath.Join(dir, "backing_file"))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the device is not a loop device, or no longer has an image
+// loopDevice is a loop device for as long as it has one image. Its number may then be used for another.
+type loopDevice struct {
+	major, minor int
+	// sequence differs for each use of a device (diskseq in Linux's Documentation/ABI/stable/sysfs-block, since 5.15).
+	sequence string
+}
+
+// attribute reads a file of the device in /sys. LOOP_GET_STATUS64 would query the image's file system, which may hang.
+func (d loopDevice) attribute(name string) (string, error) {
+	text, err := os.ReadFile(fmt.Sprintf("/sys/dev/block/%d:%d/%s", d.major, d.minor, name))
+	return strings.TrimSpace(string(text)), err
+}
+
+// attached reports whether the device still has the same image.
+func (d loopDevice) attached() bool {
+	image, _ := d.attribute("loop/backing_file")
+	sequence, _ := d.attribute("diskseq")
+	return image != "" && sequence == d.sequence
+}
+
+// cutSize is the size of a device that is cut off, in bytes. It is less than a block of a file system, and not 0, which
+// means no limit.
+const cutSize = 512
+
+func (d loopDevice) isCut() bool {
+	limit, _ := d.attribute("loop/sizelimit")
+	return limit == strconv.Itoa(cutSize)
+}
+
+// writes reports whether a file system can still write through the device.
+func (d loopDevice) writes() bool { return d.attached() && !d.isCut() }
+
+// open opens the device, which keeps its image while it is open. The file is nil if the image is gone already.
+func (d loopDevice) open() (*os.File, error) {
+	if !d.attached() {
+		return nil, nil
 	}
-	copy(info.File_name[:unix.LO_NAME_SIZE-1], imageName(name))
-	number := func(file string) (n uint64) {
-		b, rerr := os.ReadFile(filepath.Join(dir, file))
-		if rerr == nil {
-			n, rerr = strconv.ParseUint(string(bytes.TrimSpace(b)), 10, 64)
-		}
-		err = errors.Join(err, rerr)
-		return n
-	}
-	info.Offset, info.Sizelimit = number("offset"), number("sizelimit")
-	info.Flags = uint32(
-		number("autoclear")*unix.LO_FLAGS_AUTOCLEAR | number("partscan")*unix.LO_FLAGS_PARTSCAN) //nolint:gosec // each is 0 or 1
+	name, err := os.Readlink(fmt.Sprintf("/sys/dev/block/%d:%d", d.major, d.minor))
+	var device *os.File
 	if err == nil {
-		err = unix.IoctlLoopSetStatus64(int(device.Fd()), &info)
+		device, err = os.OpenFile(filepath.Join("/dev", filepath.Base(name)), os.O_RDWR, 0)
 	}
-	if err != nil && !errors.Is(err, unix.ENXIO) { // its image was removed: no requests are left
-		return fmt.Errorf("wait for the requests of %s: %w", device.Name(), err)
+	switch {
+	case errors.Is(err, unix.ENXIO):
+		return nil, nil
+	case err != nil:
+		return nil, err
+	case !d.attached():
+		return nil, device.Close()
+	}
+	return device, nil
+}
+
+// cutOff makes every further request to the device fail, and waits for those in progress. It needs no mount point, and so
+// also stops a file system that is hidden, was unmounted lazily, or is mounted in another namespace.
+func (d loopDevice) cutOff() error {
+	device, err := d.open()
+	if device == nil {
+		return err
+	}
+	defer device.Close()
+	// The device's cache is written first, so that the kernel does not do it later. An error
+	// because the volume is gone is harmless.
+	_ = device.Sync()
+	// The device has a separate queue for each cgroup, and a flush overtakes the writes of the other queues. Setting its
+	// status waits for all requests first (loop_set_status in Linux's drivers/block/loop.c, since 4.11). The second call
+	// waits for those that had passed the check of the size when the first began.
+	info := unix.LoopInfo64{Sizelimit: cutSize, Flags: unix.LO_FLAGS_AUTOCLEAR}
+	image, _ := d.attribute("loop/backing_file")
+	copy(info.File_name[:unix.LO_NAME_SIZE-1], imageName(image))
+	for range 2 {
+		err := unix.IoctlLoopSetStatus64(int(device.Fd()), &info)
+		if err != nil && !errors.Is(err, unix.ENXIO) { // its image was removed: no requests are left
+			return fmt.Errorf("stop the requests of %s: %w", device.Name(), err)
+		}
 	}
 	return nil
 }
 
 // imageName returns the image of a loop device from /sys.
-func imageName(b []byte) string {
-	return strings.TrimSuffix(strings.TrimSpace(string(b)), " (deleted)")
-}
+func imageName(backingFile string) string { return strings.TrimSuffix(backingFile, " (deleted)") }

@@ -3,7 +3,6 @@ package filesystem
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -40,8 +39,13 @@ func (m *mount) trimLock() *sync.Mutex {
 
 // trimWhenDue returns freed space to the image, in the background, if the last time was long ago.
 func (m *mount) trimWhenDue(now time.Time) {
+	dir, err := m.open()
+	if dir == nil || err != nil {
+		return
+	}
+	defer dir.Close()
 	b := make([]byte, 32)
-	n, err := unix.Getxattr(m.at, trimmedAt, b)
+	n, err := unix.Fgetxattr(int(dir.Fd()), trimmedAt, b)
 	if err != nil && !errors.Is(err, unix.ENODATA) {
 		return // the file system does not support extended attributes
 	}
@@ -50,7 +54,7 @@ func (m *mount) trimWhenDue(now time.Time) {
 		return
 	}
 	// Recorded first, so that an interrupted trim is not repeated immediately.
-	if err := unix.Setxattr(m.at, trimmedAt, fmt.Append(nil, now.Unix()), 0); err != nil {
+	if err := unix.Fsetxattr(int(dir.Fd()), trimmedAt, fmt.Append(nil, now.Unix()), 0); err != nil {
 		trimming.Store(false)
 		return
 	}
@@ -69,8 +73,8 @@ func (m *mount) trim(at uint64) (more bool, err error) {
 	turn := m.trimLock()
 	turn.Lock()
 	defer turn.Unlock()
-	dir, there, err := m.open()
-	if err != nil || !there {
+	dir, err := m.open()
+	if dir == nil || err != nil {
 		return false, err
 	}
 	defer dir.Close()
@@ -89,18 +93,4 @@ func (m *mount) trim(at uint64) (more bool, err error) {
 		return false, fmt.Errorf("trim %s: %w", m.at, e)
 	}
 	return true, nil
-}
-
-// open opens the mount point. It returns false if another file system is mounted there by now,
-// perhaps the node's own.
-func (m *mount) open() (dir *os.File, there bool, err error) {
-	if dir, err = os.Open(m.at); err != nil {
-		return nil, false, err
-	}
-	var st unix.Stat_t
-	err = unix.Fstat(int(dir.Fd()), &st)
-	if err == nil && int(unix.Major(st.Dev)) == m.major && int(unix.Minor(st.Dev)) == m.minor {
-		return dir, true, nil
-	}
-	return nil, false, errors.Join(err, dir.Close())
 }
