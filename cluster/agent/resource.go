@@ -51,7 +51,10 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 		return filesystem.Filesystem{Image: r.a.ImageOf(group, res), Mount: set["mount"]}
 	case res.Type == resources.TypeShare:
 		clients, _ := resources.ShareClients(set["clients"]) // validated when it was set
-		return share.Share{Server: share.Local(), Path: set["path"], Clients: clients, Options: cmp.Or(set["options"], resources.ShareOptions)}
+		return share.Share{
+			Server: share.Local(), Path: set["path"], Clients: clients, Options: cmp.Or(set["options"], resources.ShareOptions),
+			Disk: DiskOf(set["path"], all),
+		}
 	case r.Err != nil:
 		return unsupportedRunner{r.Err}
 	case res.Type == resources.TypeService && set["unit"] != "":
@@ -64,6 +67,17 @@ func (r *roles) Runner(group string, res *pb.Resource, all []*pb.Resource, nodeE
 		return OcfAgent(r.Host, group, res)
 	}
 	return unsupportedRunner{fmt.Errorf("this version of Quorate does not support resources of type %s", res.Type)}
+}
+
+// DiskOf returns the mount point of the disk among a group's resources that has a path, or an empty string.
+func DiskOf(path string, all []*pb.Resource) (disk string) {
+	for _, res := range all {
+		mount := resources.ValueOf(res.Type, res.Settings, resources.UseMount)
+		if len(mount) > len(disk) && IsBelow(mount, path+"/") {
+			disk = mount
+		}
+	}
+	return disk
 }
 
 // dnsName returns the runner that registers these addresses in DNS.

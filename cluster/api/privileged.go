@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -23,6 +24,8 @@ func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 			switch r := r.Any().(type) {
 			case *apipb.ResourceSetRequest:
 				err = h.harmlessResource(ctx, r)
+			case *apipb.ResourceRemoveRequest:
+				err = h.harmlessRemoval(ctx, r)
 			case *apipb.FenceSetRequest:
 				err = h.harmlessFence(r)
 			}
@@ -32,6 +35,19 @@ func (h *API) privileged(next connect.UnaryFunc) connect.UnaryFunc {
 		}
 		return next(ctx, r)
 	}
+}
+
+// askedByRoot reports whether root on a node has made a request, here or on the node that forwards it. A user of a
+// directory may be named like root@example.com, so the name of the node is checked.
+func (h *API) askedByRoot(ctx context.Context) (is bool) {
+	caller := access.CallerOf(ctx)
+	node, named := strings.CutPrefix(caller.For, "root@")
+	m := h.current()
+	if caller.Role != access.Node || !named || m == nil {
+		return caller.Role == access.Root
+	}
+	m.DB.View(func(s *pb.State) { is = s.Nodes[caller.Node].GetName() == node })
+	return is
 }
 
 // harmlessResource refuses resource settings that only root may make. It writes the resource's type into the
@@ -69,6 +85,18 @@ func (h *API) harmlessResource(ctx context.Context, r *apipb.ResourceSetRequest)
 	return connect.NewError(connect.CodePermissionDenied, fmt.Errorf(
 		"a resource of type %s runs programs as root, so only root on a node can change its settings: run `clusterctl resource set` there. "+
 			"From here, you can set its dependencies, checks and restarts", r.Type))
+}
+
+// harmlessRemoval refuses the removal of a disk after which a share would export a directory of the server.
+func (h *API) harmlessRemoval(ctx context.Context, r *apipb.ResourceRemoveRequest) error {
+	m, err := h.member()
+	if err != nil {
+		return err
+	}
+	if err := m.Barrier(ctx); err != nil {
+		return err
+	}
+	return m.RemovalAllowed(r.Group, r.Name)
 }
 
 // harmlessFence refuses a change of the fence agent or of its options, which only root may make.

@@ -3,6 +3,7 @@ package member
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"connectrpc.com/connect"
@@ -33,14 +34,56 @@ func placesOverNetwork(next *pb.Resource, set map[string]string, others []*pb.Re
 		return RootAlone("%s may be a directory of the server, and a request over the network can mount disks only below %s",
 			mount, strings.Join(mountPlaces, ", "))
 	}
+	if sets(resources.UseMount) {
+		return sharesStayOnDisks(others, append(without(others, next.Name), next))
+	}
 	path := resources.ValueOf(next.Type, next.Settings, resources.UsePath)
-	if sets(resources.UsePath) && !slices.ContainsFunc(others, func(o *pb.Resource) bool {
-		mount := resources.ValueOf(o.Type, o.Settings, resources.UseMount)
-		return mount != "" && (path == mount || agent.IsBelow(mount, path))
-	}) {
+	if path == "" {
+		return nil
+	}
+	if agent.DiskOf(path, others) == "" {
 		return RootAlone("%s is not on a disk of the group, and a request over the network cannot share other paths", path)
 	}
+	for option := range strings.SplitSeq(next.Settings["options"], ",") {
+		if !isHarmlessShareOption(option) {
+			return RootAlone("the share option %s may give clients the rights of root, or more than the directory, and a request over "+
+				"the network can neither set it nor change a share that keeps it", option)
+		}
+	}
 	return nil
+}
+
+// harmlessShareOptions are the options of exports(5) that give clients nothing of root's, and nothing outside the directory.
+// Others, such as no_root_squash, crossmnt and pnfs, and those of future versions, need root.
+var harmlessShareOptions = []string{
+	"", "ro", "rw", "sync", "async", "secure", "insecure", "wdelay", "no_wdelay", "hide", "nohide", "nocrossmnt", "subtree_check",
+	"no_subtree_check", "secure_locks", "insecure_locks", "auth_nlm", "no_auth_nlm", "root_squash", "all_squash", "no_all_squash", "acl",
+	"no_acl", "nordirplus", "no_pnfs", "mountpoint", "mp", "sec", "xprtsec", "refer", "replicas",
+}
+
+func isHarmlessShareOption(option string) bool {
+	name, value, _ := strings.Cut(option, "=")
+	if name != "anonuid" && name != "anongid" {
+		return slices.Contains(harmlessShareOptions, name)
+	}
+	id, err := strconv.ParseInt(value, 10, 32) // a larger number could wrap around to root's
+	return err == nil && (id > 0 || id == -2)  // -2 is the traditional nobody
+}
+
+// sharesStayOnDisks refuses a change of a group's resources after which a share would export a directory of the server
+// instead of one on a disk.
+func sharesStayOnDisks(before, after []*pb.Resource) error {
+	for _, res := range after {
+		path := resources.ValueOf(res.Type, res.Settings, resources.UsePath)
+		if path != "" && agent.DiskOf(path, before) != "" && agent.DiskOf(path, after) == "" {
+			return RootAlone("the share %s would export the server's own %s, unless the share is removed first", res.Name, path)
+		}
+	}
+	return nil
+}
+
+func without(all []*pb.Resource, name string) []*pb.Resource {
+	return slices.DeleteFunc(slices.Clone(all), func(res *pb.Resource) bool { return res.Name == name })
 }
 
 // PlacesAllowed applies placesOverNetwork to a command. Invalid commands are left for the database to refuse.
@@ -52,4 +95,13 @@ func (m *Member) PlacesAllowed(set *pb.ResourceSet) error {
 	var others []*pb.Resource
 	m.DB.View(func(s *pb.State) { others = s.Groups[set.Group].GetResources() })
 	return placesOverNetwork(next, set.Resource.Settings, others)
+}
+
+// RemovalAllowed applies sharesStayOnDisks to the removal of a resource.
+func (m *Member) RemovalAllowed(group, name string) (err error) {
+	m.DB.View(func(s *pb.State) {
+		all := s.Groups[group].GetResources()
+		err = sharesStayOnDisks(all, without(all, name))
+	})
+	return err
 }

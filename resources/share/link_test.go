@@ -19,7 +19,7 @@ func TestShareDoesNotFollowOthersLinks(t *testing.T) {
 		"a": true, "a/new/one": true, "roots": true, "roots/new": true, "a/../a": true,
 		"a/theirs": false, "a/theirs/ssh": false, "roots/theirs": false, "loop": false,
 	} {
-		if err := checkLinks(dir + "/" + path); (err == nil) != ok {
+		if _, err := (Share{Path: dir + "/" + path}).resolve(makeDir); (err == nil) != ok {
 			t.Errorf("checking the links in %s = %v, want accepted = %v", path, err, ok)
 		}
 	}

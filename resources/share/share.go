@@ -24,6 +24,9 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"quorate/internal/beneath"
+	"quorate/internal/mounttable"
 )
 
 // Server is the NFS server of a node.
@@ -49,6 +52,8 @@ type Share struct {
 	Clients []string
 	// Options have the format of exports(5), without an fsid.
 	Options string
+	// Disk is the mount point of the group's disk that has Path, or empty. Nothing is exported unless that disk is mounted.
+	Disk string
 }
 
 // mark is the beginning of the file system IDs of the cluster's exports: "quorate" in ASCII, and a zero.
@@ -65,18 +70,19 @@ func (s Share) Start(ctx context.Context) error {
 	if err := s.Server.checkRunning(); err != nil {
 		return err
 	}
-	if err := checkLinks(s.Path); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.Path, 0o755); err != nil {
+	path, err := s.resolve(makeDir)
+	if err != nil {
 		return err
 	}
 	for _, client := range s.Clients {
-		if _, err := s.Server.exportfs(ctx, "-o", s.Options+",fsid="+s.fsid(), export{client: client, path: s.Path}.arg()); err != nil {
+		if _, err := s.Server.exportfs(ctx, "-o", s.Options+",fsid="+s.fsid(), export{client: client, path: path}.arg()); err != nil {
 			return err
 		}
 	}
 	have, err := s.Server.exports(ctx, s.fsid())
+	if err := checkExported(have, path); err != nil { // exportfs takes no descriptor, and follows every link
+		return errors.Join(err, s.Stop(ctx))
+	}
 	if err == nil && len(have) < len(s.Clients) {
 		err = fmt.Errorf("there are %d clients, but for the NFS server only %d different ones: name each once", len(s.Clients), len(have))
 	}
@@ -102,6 +108,13 @@ func (s Share) Check(ctx context.Context, quick bool) (bool, error) {
 		return true, fmt.Errorf("it is exported to only %d of %d clients", len(have), len(s.Clients))
 	}
 	if err := s.Server.checkRunning(); err != nil || quick {
+		return true, err
+	}
+	path, err := s.resolve(beneath.Dir) // the server looks its exports up again from time to time
+	if err == nil {
+		err = checkExported(have, path)
+	}
+	if err != nil {
 		return true, err
 	}
 	return true, s.Server.ping(ctx)
@@ -149,7 +162,7 @@ func (s Server) exports(ctx context.Context, fsid string) ([]export, error) {
 		path, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		client, options, _ := strings.Cut(strings.TrimSpace(rest), "(")
 		if strings.Contains(","+options, ",fsid="+fsid) {
-			all = append(all, export{client, path})
+			all = append(all, export{client, mounttable.Unescape(path)})
 		}
 	}
 	return all, nil
