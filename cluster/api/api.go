@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/allowance"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/signin"
 	"quorate/cluster/keeper/keeperpb/keeperpbconnect"
@@ -69,6 +70,7 @@ type API struct {
 	// clone of this server.
 	instance    string
 	validations slots
+	streams     allowance.Counter
 	copies      imageCopies
 	imports     fill.Imports
 	vmTraffic   trafficMeter

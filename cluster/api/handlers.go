@@ -117,7 +117,8 @@ func (h *API) options() connect.HandlerOption {
 				return []connect.HandlerOption{bounded.Requests(maxRecordingRequest)}
 			}
 			return []connect.HandlerOption{bounded.Requests(bounded.Request)}
-		}))
+		}),
+		connect.WithInterceptors(streamLimits{h}))
 }
 
 // errorCodes returns an interceptor that applies withErrorCode to every handler.

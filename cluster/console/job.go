@@ -19,8 +19,9 @@ import (
 const (
 	// maxJobs is the number of jobs that a node remembers. Finished jobs are forgotten first.
 	maxJobs = 200
-	// maxRunning limits the number of concurrent jobs.
-	maxRunning = 20
+	// maxRunning limits the number of concurrent jobs, and maxRunningPerUser those of one user.
+	maxRunning        = 60
+	maxRunningPerUser = 20
 	// jobTime is the timeout of a job. Copying a large disk takes hours.
 	jobTime = 24 * time.Hour
 	// quickJob is how long a request waits for its job, so that most job pages show the result immediately.
@@ -73,6 +74,44 @@ type jobs struct {
 // errBusy means that too many jobs are running.
 var errBusy = fault("%d console tasks are already running on this node: wait until one of them finishes", maxRunning)
 
+var errOwnJobs = fault("you have %d console tasks running on this node, the limit for a user: wait until one of them finishes",
+	maxRunningPerUser)
+
+// admitLocked refuses another job of a user if too many are running.
+func (all *jobs) admitLocked(user string) error {
+	var running, own int
+	for _, j := range all.all {
+		if j.ended() {
+			continue
+		}
+		running++
+		if j.user == user {
+			own++
+		}
+	}
+	switch {
+	case own >= maxRunningPerUser:
+		return errOwnJobs
+	case running >= maxRunning:
+		return errBusy
+	}
+	return nil
+}
+
+// forgetOneLocked forgets the oldest finished job of the user who has the most, so that no user displaces the results of others.
+func (all *jobs) forgetOneLocked() {
+	var finished []*job
+	count := map[string]int{}
+	for _, j := range all.all {
+		if j.ended() {
+			finished = append(finished, j)
+			count[j.user]++
+		}
+	}
+	oldest := slices.MinFunc(finished, func(x, y *job) int { return cmp.Or(count[y.user]-count[x.user], x.began.Compare(y.began)) })
+	maps.DeleteFunc(all.all, func(_ string, j *job) bool { return j == oldest })
+}
+
 // begin runs do as a job of the user. A form starts only one job, however often it is submitted.
 func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	c.jobs.mu.Lock()
@@ -81,20 +120,11 @@ func (c *Console) begin(j *job, u user, do work) (*job, error) {
 	if old := c.jobs.all[id]; old != nil {
 		return old, nil
 	}
-	running := 0
-	oldest := (*job)(nil)
-	for _, j := range c.jobs.all {
-		if !j.ended() {
-			running++
-		} else if oldest == nil || j.began.Before(oldest.began) {
-			oldest = j
-		}
+	if err := c.jobs.admitLocked(u.name); err != nil {
+		return nil, err
 	}
-	if running >= maxRunning {
-		return nil, errBusy
-	}
-	if len(c.jobs.all) >= maxJobs {
-		maps.DeleteFunc(c.jobs.all, func(_ string, j *job) bool { return j == oldest })
+	if len(c.jobs.all) >= maxJobs { // more than can be running
+		c.jobs.forgetOneLocked()
 	}
 	if c.jobs.all == nil {
 		c.jobs.all = map[string]*job{}

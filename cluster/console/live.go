@@ -10,10 +10,17 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"quorate/cluster/internal/allowance"
 )
 
 // liveInterval is the refresh interval of open pages.
 const liveInterval = time.Second
+
+// liveLimit is a user's share of maxLive.
+var liveLimit = allowance.Limit{Kind: "live pages", PerUser: 32}
+
+var errOwnPages = fault("you have %d live pages open on this node, the limit for a user: close some of them", liveLimit.PerUser)
 
 // updates sends the content of a page, and its task bar, whenever they have changed (WHATWG HTML, "Server-sent events").
 // A page on which the user types names no page, and gets only the task bar.
@@ -23,6 +30,12 @@ func (c *Console) updates(w http.ResponseWriter, r *http.Request, u user) {
 		http.Error(w, "page: "+err.Error(), http.StatusBadRequest)
 		return
 	}
+	release, ok := c.contents.open.Take(liveLimit, u.name)
+	if !ok {
+		http.Error(w, sentence(plain(langOf(r), errOwnPages)), http.StatusTooManyRequests)
+		return
+	}
+	defer release()
 	select {
 	case c.live <- struct{}{}:
 		defer func() { <-c.live }()
@@ -104,6 +117,8 @@ func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.U
 type contents struct {
 	mu  sync.Mutex
 	all map[string]*content
+	// open counts what the pages of each user have open: live updates, screens and chunks of uploads.
+	open allowance.Counter
 }
 
 // forgetCaches makes the next pages show the effect of a change to the cluster.

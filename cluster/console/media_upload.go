@@ -13,6 +13,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/internal/allowance"
 	"quorate/resources/media"
 )
 
@@ -23,10 +24,13 @@ const (
 	uploadFinishPath = "/media/upload/finish"
 
 	// maxUploadChunks limits the chunks that a node holds in memory at once.
-	maxUploadChunks = 8
+	maxUploadChunks = 16
 	// uploadChunkTime is how long a browser may take to send a chunk.
 	uploadChunkTime = 2 * time.Minute
 )
+
+// chunkLimit is a user's share of maxUploadChunks. An upload sends one chunk at a time.
+var chunkLimit = allowance.Limit{Kind: "chunks", PerUser: 4}
 
 // uploadReply is the response to the script.
 type uploadReply struct {
@@ -104,6 +108,12 @@ func (c *Console) writeUpload(w http.ResponseWriter, r *http.Request, u user) (*
 	if errors.Join(offsetErr, digestErr, sumErr) != nil {
 		return nil, errButton
 	}
+	release, ok := c.contents.open.Take(chunkLimit, u.name)
+	if !ok {
+		return nil, connect.NewError(connect.CodeUnavailable,
+			fault("you have %d uploads running on this node, the limit for a user: wait until one of them finishes", chunkLimit.PerUser))
+	}
+	defer release()
 	select {
 	case c.vms.chunks <- struct{}{}:
 		defer func() { <-c.vms.chunks }()

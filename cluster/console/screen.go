@@ -15,6 +15,7 @@ import (
 
 	"quorate/cluster/api/apipb"
 	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/internal/allowance"
 	"quorate/internal/shell"
 )
 
@@ -27,6 +28,9 @@ const (
 	// pingInterval is the interval between WebSocket pings, and pingTime their timeout.
 	pingInterval, pingTime = 20 * time.Second, time.Minute
 )
+
+// screenLimit is a user's share of maxScreens.
+var screenLimit = allowance.Limit{Kind: "screens and serial consoles", PerUser: 20}
 
 // WebSocket close codes that tell the page not to reconnect (RFC 6455, section 7.4.2: codes from 4000 are for
 // private use).
@@ -127,6 +131,13 @@ func (c *Console) join(to remote) http.HandlerFunc {
 			_ = ws.Close(closedSignedOut, err.Error())
 			return
 		}
+		release, ok := c.contents.open.Take(screenLimit, u.name)
+		if !ok {
+			_ = ws.Close(websocket.StatusTryAgainLater,
+				fmt.Sprintf("you have %d %s open on this node, the limit for a user: close one of them", screenLimit.PerUser, screenLimit.Kind))
+			return
+		}
+		defer release()
 		select {
 		case c.screens <- struct{}{}:
 			defer func() { <-c.screens }()
@@ -153,6 +164,8 @@ func closeReason(err error) (websocket.StatusCode, string) {
 		return closedSignedOut, err.Error()
 	case connect.CodeOf(err) == connect.CodePermissionDenied:
 		return closedForbidden, plain("en", err)
+	case connect.CodeOf(err) == connect.CodeResourceExhausted:
+		return websocket.StatusTryAgainLater, plain("en", err)
 	}
 	return websocket.StatusInternalError, plain("en", err)
 }

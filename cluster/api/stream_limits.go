@@ -1,0 +1,59 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"connectrpc.com/connect"
+
+	"quorate/cluster/access"
+	"quorate/cluster/api/apipb/apipbconnect"
+	"quorate/cluster/internal/allowance"
+)
+
+// The streams that a user may have open on one node. Each holds memory and descriptors for as long as the user likes.
+var (
+	screenLimit = allowance.Limit{Kind: "screens and serial consoles", PerUser: 32}
+	uploadLimit = allowance.Limit{Kind: "uploads", PerUser: 8}
+	streamLimit = allowance.Limit{Kind: "commands that follow or transfer data", PerUser: 64}
+)
+
+func limitOf(procedure string) allowance.Limit {
+	switch procedure {
+	case apipbconnect.ClusterServiceVmConsoleProcedure, apipbconnect.ClusterServiceVmVncProcedure:
+		return screenLimit
+	case apipbconnect.ClusterServiceMediaAddProcedure:
+		return uploadLimit
+	}
+	return streamLimit
+}
+
+// streamLimits is an interceptor that limits the streams of each user, also those that other nodes forward. Root on a
+// node has no limit.
+type streamLimits struct{ h *API }
+
+// WrapUnary implements connect.Interceptor.
+func (streamLimits) WrapUnary(next connect.UnaryFunc) connect.UnaryFunc { return next }
+
+// WrapStreamingClient implements connect.Interceptor.
+func (streamLimits) WrapStreamingClient(next connect.StreamingClientFunc) connect.StreamingClientFunc {
+	return next
+}
+
+// WrapStreamingHandler implements connect.Interceptor.
+func (l streamLimits) WrapStreamingHandler(next connect.StreamingHandlerFunc) connect.StreamingHandlerFunc {
+	return func(ctx context.Context, conn connect.StreamingHandlerConn) error {
+		user := access.CallerOf(ctx).AskedBy("")
+		if user == "" || l.h.askedByRoot(ctx) {
+			return next(ctx, conn)
+		}
+		limit := limitOf(conn.Spec().Procedure)
+		release, ok := l.h.streams.Take(limit, user)
+		if !ok {
+			return connect.NewError(connect.CodeResourceExhausted,
+				fmt.Errorf("you have %d %s open on one node, the limit for a user: end one of them", limit.PerUser, limit.Kind))
+		}
+		defer release()
+		return next(ctx, conn)
+	}
+}
