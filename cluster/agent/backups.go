@@ -32,7 +32,8 @@ func (a *Agent) TrialHost() (*vm.Host, error) {
 	}
 	return vm.NewHost(vm.Options{
 		RunDir: filepath.Join(opt.RunDir, "trials"), LogDir: logs, Accel: opt.Accel, Binary: opt.QEMU, Open: a.Server.openForMachine,
-		Log: a.Log.Named("trial"),
+		IsShared: a.Server.files().containsRealPath,
+		Log:      a.Log.Named("trial"),
 	})
 }
 

@@ -11,9 +11,9 @@ import (
 	"syscall"
 
 	"connectrpc.com/connect"
-	"golang.org/x/sys/unix"
 
 	"quorate/cluster/access"
+	"quorate/internal/beneath"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 	"quorate/resources/vm/hostfile"
@@ -58,22 +58,6 @@ func (f hostFiles) errNotShared(path, why string) error {
 		"upload it with `clusterctl media add FILE`, or run this command as root on the node that has it", path, why, places))
 }
 
-// openNamed opens a path with O_PATH and returns its real path, with symlinks and ".." resolved. The
-// descriptor keeps referring to the checked file even if the name is reused.
-func openNamed(path string) (*os.File, string, error) {
-	fd, err := unix.Open(path, unix.O_PATH|unix.O_CLOEXEC, 0)
-	if err != nil {
-		return nil, "", &fs.PathError{Op: "open", Path: path, Err: err}
-	}
-	f := os.NewFile(uintptr(fd), path)
-	realPath, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", fd))
-	if err != nil {
-		f.Close()
-		return nil, "", err
-	}
-	return f, realPath, nil
-}
-
 // IsBelow reports whether a clean absolute path is inside a directory.
 func IsBelow(folder, path string) bool {
 	return folder != "" && strings.HasPrefix(path, strings.TrimSuffix(folder, "/")+"/")
@@ -105,7 +89,7 @@ func (f hostFiles) openShared(path string) (*os.File, error) {
 	if !filepath.IsAbs(path) || !f.containsLexically(path) {
 		return nil, f.errNotShared(path, "is not below")
 	}
-	file, lies, err := openNamed(path)
+	file, lies, err := beneath.Pin(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, rpcerr.NotFoundf("there is no file %s: see `clusterctl media list`", path)
 	} else if err != nil {
@@ -125,26 +109,10 @@ func (f hostFiles) openShared(path string) (*os.File, error) {
 
 // checkRegular refuses directories, devices, pipes and sockets.
 func checkRegular(f *os.File) error {
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if !info.Mode().IsRegular() {
-		return rpcerr.Refusedf("%s is not a file but a %s", f.Name(), kindOfFile(info.Mode()))
+	if err := beneath.CheckRegular(f); err != nil {
+		return rpcerr.Refusedf("%w", err)
 	}
 	return nil
-}
-
-func kindOfFile(m fs.FileMode) string {
-	switch {
-	case m.IsDir():
-		return "folder"
-	case m&fs.ModeNamedPipe != 0:
-		return "pipe"
-	case m&fs.ModeSocket != 0:
-		return "socket"
-	}
-	return "device"
 }
 
 // forMachine opens a file named in the settings of the VM in folder.
@@ -154,10 +122,10 @@ func (f hostFiles) forMachine(folder, path string) (*os.File, error) {
 			return nil, fmt.Errorf("%s is not below %s, and users other than root can write the settings in %s, which name it: %s",
 				path, f.storage, folder, chownAdvice(folder))
 		}
-		file, _, err := openNamed(path)
+		file, _, err := beneath.Pin(path)
 		return file, err
 	}
-	file, lies, err := openNamed(path)
+	file, lies, err := beneath.Pin(path)
 	if err != nil {
 		return nil, err
 	}
@@ -216,12 +184,18 @@ func chownAdvice(folder string) string {
 // linkOfRoot returns the target of a symlink that root created directly in folder, or "" if path is not such
 // a link.
 func linkOfRoot(folder, path string) string {
-	info, err := os.Lstat(path)
-	if err != nil || info.Mode()&fs.ModeSymlink == 0 || int(info.Sys().(*syscall.Stat_t).Uid) != os.Geteuid() ||
-		filepath.Dir(filepath.Clean(path)) != filepath.Clean(folder) {
+	if filepath.Dir(filepath.Clean(path)) != filepath.Clean(folder) {
 		return ""
 	}
-	to, _ := os.Readlink(path) // empty if the link has disappeared
+	dir, err := beneath.Dir(folder)
+	if err != nil {
+		return ""
+	}
+	defer dir.Close()
+	to, link, err := beneath.ReadLink(dir, filepath.Base(path))
+	if err != nil || int(link.Uid) != os.Geteuid() {
+		return ""
+	}
 	return to
 }
 

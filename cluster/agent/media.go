@@ -3,7 +3,6 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"maps"
 	"os"
@@ -18,6 +17,7 @@ import (
 	"quorate/cluster"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/beneath"
 	"quorate/internal/image"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -150,7 +150,7 @@ func (a *Agent) OpenNamed(named string, root bool) (*os.File, string, error) {
 		f, err := a.Server.files().openShared(path)
 		return f, path, err
 	}
-	f, _, err := openNamed(path)
+	f, _, err := beneath.Pin(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		err = rpcerr.NotFoundf("there is no file %s on %s: give an existing file or an uploaded image (`clusterctl media list`)",
 			path, a.ID.NodeName)
@@ -173,7 +173,7 @@ func (a *Agent) MediumFor(named string, root bool) (string, error) {
 
 // checkISO refuses a file that is known not to be an ISO image.
 func checkISO(f *os.File, named string) error {
-	content, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", f.Fd())) // f is an O_PATH descriptor and cannot be read
+	content, err := beneath.Reopen(f, os.O_RDONLY) // f is an O_PATH descriptor and cannot be read
 	if err != nil {
 		return err
 	}

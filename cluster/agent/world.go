@@ -26,7 +26,7 @@ func (a *Agent) useServerWorld() (err error) {
 	a.Roles.Host, a.Roles.Err = service.Find(opt.RunDir, opt.ServicesDir())
 	a.Host, err = vm.NewHost(vm.Options{
 		RunDir: opt.MachinesDir(), LogDir: opt.MachineLogs, Accel: opt.Accel, Binary: opt.QEMU, Bridges: a.bridge, VLANs: a.vlans,
-		Open: a.Server.openForMachine, Log: a.Log.Named("vm"),
+		Open: a.Server.openForMachine, IsShared: a.Server.files().containsRealPath, Log: a.Log.Named("vm"),
 	})
 	if err != nil {
 		return err

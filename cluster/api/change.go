@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"connectrpc.com/connect"
 
@@ -74,6 +75,9 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		if res.Saved, err = savedForChange(ctx, m, r.Msg); err != nil {
 			return err
 		}
+		if err := h.checkAddedFile(ctx, m, folder, c); err != nil {
+			return err
+		}
 		c, trashed, err := m.TrashDisk(filepath.Base(filepath.Dir(folder)), c)
 		if err != nil {
 			return err
@@ -84,6 +88,18 @@ func (h *API) VmChange(ctx context.Context, r *connect.Request[apipb.VmChangeReq
 		return err
 	})
 	return connect.NewResponse(res), err
+}
+
+// checkAddedFile refuses an existing file whose base images only root may give to a VM. A guest may have written the file's header.
+func (h *API) checkAddedFile(ctx context.Context, m *member.Member, folder string, c changes.Change) error {
+	add, isAdd := c.(changes.AddDisk)
+	if !isAdd || add.Path == "" || h.askedByRoot(ctx) {
+		return nil
+	}
+	if err := m.Host.CheckSharedBases(folder, vm.Disk{Path: add.Path, Format: strings.ToLower(add.Format)}); err != nil {
+		return member.RootAlone("%w", err)
+	}
+	return nil
 }
 
 // onlyLimits reports whether a request changes nothing but the limits of a disk.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 
@@ -15,6 +14,7 @@ import (
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/member"
+	"quorate/internal/beneath"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
 	"quorate/internal/sshdir"
@@ -92,7 +92,7 @@ func (h *API) stageImport(ctx context.Context, m *member.Member, r *apipb.VmImpo
 // describeImage checks an image, and returns how to open it again, and how many bytes it takes.
 func describeImage(ctx context.Context, image vm.Image) (d *pb.ImportImage, stored int64, err error) {
 	d = &pb.ImportImage{Offset: image.Offset, Length: image.Size, Raw: image.Raw, Device: qemuimg.IsDevice(image.File)}
-	if d.Path, err = os.Readlink(qemuimg.SamePath(image.File)); err != nil {
+	if d.Path, err = beneath.RealPath(image.File); err != nil {
 		return nil, 0, err
 	}
 	opened, err := image.Open(ctx)

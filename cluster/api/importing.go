@@ -12,10 +12,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
 	"quorate/cluster/agent"
 	"quorate/cluster/names"
+	"quorate/internal/beneath"
 	"quorate/internal/image"
 	"quorate/internal/rpcerr"
 	"quorate/internal/shell"
@@ -134,10 +133,10 @@ func (i *importer) open(name string) (*inputFile, error) {
 	}
 	defer named.Close()
 	g := &inputFile{name: name}
-	if g.path, err = os.Readlink(fmt.Sprintf("/proc/self/fd/%d", named.Fd())); err != nil {
+	if g.path, err = beneath.RealPath(named); err != nil {
 		return nil, err
 	}
-	if g.file, err = os.OpenFile(fmt.Sprintf("/proc/self/fd/%d", named.Fd()), os.O_RDONLY|unix.O_NONBLOCK, 0); err != nil {
+	if g.file, err = beneath.Reopen(named, os.O_RDONLY); err != nil {
 		return nil, rpcerr.Refusedf("%s cannot be read: %w", name, errors.Unwrap(err))
 	}
 	i.close = append(i.close, g.file)
@@ -233,7 +232,7 @@ func (i *importer) sibling(of *inputFile, name string) (*inputFile, error) {
 	defer named.Close()
 	path := filepath.Join(filepath.Dir(of.path), name)
 	g := &inputFile{name: path, path: path}
-	if g.file, err = os.Open(fmt.Sprintf("/proc/self/fd/%d", named.Fd())); err != nil { // named may not be open for reading
+	if g.file, err = beneath.Reopen(named, os.O_RDONLY); err != nil { // named may not be open for reading
 		return nil, err
 	}
 	i.close = append(i.close, g.file)
@@ -255,7 +254,12 @@ func (g *inputFile) siblingNames() []string {
 // namesIn returns the sorted names in a directory, as far as it can be read. It follows no link to a directory elsewhere.
 func namesIn(path string) (names []string) {
 	const most = 100_000
-	if dir, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW, 0); err == nil {
+	pinned, err := beneath.Dir(path)
+	if err != nil {
+		return nil
+	}
+	defer pinned.Close()
+	if dir, err := beneath.Reopen(pinned, os.O_RDONLY); err == nil {
 		names, _ = dir.Readdirnames(most)
 		dir.Close()
 	}
@@ -277,28 +281,13 @@ func (g *inputFile) is(other *inputFile) bool {
 // escape that directory.
 func (i *importer) siblingOpener(path string) func(name string) (*os.File, error) {
 	return func(name string) (*os.File, error) {
-		folder, err := os.OpenRoot(filepath.Dir(path))
-		if err != nil {
-			return nil, err
-		}
-		defer folder.Close()
-		f, err := folder.OpenFile(name, os.O_RDONLY|unix.O_NONBLOCK, 0) // opening a pipe would block
-		if err != nil {
-			return nil, err
-		}
-		info, err := f.Stat()
-		if err == nil && !info.Mode().IsRegular() {
-			err = fmt.Errorf("%s is not a file", name)
-		}
-		if err == nil && i.root {
-			return f, nil
+		f, err := beneath.Open(filepath.Dir(path), name, os.O_RDONLY, 0)
+		if err != nil || i.root {
+			return f, err
 		}
 		defer f.Close()
-		if err != nil {
-			return nil, err
-		}
 		// The directory may have been replaced since it was checked.
-		lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
+		lies, err := beneath.RealPath(f)
 		if err != nil {
 			return nil, err
 		}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"quorate/cluster/member"
+	"quorate/internal/beneath"
 	"quorate/internal/rpcerr"
 	"quorate/internal/trash"
 )
@@ -20,7 +21,11 @@ func (h *API) emptyDirectory(dir string) error {
 	if _, err := h.SharedKind(dir); err != nil {
 		return rpcerr.Refusedf("%s cannot be a volume: %w", dir, err)
 	}
-	entries, err := os.ReadDir(dir)
+	var entries []os.DirEntry
+	err := beneath.In(dir, ".", 0, func(pinned string) (err error) {
+		entries, err = os.ReadDir(pinned)
+		return err
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the next check reports the missing directory
 	} else if err != nil {

@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/keeper/keeperpb"
 	"quorate/csv"
 	"quorate/csv/directory"
+	"quorate/internal/beneath"
 	"quorate/internal/rpcerr"
 )
 
@@ -60,7 +61,7 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return "", fmt.Errorf("attach volume %q: %w", m.Volume, err)
 	}
-	if err := unix.Mount(s.dir, path, "", unix.MS_BIND, ""); err != nil {
+	if err := bindDirectory(s.dir, path); err != nil {
 		return "", fmt.Errorf("attach volume %q: bind-mount %s at %s: %w", m.Volume, s.dir, path, err)
 	}
 	k.mu.Lock()
@@ -75,6 +76,27 @@ func (k *Keeper) attachDirectory(ctx context.Context, m *keeperpb.AttachRequest,
 	}
 	k.log.Info("directory attached", zap.String("volume", s.name), zap.String("directory", s.dir), zap.String("path", s.path))
 	return path, nil
+}
+
+// bindDirectory mounts a directory at path, without set-user-ID programs and devices.
+func bindDirectory(dir, path string) error {
+	from, err := beneath.Dir(dir)
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	if err := unix.Mount(beneath.Path(from), path, "", unix.MS_BIND, ""); err != nil {
+		return err
+	}
+	// Unlike a remount, this keeps the other flags of the mount (mount_setattr(2), since Linux 5.12).
+	err = unix.MountSetattr(unix.AT_FDCWD, path, 0, &unix.MountAttr{Attr_set: unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV})
+	if errors.Is(err, unix.ENOSYS) {
+		err = unix.Mount("", path, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_NOSUID|unix.MS_NODEV, "")
+	}
+	if err != nil {
+		return errors.Join(err, unix.Unmount(path, unix.MNT_DETACH))
+	}
+	return nil
 }
 
 // probeDirectory checks once that a directory responds and is the volume's directory.

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 )
 
 // metaDir is the subdirectory of a volume that holds Quorate's own files.
@@ -54,7 +56,7 @@ func (d *Directory) do(ctx context.Context, f func() error) error {
 
 // writeFileSync creates or overwrites a file, and syncs it.
 func writeFileSync(name, content string, flags int) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|flags, 0o600)
+	f, err := beneath.File(name, os.O_WRONLY|os.O_CREATE|flags, 0o600)
 	if err != nil {
 		return err
 	}
@@ -62,13 +64,21 @@ func writeFileSync(name, content string, flags int) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
+func readFile(path string) ([]byte, error) {
+	return beneath.ReadFile(filepath.Dir(path), filepath.Base(path))
+}
+
 // Mark marks the directory as the volume id. It refuses a directory that is already a volume.
 func (d *Directory) Mark(ctx context.Context, id string) error {
 	return d.do(ctx, func() error {
-		if err := os.MkdirAll(filepath.Join(d.path, metaDir), 0o700); err != nil {
+		root, err := beneath.MakeDir(d.path, 0o700)
+		if err != nil {
 			return err
 		}
-		err := writeFileSync(filepath.Join(d.path, metaDir, markName), id+"\n", os.O_EXCL)
+		defer root.Close()
+		err = beneath.In(d.path, metaDir, 0o700, func(meta string) error {
+			return writeFileSync(filepath.Join(meta, markName), id+"\n", os.O_EXCL)
+		})
 		if errors.Is(err, os.ErrExist) {
 			return fmt.Errorf("%s is already a volume of a cluster: remove it there, or delete %s if that cluster no longer exists",
 				d.path, filepath.Join(d.path, metaDir, markName))
@@ -89,11 +99,11 @@ func (d *Directory) Marked(ctx context.Context, id string) error {
 		// An NFS client caches the names in a directory for half a minute, including missing ones.
 		// Opening the directory refreshes them.
 		for _, dir := range []string{d.path, filepath.Join(d.path, metaDir)} {
-			if f, err := os.Open(dir); err == nil {
+			if f, err := beneath.Peek(dir); err == nil {
 				_ = f.Close() // reading the marker below reports any error
 			}
 		}
-		b, err := os.ReadFile(filepath.Join(d.path, metaDir, markName))
+		b, err := beneath.ReadFile(d.path, filepath.Join(metaDir, markName))
 		switch {
 		case errors.Is(err, os.ErrNotExist):
 			return fmt.Errorf("%s is not the volume's directory: is its file system mounted?", d.path)
@@ -116,7 +126,7 @@ func (d *Directory) Probe(ctx context.Context, id, node, content string) error {
 		if err := writeFileSync(name, content, os.O_TRUNC); err != nil {
 			return err
 		}
-		got, err := os.ReadFile(name)
+		got, err := readFile(name)
 		if err == nil && string(got) != content {
 			err = fmt.Errorf("%s: read %q instead of %q", name, got, content)
 		}
@@ -153,7 +163,7 @@ func (d *Directory) Begin(ctx context.Context, name, nonce string) (*Test, error
 		if err := writeFileSync(d.file(name), nonce, os.O_EXCL); err != nil {
 			return err
 		}
-		f, err := os.OpenFile(d.file(name), os.O_RDWR, 0)
+		f, err := beneath.File(d.file(name), os.O_RDWR, 0)
 		if err != nil {
 			return err
 		}
@@ -175,7 +185,7 @@ func lock(f *os.File) error {
 // then writes answer to a file, and renames the file.
 func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string) error {
 	return d.do(ctx, func() error {
-		got, err := os.ReadFile(d.file(name))
+		got, err := readFile(d.file(name))
 		switch {
 		case errors.Is(err, os.ErrNotExist):
 			return fmt.Errorf("%s is a different directory on this node: the test file is missing", d.path)
@@ -184,7 +194,7 @@ func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string
 		case string(got) != nonce:
 			return fmt.Errorf("%s is not coherent: the test file has different contents on this node than were written", d.path)
 		}
-		f, err := os.OpenFile(d.file(name), os.O_RDWR, 0)
+		f, err := beneath.File(d.file(name), os.O_RDWR, 0)
 		if err != nil {
 			return err
 		}
@@ -209,11 +219,11 @@ func (d *Directory) Answer(ctx context.Context, name, nonce, node, answer string
 // name.
 func (t *Test) Answered(ctx context.Context, node, answer string) error {
 	return t.d.do(ctx, func() error {
-		got, err := os.ReadFile(t.d.file(t.name + "-" + node))
+		got, err := readFile(t.d.file(t.name + "-" + node))
 		if err != nil || string(got) != answer {
 			return errors.Join(fmt.Errorf("%s is not coherent: a file that the other node has written and renamed is not visible", t.d.path), err)
 		}
-		if _, err := os.ReadFile(t.d.file(t.name + "-" + node + ".new")); !errors.Is(err, os.ErrNotExist) {
+		if _, err := readFile(t.d.file(t.name + "-" + node + ".new")); !errors.Is(err, os.ErrNotExist) {
 			return errors.Join(fmt.Errorf("%s is not coherent: a renamed file is still visible under its old name", t.d.path), err)
 		}
 		return nil

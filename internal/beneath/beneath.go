@@ -19,6 +19,8 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/bounded"
 )
 
 // neverWait keeps the opening of a pipe from waiting for its other end (fifo(7)).
@@ -76,7 +78,16 @@ func File(path string, flags int, perm fs.FileMode) (*os.File, error) {
 		return nil, err
 	}
 	defer dir.Close()
-	f, err := openAt(dir, filepath.Base(path), path, flags|neverWait|unix.O_NOFOLLOW, perm)
+	return Entry(dir, filepath.Base(path), flags, perm)
+}
+
+// Entry opens a regular file of an open directory, and follows no link.
+func Entry(dir *os.File, name string, flags int, perm fs.FileMode) (*os.File, error) {
+	path := filepath.Join(dir.Name(), name)
+	if strings.Contains(name, "/") {
+		return nil, fmt.Errorf("%q is not the name of a file in %s", name, dir.Name())
+	}
+	f, err := openAt(dir, name, path, flags|neverWait|unix.O_NOFOLLOW, perm)
 	if errors.Is(err, unix.ELOOP) {
 		return nil, &LinkError{Link: path, why: ": replace it by the file itself"}
 	}
@@ -84,6 +95,26 @@ func File(path string, flags int, perm fs.FileMode) (*os.File, error) {
 		return nil, err
 	}
 	return onlyRegular(f)
+}
+
+// ReadFile reads a file that [Open] opens, and fails if it is larger than a settings file may be.
+func ReadFile(dir, name string) ([]byte, error) {
+	f, err := Open(dir, name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return bounded.Read(f, bounded.Settings)
+}
+
+// WriteNew writes a file that [Open] creates. It fails if the name exists, also as a link.
+func WriteNew(dir, name string, data []byte, perm fs.FileMode) error {
+	f, err := Open(dir, name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(data)
+	return errors.Join(err, f.Close())
 }
 
 // Subdir returns an O_PATH descriptor of a directory by its path relative to dir, in which it follows no link. Unless

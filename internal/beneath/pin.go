@@ -3,6 +3,7 @@ package beneath
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -30,6 +31,24 @@ func RealPath(f *os.File) (string, error) { return os.Readlink(Path(f)) }
 // Reopen opens an open or pinned file again, with other flags.
 func Reopen(f *os.File, flags int) (*os.File, error) {
 	return openAt(nil, Path(f), f.Name(), flags|neverWait, 0)
+}
+
+// Peek opens a file, directory or disk wherever its path leads, for a caller that neither changes nor reveals its content.
+// It refuses pipes and the other devices, whose opening alone may block or have an effect, as that of a watchdog does.
+func Peek(path string) (*os.File, error) {
+	pinned, err := openAt(nil, path, path, unix.O_PATH, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer pinned.Close()
+	info, err := pinned.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if kind := info.Mode().Type(); kind != 0 && kind != fs.ModeDir && kind != fs.ModeDevice {
+		return nil, CheckRegular(pinned)
+	}
+	return Reopen(pinned, os.O_RDONLY)
 }
 
 // CheckPublic refuses a file that some user of the node could not read, because of its mode or that of a directory above it.

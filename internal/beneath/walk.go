@@ -113,10 +113,9 @@ func (w *walker) follow(dir, link *os.File) (*os.File, error) {
 		// The text of such a link may not say where it leads (symlink(7), "Magic links").
 		return openAt(dir, filepath.Base(link.Name()), link.Name(), unix.O_PATH|unix.O_DIRECTORY, 0)
 	}
-	text := make([]byte, unix.PathMax)
-	n, err := unix.Readlinkat(int(link.Fd()), "", text)
+	text, err := textOf(link)
 	if err != nil {
-		return nil, &fs.PathError{Op: "readlink", Path: link.Name(), Err: err}
+		return nil, err
 	}
 	table, err := mounttable.Read()
 	if err != nil {
@@ -126,7 +125,7 @@ func (w *walker) follow(dir, link *os.File) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	target, err := w.walk(dir, string(text[:n]), 0)
+	target, err := w.walk(dir, text, 0)
 	if !writtenElsewhere(table, from.device) {
 		return target, err
 	}
@@ -138,6 +137,30 @@ func (w *walker) follow(dir, link *os.File) (*os.File, error) {
 		return nil, errors.Join(leaves, target.Close())
 	}
 	return target, nil
+}
+
+// textOf reads a link that was opened with O_PATH.
+func textOf(link *os.File) (string, error) {
+	text := make([]byte, unix.PathMax)
+	n, err := unix.Readlinkat(int(link.Fd()), "", text)
+	if err != nil {
+		return "", &fs.PathError{Op: "readlink", Path: link.Name(), Err: err}
+	}
+	return string(text[:n]), nil
+}
+
+// ReadLink returns the text and the status of a link in an open directory. Both are of the same link, even if its name is reused.
+func ReadLink(dir *os.File, name string) (text string, st unix.Stat_t, err error) {
+	link, err := openAt(dir, name, filepath.Join(dir.Name(), name), unix.O_PATH|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return "", st, err
+	}
+	defer link.Close()
+	if err := unix.Fstat(int(link.Fd()), &st); err != nil {
+		return "", st, &fs.PathError{Op: "stat", Path: link.Name(), Err: err}
+	}
+	text, err = textOf(link)
+	return text, st, err
 }
 
 // mountID tells mounts apart, also two of one file system.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"quorate/internal/beneath"
 	"quorate/internal/qmp"
 	"quorate/internal/trash"
 	"quorate/protection"
@@ -73,7 +74,7 @@ func addScratch(ctx context.Context, q *qmp.Monitor, folder string, i int, size 
 		return fmt.Errorf("QEMU reports a disk of %d bytes; a backup takes between 512 bytes and 64 TiB", size)
 	}
 	f, err := withVolumeTimeout(ctx, func() (*os.File, error) {
-		f, err := os.OpenFile(scratchPath(folder, i), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
+		f, err := beneath.File(scratchPath(folder, i), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 		if err != nil {
 			return nil, err
 		}

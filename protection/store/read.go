@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/protection"
 	"quorate/protection/store/qcow2"
@@ -181,7 +182,7 @@ func (p *reader) restore(paths map[string]string) (err error) {
 		_ = created.Close()
 	}()
 	for _, d := range p.disks {
-		f, err := os.OpenFile(paths[d.Name], os.O_WRONLY|os.O_CREATE|os.O_EXCL, diskMode)
+		f, err := beneath.File(paths[d.Name], os.O_WRONLY|os.O_CREATE|os.O_EXCL, diskMode)
 		if err != nil {
 			return err
 		}

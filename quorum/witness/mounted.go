@@ -13,6 +13,7 @@ import (
 
 	"quorate/disk"
 	"quorate/disk/file"
+	"quorate/internal/beneath"
 )
 
 // mounted is a share that is mounted on this server.
@@ -37,7 +38,7 @@ func (m mounted) Mkdir(ctx context.Context, dir string) error {
 // Create implements Files.
 func (m mounted) Create(ctx context.Context, path string, data []byte) error {
 	return m.calls.do(ctx, func() error {
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+		f, err := beneath.File(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return err
 		}
@@ -55,7 +56,7 @@ func (m mounted) OpenHead(ctx context.Context, path string) (Head, error) {
 			return err
 		}
 		// Bypasses the client's cache in both directions; data is on stable storage when a write returns.
-		f, err := os.OpenFile(path, os.O_RDWR|unix.O_DIRECT|unix.O_SYNC, 0)
+		f, err := beneath.File(path, os.O_RDWR|unix.O_DIRECT|unix.O_SYNC, 0)
 		opened <- f
 		return err
 	})

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 )
 
 // A resumable upload is two hidden files: the data, and a record of how much of it is durable. Nothing is kept in memory, so any
@@ -28,6 +30,8 @@ const (
 	idLength = 32
 	// ChunkSize is the size of every chunk of a resumable upload but the last, in bytes.
 	ChunkSize = 2 << 20
+	// maxPartials limits the unfinished uploads of one user in a directory.
+	maxPartials = 16
 	// keepPartial is how long an upload is kept after its last chunk.
 	keepPartial = 24 * time.Hour
 	// activePartial is for how long after its last chunk the rest of an upload is deducted from the free space.
@@ -86,6 +90,9 @@ func (s Store) Resume(user, name string, size int64, replace bool) (Partial, err
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %d", user, name, size))
 	id := hex.EncodeToString(sum[:])[:idLength]
 	before, _ := readRecord(dir, id) // without a record, nothing was received
+	if err := checkCount(dir, user, id); err != nil {
+		return Partial{}, err
+	}
 	if err := checkSpaceForRest(dir, id, size-before.Received); err != nil {
 		return Partial{}, err
 	}
@@ -102,6 +109,16 @@ func (s Store) Resume(user, name string, size int64, replace bool) (Partial, err
 		return Partial{}, err
 	}
 	return p, dir.Sync()
+}
+
+// checkCount refuses a new upload of a user who has too many unfinished ones.
+func checkCount(dir *os.File, user, id string) error {
+	all, err := partialsIn(dir)
+	own := slices.DeleteFunc(all, func(p Partial) bool { return p.By != user || time.Now().After(p.Expires) })
+	if err != nil || len(own) < maxPartials || slices.ContainsFunc(own, func(p Partial) bool { return p.ID == id }) {
+		return err
+	}
+	return fmt.Errorf("%w: you have %d unfinished uploads here, the limit for a user: finish or cancel one of them", ErrBadChunk, maxPartials)
 }
 
 // checkSpaceForRest checks that the rest of an upload fits beside the rest of the other uploads in progress.
@@ -261,9 +278,9 @@ func (s Store) openPartial(id string) (dir, f *os.File, p Partial, err error) {
 // lockPartial opens and locks the data of an upload.
 func lockPartial(dir *os.File, id string, flags int) (*os.File, error) {
 	name := partialPrefix + id
-	f, err := openAt(dir, name, flags|unix.O_RDWR|unix.O_DIRECT, 0o640)
+	f, err := beneath.Entry(dir, name, flags|unix.O_RDWR|unix.O_DIRECT, 0o640)
 	if errors.Is(err, unix.EINVAL) { // a file system without direct writes
-		f, err = openAt(dir, name, flags|unix.O_RDWR, 0o640)
+		f, err = beneath.Entry(dir, name, flags|unix.O_RDWR, 0o640)
 	}
 	if err != nil {
 		return nil, err
@@ -280,7 +297,7 @@ func lockPartial(dir *os.File, id string, flags int) (*os.File, error) {
 
 // readRecord returns fs.ErrNotExist also for a record that a crash has torn, so that the upload starts again.
 func readRecord(dir *os.File, id string) (Partial, error) {
-	f, err := openAt(dir, partialPrefix+id+recordSuffix, unix.O_RDONLY, 0)
+	f, err := beneath.Entry(dir, partialPrefix+id+recordSuffix, unix.O_RDONLY, 0)
 	if err != nil {
 		return Partial{}, err
 	}
@@ -302,7 +319,7 @@ func writeRecord(dir *os.File, p *Partial) error {
 	if err != nil {
 		return err
 	}
-	f, err := openAt(dir, partialPrefix+p.ID+recordSuffix, unix.O_CREAT|unix.O_RDWR, 0o640)
+	f, err := beneath.Entry(dir, partialPrefix+p.ID+recordSuffix, unix.O_CREAT|unix.O_RDWR, 0o640)
 	if err != nil {
 		return err
 	}

@@ -14,11 +14,14 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 )
 
 var (
@@ -55,27 +58,16 @@ func (s Store) Make() error {
 
 // open opens the directory.
 func (s Store) open() (*os.File, error) {
-	flags := unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC
-	if !s.MayBeLink {
-		flags |= unix.O_NOFOLLOW
+	parent, name := filepath.Dir(s.Folder), filepath.Base(s.Folder)
+	if s.MayBeLink {
+		parent, name = s.Folder, "."
 	}
-	fd, err := unix.Open(s.Folder, flags, 0)
+	pinned, err := beneath.Subdir(parent, name, 0)
 	if err != nil {
-		return nil, &fs.PathError{Op: "open the media directory", Path: s.Folder, Err: err}
+		return nil, fmt.Errorf("the media directory: %w", err)
 	}
-	return os.NewFile(uintptr(fd), s.Folder), nil
-}
-
-// openAt opens a file of a directory, without following a link.
-func openAt(dir *os.File, name string, flags int, mode uint32) (*os.File, error) {
-	if flags&unix.O_CREAT == 0 {
-		flags |= unix.O_NONBLOCK // otherwise opening a pipe waits (fifo(7))
-	}
-	fd, err := unix.Openat(int(dir.Fd()), name, flags|unix.O_NOFOLLOW|unix.O_CLOEXEC, mode)
-	if err != nil {
-		return nil, &fs.PathError{Op: "open", Path: dir.Name() + "/" + name, Err: err}
-	}
-	return os.NewFile(uintptr(fd), dir.Name()+"/"+name), nil
+	defer pinned.Close()
+	return beneath.Reopen(pinned, unix.O_RDONLY|unix.O_DIRECTORY)
 }
 
 // List returns all media sorted by name, or none if the directory does not exist.
@@ -125,7 +117,7 @@ func stat(dir *os.File, name string) (Medium, error) {
 	if err := unix.Fstatat(int(dir.Fd()), name, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return Medium{}, none
 	}
-	f, err := openAt(dir, name, unix.O_RDONLY, 0)
+	f, err := beneath.Entry(dir, name, unix.O_RDONLY, 0)
 	if err != nil {
 		return Medium{}, err
 	}
@@ -164,7 +156,7 @@ func (s Store) Remove(name string) error {
 
 // hold locks a file until it is closed. The error is ErrInUse if another process holds a lock.
 func hold(dir *os.File, name string) (*os.File, error) {
-	f, err := openAt(dir, name, unix.O_RDWR, 0)
+	f, err := beneath.Entry(dir, name, unix.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/trash"
 )
 
@@ -76,7 +77,7 @@ func (s Store) Begin(name string, size int64, replace bool) (*Upload, error) {
 // noSettings rejects a file that would make the directory look like a VM's directory. A VM's settings file is
 // named after its directory, and the VM gets access to all files that the settings name.
 func noSettings(dir *os.File, name string) error {
-	lies, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", dir.Fd()))
+	lies, err := beneath.RealPath(dir)
 	if err == nil && name == filepath.Base(lies)+".yaml" {
 		err = fmt.Errorf("%q is %w: in this directory, a file with this name would be treated as the settings of a VM", name, ErrBadName)
 	}
@@ -138,9 +139,9 @@ func checkFreeSpace(dir *os.File, size int64) error {
 func (u *Upload) create() error {
 	for {
 		u.tmp = unfinished + rand.Text()
-		f, err := openAt(u.dir, u.tmp, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_DIRECT, 0o640)
+		f, err := beneath.Entry(u.dir, u.tmp, unix.O_CREAT|unix.O_EXCL|unix.O_RDWR|unix.O_DIRECT, 0o640)
 		if errors.Is(err, unix.EINVAL) { // a file system without direct writes
-			f, err = openAt(u.dir, u.tmp, unix.O_CREAT|unix.O_RDWR, 0o640)
+			f, err = beneath.Entry(u.dir, u.tmp, unix.O_CREAT|unix.O_RDWR, 0o640)
 		}
 		if err != nil {
 			return err

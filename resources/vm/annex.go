@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/resources/vm/hostfile"
 )
 
@@ -63,10 +64,7 @@ func (p Place) DirectoryOn(volume string) string {
 // MakeAnnex durably creates the annex for the disk at path, unless it exists.
 func MakeAnnex(path string) error {
 	annex := filepath.Dir(path)
-	if err := os.Mkdir(annex, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return syncPath(filepath.Dir(annex))
+	return beneath.In(filepath.Dir(annex), filepath.Base(annex), 0o750, func(string) error { return syncPath(filepath.Dir(annex)) })
 }
 
 // PruneAnnex removes the annex that had the disk at path, if it is empty now.
@@ -93,11 +91,14 @@ func OpenAnnexed(folder, path string, flags int) (*os.File, error) {
 				path, naming)
 		}
 	}
-	annex := filepath.Dir(path)
-	if info, err := os.Lstat(annex); err == nil && !info.IsDir() {
-		return nil, fmt.Errorf("%s is not a directory", annex)
+	annex, err := beneath.Subdir(filepath.Dir(filepath.Dir(path)), filepath.Base(filepath.Dir(path)), 0)
+	if errors.Is(err, unix.ELOOP) || errors.Is(err, unix.ENOTDIR) {
+		return nil, fmt.Errorf("%s is not a directory", filepath.Dir(path))
+	} else if err != nil {
+		return nil, err
 	}
-	return hostfile.Open(path, flags|unix.O_NOFOLLOW)
+	defer annex.Close()
+	return beneath.Entry(annex, filepath.Base(path), flags, 0o600)
 }
 
 // relocated returns the annex that a disk of another VM gets in this new VM, if it was annexed and stays on its volume; otherwise "". The

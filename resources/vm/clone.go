@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/edited"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/swtpm"
@@ -40,6 +41,8 @@ type Clone struct {
 	Frozen bool
 	// Tags replaces the source's tags, unless it is nil.
 	Tags []string
+	// CheckFiles is Host.CheckFiles. If it is nil, the clone may name every file that the source's settings name.
+	CheckFiles func(folder string, s Settings) error
 }
 
 // Seeded reports whether the VM has a cloud-init ISO image that Create generated.
@@ -59,6 +62,11 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 	home, err := NewHome(old, c.From, c.To, 0, false)
 	if err != nil {
 		return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+	}
+	if c.CheckFiles != nil {
+		if err := c.CheckFiles(c.From, old); err != nil {
+			return Settings{}, fmt.Errorf("%w: %w", ErrSpec, err)
+		}
 	}
 	if _, err := os.Lstat(c.To); err == nil {
 		return Settings{}, fmt.Errorf("%w: %s; choose another name", ErrExists, c.To)
@@ -96,16 +104,16 @@ func (c Clone) Make(ctx context.Context) (Settings, error) {
 
 // settings returns the source's settings, and the text of the clone's settings with the comments preserved.
 func (c Clone) settings() (old Settings, text []byte, err error) {
-	if old, err = Load(c.From); err != nil {
-		return old, nil, err
+	if text, err = ReadSettings(c.From); err != nil { // once, so that what is checked is what is copied
+		return old, nil, fmt.Errorf("vm: %s has no VM settings: %w", c.From, err)
+	}
+	if old, err = parseIn(c.From, text); err != nil {
+		return old, nil, fmt.Errorf("vm: %s: %w", SettingsPath(c.From), err)
 	}
 	beside := Place{Settings: old, Folder: c.From}.DisksElsewhere()
 	if beside = slices.DeleteFunc(beside, func(path string) bool { return IsAnnexed(c.From, path) }); len(beside) > 0 {
 		return old, nil, fmt.Errorf("%s has a disk outside its directory, %s, which two VMs cannot share: move it into the directory first",
 			old.Name, beside[0])
-	}
-	if text, err = ReadSettings(c.From); err != nil {
-		return old, nil, err
 	}
 	doc, err := edited.Document(text, Settings{})
 	if err != nil {
@@ -193,15 +201,11 @@ func (c Clone) fill(ctx context.Context, home *Home, annexes newAnnexes, old, s 
 			return err
 		}
 	}
-	if err := os.WriteFile(filepath.Join(home.to, s.Name+".yaml"), text, 0o640); err != nil {
+	if err := beneath.WriteNew(home.to, s.Name+".yaml", text, 0o640); err != nil {
 		return fmt.Errorf("vm: settings of %s: %w", s.Name, err)
 	}
 	if c.Seed != nil {
-		before := ""
-		if old.Seeded() {
-			before = filepath.Join(c.From, seedFile)
-		}
-		if err := c.Seed(filepath.Join(home.to, seedFile), before, s); err != nil {
+		if err := c.writeSeed(home.to, old, s); err != nil {
 			return err
 		}
 	}
@@ -209,6 +213,20 @@ func (c Clone) fill(ctx context.Context, home *Home, annexes newAnnexes, old, s 
 		return fmt.Errorf("vm: directory of %s: %w", s.Name, err)
 	}
 	return syncTree(home.to)
+}
+
+// writeSeed calls Seed for the clone in dir.
+func (c Clone) writeSeed(dir string, old, s Settings) error {
+	path := filepath.Join(dir, seedFile)
+	if !old.Seeded() {
+		return c.Seed(path, "", s)
+	}
+	before, err := beneath.Open(c.From, seedFile, os.O_RDONLY, 0) // a link could lead to the passwords of another VM
+	if err != nil {
+		return err
+	}
+	defer before.Close()
+	return c.Seed(path, beneath.Path(before), s)
 }
 
 // notCloned returns the entries of a VM's directory that are not copied to a clone: foreign files, the
@@ -270,7 +288,7 @@ func preventStart(folder string, s Settings) (unlock func(), err error) {
 	}
 	var open []*os.File
 	for _, d := range s.Disks {
-		f, err := hostfile.Open(resolve(folder, s.top(d).path), unix.O_RDONLY)
+		f, err := beneath.Peek(resolve(folder, s.top(d).path))
 		if err != nil {
 			hostfile.CloseAll(open)
 			return nil, fmt.Errorf("vm: %w", err)

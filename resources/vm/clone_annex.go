@@ -10,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"quorate/internal/beneath"
 	"quorate/internal/sparse"
 )
 
@@ -93,7 +94,7 @@ func (c Clone) copyAnnexedFile(ctx context.Context, from, to string, copied func
 		return err
 	}
 	defer src.Close()
-	dst, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+	dst, err := beneath.File(to, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {
 		return err
 	}

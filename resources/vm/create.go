@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"quorate/internal/beneath"
 	"quorate/resources/vm/qemuimg"
 
 	"github.com/google/uuid"
@@ -277,7 +278,7 @@ func (d draft) fill(ctx context.Context, dir string) error {
 		return err
 	}
 	path := filepath.Join(dir, d.Name+".yaml")
-	if err := os.WriteFile(path, text, 0o640); err != nil {
+	if err := beneath.WriteNew(dir, filepath.Base(path), text, 0o640); err != nil {
 		return fmt.Errorf("vm: settings of %s: %w", d.Name, err)
 	}
 	if err := os.Chmod(dir, 0o750); err != nil {
@@ -307,7 +308,7 @@ func publish(tmp, folder string) error {
 
 // syncPath makes a file, or the entries of a directory, durable.
 func syncPath(path string) error {
-	f, err := os.Open(path)
+	f, err := beneath.Peek(path)
 	if err != nil {
 		return fmt.Errorf("vm: %w", err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/process"
 )
 
@@ -50,7 +49,7 @@ func (m *Machine) disksRespond() bool {
 		defer close(done)
 		defer m.probing.Store(false)
 		for _, d := range m.Settings().Disks {
-			readFirstBlock(resolve(m.Folder(), d.Path))
+			m.readFirstBlock(d)
 		}
 	}()
 	select {
@@ -61,8 +60,8 @@ func (m *Machine) disksRespond() bool {
 	}
 }
 
-func readFirstBlock(path string) {
-	f, err := hostfile.Open(path, unix.O_RDONLY|unix.O_DIRECT)
+func (m *Machine) readFirstBlock(d Disk) {
+	f, err := m.host.openDisk(m.Folder(), d, unix.O_RDONLY|unix.O_DIRECT)
 	if err != nil {
 		return
 	}

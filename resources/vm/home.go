@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -16,9 +15,11 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/internal/sparse"
 	"quorate/internal/trash"
+	"quorate/resources/vm/qemuimg"
 )
 
 // moveMark is the file in a VM's directory that names the storage move that created the directory or is
@@ -181,38 +182,57 @@ func (h *Home) checkFreeSpace() error {
 	return nil
 }
 
-// copyEntry copies one entry of the directory.
+// copyEntry copies one entry of the directory. Users may write to both directories meanwhile, so it follows no link to the entry.
 func (h *Home) copyEntry(ctx context.Context, path, rel string, d fs.DirEntry, blank bool) error {
-	to := filepath.Join(h.to, rel)
 	info, err := d.Info()
 	if err != nil {
 		return fmt.Errorf("vm: %w", err)
 	}
-	disk, isDisk := h.settings.diskAt(rel)
+	if !d.IsDir() && d.Type() != fs.ModeSymlink && !d.Type().IsRegular() {
+		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the VM's directory", path)
+	}
+	from, err := beneath.Subdir(h.from, filepath.Dir(rel), 0)
+	if err != nil {
+		return wrapped(err)
+	}
+	defer from.Close()
+	to, err := beneath.Subdir(h.to, filepath.Dir(rel), 0)
+	if err != nil {
+		return wrapped(err)
+	}
+	defer to.Close()
 	switch {
 	case d.IsDir():
-		err = os.Mkdir(to, info.Mode().Perm())
+		return wrapped(beneath.In(h.to, rel, 0o700, func(made string) error { return copyOwnerAndMode(made, info) }))
 	case d.Type() == fs.ModeSymlink:
-		var target string
-		if target, err = os.Readlink(path); err == nil {
-			err = os.Symlink(target, to)
-		}
-		if err == nil { // its owner may tell who needs it
-			st := info.Sys().(*syscall.Stat_t)
-			err = os.Lchown(to, int(st.Uid), int(st.Gid))
-		}
+		return wrapped(copyLink(from, to, d.Name()))
+	}
+	dst, err := beneath.Entry(to, d.Name(), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+	if err != nil {
 		return wrapped(err)
-	case !d.Type().IsRegular():
-		return fmt.Errorf("vm: %s is not a file, directory or link: remove it from the VM's directory", path)
-	case isDisk && blank:
-		err = blankDisk(ctx, to, disk.Size, h.settings.chain(disk))
-	default:
-		err = h.copyFile(ctx, path, to)
+	}
+	if disk, isDisk := h.settings.diskAt(rel); isDisk && blank {
+		err = blankDisk(ctx, dst, disk.Size, h.settings.chain(disk))
+	} else {
+		err = h.copyFile(ctx, from, d.Name(), dst)
 	}
 	if err == nil {
-		err = copyOwnerAndMode(to, info)
+		err = copyOwnerAndMode(beneath.Path(dst), info)
 	}
-	return wrapped(err)
+	return wrapped(errors.Join(err, dst.Close()))
+}
+
+// copyLink copies a link between two open directories, with its owner, which decides whether it is followed.
+func copyLink(from, to *os.File, name string) error {
+	target, owner, err := beneath.ReadLink(from, name)
+	if err != nil {
+		return err
+	}
+	path := filepath.Join(beneath.Path(to), name)
+	if err := os.Symlink(target, path); err != nil {
+		return err
+	}
+	return os.Lchown(path, int(owner.Uid), int(owner.Gid))
 }
 
 func wrapped(err error) error {
@@ -222,51 +242,42 @@ func wrapped(err error) error {
 	return nil
 }
 
-// copyOwnerAndMode gives a copy the owner and mode of the original.
+// copyOwnerAndMode gives a copy the owner and mode of the original. path stands for a descriptor of the copy.
 func copyOwnerAndMode(path string, info fs.FileInfo) error {
 	st := info.Sys().(*syscall.Stat_t)
-	if err := os.Lchown(path, int(st.Uid), int(st.Gid)); err != nil {
+	if err := os.Chown(path, int(st.Uid), int(st.Gid)); err != nil {
 		return err
 	}
 	return os.Chmod(path, info.Mode().Perm())
 }
 
-// blankDisk creates an empty image in the place of the last file of a disk.
-func blankDisk(ctx context.Context, path string, size int64, chain []layer) error {
+// blankDisk makes a new file an empty image that takes the place of the last file of a disk.
+func blankDisk(ctx context.Context, f *os.File, size int64, chain []layer) error {
 	format := chain[len(chain)-1].format
 	if format == "raw" {
-		f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
-		if err != nil {
-			return err
-		}
-		return errors.Join(f.Truncate(DiskSize(size)), f.Close())
+		return f.Truncate(DiskSize(size))
 	}
 	args := []string{"create", "-q", "-f", format}
 	if len(chain) > 1 {
 		below := chain[len(chain)-2]
 		args = append(args, "-u", "-b", BackingName(below.path), "-F", below.format)
 	}
-	out, err := exec.CommandContext(ctx, "qemu-img", append(args, path, strconv.FormatInt(size, 10))...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("qemu-img: %w: %s", err, out)
-	}
-	return nil
+	return qemuimg.Command{
+		Args:  append(args, "/disk", strconv.FormatInt(size, 10)),
+		Files: []qemuimg.File{{Name: "disk", File: f, Writable: true}},
+	}.Run(ctx)
 }
 
-func (h *Home) copyFile(ctx context.Context, from, to string) error {
-	src, err := os.OpenFile(from, os.O_RDONLY|unix.O_NOFOLLOW, 0) // the file was not a link a moment ago
+func (h *Home) copyFile(ctx context.Context, dir *os.File, name string, dst *os.File) error {
+	src, err := beneath.Entry(dir, name, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	dst, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
-	if err != nil {
+	if err := (sparse.Copy{From: src, Bandwidth: h.Bandwidth, Progress: h.Copied}).To(ctx, dst); err != nil {
 		return err
 	}
-	if err = (sparse.Copy{From: src, Bandwidth: h.Bandwidth, Progress: h.Copied}).To(ctx, dst); err == nil {
-		err = dst.Sync()
-	}
-	return errors.Join(err, dst.Close())
+	return dst.Sync()
 }
 
 // Settle makes the new directory's contents durable, and marks the old directory with the move's number. From
@@ -296,7 +307,7 @@ func mark(folder string, move uint64) error {
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
+	f, err := beneath.File(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o640)
 	if err != nil {
 		return err
 	}
@@ -329,7 +340,7 @@ func RemoveHome(folder string, move uint64) error {
 	if err := os.RemoveAll(making(folder, move)); err != nil {
 		return fmt.Errorf("vm: clean up after a storage move: %w", err)
 	}
-	root, err := os.OpenRoot(folder)
+	root, err := beneath.Root(folder)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return nil
 	} else if err != nil {

@@ -46,6 +46,9 @@ type Options struct {
 	// Open opens a file that the settings or a disk of the VM in folder refer to, and rejects files that the
 	// VM may not access; O_PATH is sufficient. If nil, VMs may access all files.
 	Open func(folder, path string) (*os.File, error)
+	// IsShared reports whether a path without links is on a volume or in a media directory. A base image elsewhere must
+	// be in directories that every user may enter. If nil, no path is shared.
+	IsShared func(realPath string) bool
 	// QMPTimeout limits each request to a QEMU.
 	QMPTimeout time.Duration
 	// StartTimeout is how long a new QEMU may take to respond.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 )
@@ -43,7 +44,7 @@ func (s Spec) openSource(ctx context.Context) (*qemuimg.Source, error) {
 
 // makeDisk writes a VM's disk to path, durably: blank, or with the source's data.
 func makeDisk(ctx context.Context, path string, size int64, src *qemuimg.Source, copied func(int64)) error {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+	f, err := beneath.File(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {
 		return fmt.Errorf("vm: disk: %w", err)
 	}
@@ -84,7 +85,7 @@ func unpackImages(ctx context.Context, volumeRoot, name string, images []Image, 
 		if img.Packed == nil {
 			continue
 		}
-		f, err := os.OpenFile(filepath.Join(tmp, fmt.Sprint("image", i)), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
+		f, err := beneath.File(filepath.Join(tmp, fmt.Sprint("image", i)), os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 		if err == nil {
 			files = append(files, f)
 			plain[i], err = img.Unpack(ctx, f, copied)

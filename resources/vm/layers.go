@@ -8,11 +8,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"quorate/internal/beneath"
 	"quorate/internal/qcow2header"
-	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
-
-	"golang.org/x/sys/unix"
 )
 
 // layer is a base image of another image. QEMU may not open it itself.
@@ -24,9 +22,9 @@ const (
 	maxLayers = 64
 )
 
-// layers returns the base images of a disk, nearest first. An attacker who has escaped from a guest may have
-// written any backing file name to the disk. So root opens only files in the VM's own directory, or
-// world-readable files.
+// layers returns the base images of a disk, nearest first. A guest may have written any backing file name to the
+// disk, while that was raw or after an escape. So root opens only files in the VM's own directory, and files that
+// every user of the node could open.
 func layers(files allowedFiles, folder string, disk Disk) ([]layer, error) {
 	var out []layer
 	for path, format := resolve(folder, disk.Path), disk.Format; format == "qcow2"; {
@@ -52,7 +50,7 @@ func layers(files allowedFiles, folder string, disk Disk) ([]layer, error) {
 
 // baseOf returns the base image of an image.
 func baseOf(files allowedFiles, path string) (layer, error) {
-	f, err := hostfile.Open(files.at(path), unix.O_RDONLY)
+	f, err := beneath.Peek(files.at(path))
 	if err != nil {
 		return layer{}, err
 	}
@@ -73,28 +71,74 @@ func baseOf(files allowedFiles, path string) (layer, error) {
 	return base, nil
 }
 
+// isOwn reports whether a path without links is in the directory of a VM.
+func isOwn(folder, realPath string) bool {
+	own, err := filepath.EvalSymlinks(folder)
+	return err == nil && within(own, realPath)
+}
+
+func (h *Host) isShared(realPath string) bool { return h.o.IsShared != nil && h.o.IsShared(realPath) }
+
+// checkBase refuses a file that a disk of the VM in folder may not be based on. Without a host, the base images are only
+// being listed, and the mode of the file decides.
+func (j allowedFiles) checkBase(folder string, f *os.File, realPath string) error {
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return err
+	case !info.Mode().IsRegular():
+		return errors.New("which is not a regular file")
+	case isOwn(folder, realPath):
+		return nil
+	case info.Mode().Perm()&0o004 == 0:
+		return errors.New("which is outside the VM's directory and not readable by everybody (chmod o+r)")
+	case j.h == nil || j.h.isShared(realPath):
+		return nil
+	}
+	if err := beneath.CheckPublic(f); err != nil {
+		return fmt.Errorf("which is outside the VM's directory, and %w", err)
+	}
+	return nil
+}
+
+// CheckSharedBases refuses a disk that a caller other than root may not give to the VM in folder: one with a base image
+// outside the volumes and media, or with one of the VM's own files as a base that can name another.
+func (h *Host) CheckSharedBases(folder string, d Disk) error {
+	for path, format, depth := resolve(folder, d.Path), d.Format, 0; format != "raw" && depth <= maxLayers; depth++ {
+		base, err := baseOf(allowedFiles{}, path)
+		if err != nil || base.path == "" {
+			return nil //nolint:nilerr // the change or the start reports an image that cannot be read
+		}
+		f, realPath, err := beneath.Pin(base.path)
+		if err == nil {
+			_ = f.Close() // nothing was written
+		}
+		if err != nil || !h.isShared(realPath) { // the same for both, so that the caller does not learn what exists
+			return fmt.Errorf("%s is based on %s, which is not a file on a volume or among the media", d.Path, base.path)
+		}
+		if isOwn(folder, realPath) && base.format != "raw" {
+			return fmt.Errorf("%s is based on %s, in which a guest could name any other file", d.Path, base.path)
+		}
+		path, format = base.path, base.format
+	}
+	return nil
+}
+
 // allowedBase returns the format of a base image, if the VM may access it.
 func allowedBase(files allowedFiles, folder string, base layer) (format string, err error) {
-	f, err := hostfile.Open(files.at(base.path), unix.O_RDONLY)
+	pinned, realPath, err := beneath.Pin(files.at(base.path))
+	if err != nil {
+		return "", err
+	}
+	defer pinned.Close()
+	if err := files.checkBase(folder, pinned, realPath); err != nil {
+		return "", err
+	}
+	f, err := beneath.Reopen(pinned, os.O_RDONLY)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return "", err
-	}
-	is, err := os.Readlink(fmt.Sprintf("/proc/self/fd/%d", f.Fd()))
-	if err != nil {
-		return "", err
-	}
-	own, err := filepath.EvalSymlinks(folder)
-	if err != nil {
-		return "", err
-	}
-	if !info.Mode().IsRegular() || !within(own, is) && info.Mode().Perm()&0o004 == 0 {
-		return "", errors.New("which is outside the VM's directory and not readable by everybody (chmod o+r)")
-	}
 	if base.format == "" { // as QEMU detects it
 		magic := make([]byte, 4)
 		_, _ = f.ReadAt(magic, 0)

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 )
 
 const (
@@ -72,7 +74,7 @@ func removeAbandoned(volumeRoot string) error {
 			continue
 		}
 		folder := filepath.Join(volumeRoot, e.Name())
-		lock, err := os.OpenFile(filepath.Join(folder, makingLock), os.O_RDWR|unix.O_NOFOLLOW, 0)
+		lock, err := beneath.File(filepath.Join(folder, makingLock), os.O_RDWR, 0)
 		if err != nil {
 			// The directory was created a moment ago, by an earlier version, or on a file system without
 			// locks.

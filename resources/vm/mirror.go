@@ -302,7 +302,7 @@ func (m *Machine) passFile(ctx context.Context, q *qmp.Monitor, node, path strin
 	if m.user == 0 {
 		return path, nil
 	}
-	file, err := hostfile.Patiently(ctx, func() (*os.File, error) { return hostfile.OpenPrivate(files.at(path), flags) },
+	file, err := hostfile.Patiently(ctx, func() (*os.File, error) { return files.open(path, flags) },
 		func(f *os.File) { _ = f.Close() })
 	if err != nil {
 		return "", err

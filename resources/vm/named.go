@@ -2,8 +2,11 @@ package vm
 
 import (
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 
+	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/qemuimg"
 )
 
@@ -15,9 +18,25 @@ type allowedFiles struct {
 	files  map[string]*os.File
 }
 
+// filesOf returns an empty set for the VM in folder.
+func (h *Host) filesOf(folder string) allowedFiles {
+	return allowedFiles{h, folder, map[string]*os.File{}}
+}
+
+// CheckFiles refuses settings with a file that the VM in folder may not access, if users other than root can write
+// that VM's settings. Call it before such settings are copied to a file of root's, which may name any file.
+func (h *Host) CheckFiles(folder string, s Settings) error {
+	if hostfile.WritableOnlyBy(folder, os.Geteuid()) && hostfile.WritableOnlyBy(SettingsPath(folder), os.Geteuid()) {
+		return nil
+	}
+	files, err := h.checkAccess(folder, slices.Sorted(maps.Values(s.files()))...)
+	files.close()
+	return err
+}
+
 // checkAccess asks Options.Open whether the VM may access each of the paths. Empty paths are ignored.
 func (h *Host) checkAccess(folder string, paths ...string) (j allowedFiles, err error) {
-	j = allowedFiles{h, folder, map[string]*os.File{}}
+	j = h.filesOf(folder)
 	for _, path := range paths {
 		if path == "" {
 			continue
@@ -48,6 +67,19 @@ func (j allowedFiles) at(path string) string {
 		return qemuimg.SamePath(f)
 	}
 	return path
+}
+
+// open opens a file for QEMU. A file that is not in the set is checked first.
+func (j allowedFiles) open(path string, flags int) (*os.File, error) {
+	if j.files[path] != nil {
+		return hostfile.OpenPrivate(j.at(path), flags)
+	}
+	one, err := j.h.checkAccess(j.folder, path)
+	if err != nil {
+		return nil, err
+	}
+	defer one.close()
+	return hostfile.OpenPrivate(one.at(path), flags)
 }
 
 func (j allowedFiles) close() {

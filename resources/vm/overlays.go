@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"quorate/internal/bounded"
+	"quorate/internal/beneath"
 	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 )
@@ -48,14 +48,13 @@ func BackingName(below string) string {
 
 // ReadCheckpointIndex returns the text of the index in a VM's directory, or nil if it has none.
 func ReadCheckpointIndex(folder string) ([]byte, error) {
-	f, err := hostfile.Open(filepath.Join(folder, CheckpointIndex), unix.O_RDONLY|unix.O_NOFOLLOW)
+	text, err := beneath.ReadFile(folder, CheckpointIndex)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENOTDIR) {
 		return nil, nil
 	} else if err != nil {
 		return nil, fmt.Errorf("vm: %w", err)
 	}
-	defer f.Close()
-	return bounded.Read(f, bounded.Settings)
+	return text, nil
 }
 
 // OverlaysIn returns the overlays with which the VM in folder starts, as in Settings.Overlays.
@@ -171,7 +170,8 @@ func (m *Machine) OpenOverlays(ctx context.Context, overlays map[string][]string
 		case len(want) > 1 && top == NodeOf(has[0], want[len(want)-2].path):
 			switches = append(switches, qmp.Snapshot{Node: top, Overlay: node})
 			err = m.withMonitor(ctx, func(q *qmp.Monitor) error {
-				return m.openLayer(ctx, q, node, resolve(m.Folder(), path), allowedFiles{}, map[string]any{"driver": "qcow2", "backing": nil})
+				options := map[string]any{"driver": "qcow2", "backing": nil}
+				return m.openLayer(ctx, q, node, resolve(m.Folder(), path), m.host.filesOf(m.Folder()), options)
 			})
 		default:
 			err = fmt.Errorf("vm: %s writes %s to the block node %s, and cannot continue with %s", m.Name(), d.Path, top, path)
@@ -197,7 +197,7 @@ func (m *Machine) openChain(ctx context.Context, q *qmp.Monitor, node, folder st
 			options["backing"] = top
 		}
 		top = NodeOf(node, l.path)
-		if err := m.openLayer(ctx, q, top, resolve(folder, l.path), allowedFiles{}, options); err != nil {
+		if err := m.openLayer(ctx, q, top, resolve(folder, l.path), m.host.filesOf(folder), options); err != nil {
 			return "", err
 		}
 	}

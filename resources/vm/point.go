@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v4"
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/bounded"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/swtpm"
@@ -62,7 +63,10 @@ func (h *Host) PointFiles(folder string) (Settings, map[string][]byte, error) {
 		}
 	}
 	if len(paths) > 0 {
-		text, _, err = Amend(folder, text, func(fields *yaml.Node) { setBootFiles(fields, s, paths) })
+		var amended Settings
+		if text, amended, err = Amend(folder, text, func(fields *yaml.Node) { setBootFiles(fields, s, paths) }); err == nil {
+			err = amended.checkReplaced(paths, amended.Disks)
+		}
 	}
 	files[pointSettings] = text
 	return s, files, err
@@ -229,7 +233,25 @@ func (p FromPoint) Settings() (s Settings, text []byte, names map[string]string,
 			}
 		}
 	})
+	if err == nil {
+		err = s.checkReplaced(paths, disks)
+	}
 	return s, text, names, err
+}
+
+// checkReplaced refuses amended settings that lack the paths which were written to them. A YAML merge key can supply
+// others, and so carry any file of the node into settings that belong to root.
+func (s Settings) checkReplaced(bootPaths map[string]string, disks []Disk) error {
+	replaced := slices.EqualFunc(s.Disks, disks, func(a, b Disk) bool { return a.Path == b.Path })
+	for _, f := range s.bootFiles() {
+		if path, is := bootPaths[f[0]]; is && path != f[1] {
+			replaced = false
+		}
+	}
+	if !replaced {
+		return fmt.Errorf("%w: the settings of %s name a file by a YAML merge key: write it out", ErrSpec, s.Name)
+	}
+	return nil
 }
 
 // Make creates the VM. It appears complete or not at all, as with Create.
@@ -338,15 +360,15 @@ func (p FromPoint) fill(tmp string, annexes newAnnexes, s Settings, text []byte,
 			delete(paths, disk)
 		}
 	}
-	errs := []error{p.Write(paths), os.WriteFile(filepath.Join(tmp, s.Name+".yaml"), text, 0o640)}
+	errs := []error{p.Write(paths), beneath.WriteNew(tmp, s.Name+".yaml", text, 0o640)}
 	for _, f := range s.bootFiles() {
 		if content, has := p.Files[f[0]]; has && f[1] != "" {
-			errs = append(errs, os.WriteFile(filepath.Join(tmp, f[1]), content, 0o640))
+			errs = append(errs, beneath.WriteNew(tmp, f[1], content, 0o640))
 		}
 	}
 	if state, has := p.Files[pointTPM]; has {
 		path := filepath.Join(tmp, swtpm.StateFile)
-		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, state, 0o600))
+		errs = append(errs, os.MkdirAll(filepath.Dir(path), 0o700), beneath.WriteNew(tmp, swtpm.StateFile, state, 0o600))
 	}
 	if err := errors.Join(append(errs, os.Chmod(tmp, 0o750))...); err != nil {
 		return err

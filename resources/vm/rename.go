@@ -39,7 +39,7 @@ func Rename(folder, to string) error {
 	if err != nil {
 		return fmt.Errorf("vm: %w", err)
 	}
-	text, err := os.ReadFile(old)
+	text, err := ReadSettings(folder)
 	if err != nil {
 		return fmt.Errorf("vm: %w", err)
 	}

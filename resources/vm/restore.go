@@ -21,7 +21,7 @@ import (
 // The file is not changed. ErrState means that the file is not the expected state, or cannot be
 // loaded on this node; ErrRunning means that there already is a process.
 func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo) (*Machine, error) {
-	f, err := os.Open(path)
+	f, err := openState(path, os.O_RDONLY)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrState, err)
 	}
@@ -71,7 +71,7 @@ func (h *Host) Restore(ctx context.Context, folder, path string, want StateInfo)
 
 // matchesState reports whether a file has the expected size and checksum.
 func matchesState(path string, want StateInfo) bool {
-	f, err := os.Open(path)
+	f, err := openState(path, os.O_RDONLY)
 	if err != nil {
 		return false
 	}

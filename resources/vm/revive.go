@@ -12,12 +12,11 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v4"
-	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/bounded"
 	"quorate/internal/durable"
 	"quorate/internal/sparse"
-	"quorate/resources/vm/hostfile"
 )
 
 // Revival restores the directory of a VM from the trash of its volume.
@@ -36,7 +35,7 @@ func (r Revival) oldSettings() string { return filepath.Join(r.From, r.Name+".ya
 
 // Settings returns the settings that the VM will have, and their text.
 func (r Revival) Settings() (Settings, []byte, error) {
-	f, err := hostfile.Open(r.oldSettings(), unix.O_RDONLY)
+	f, err := beneath.File(r.oldSettings(), os.O_RDONLY, 0)
 	if err != nil {
 		return Settings{}, nil, err
 	}
@@ -173,12 +172,12 @@ func (r Revival) move() error {
 
 // CopyDisk copies the file of a disk to a new one, durably and with its holes. After an error there is no copy.
 func CopyDisk(ctx context.Context, from, to string) error {
-	src, err := hostfile.Open(from, unix.O_RDONLY|unix.O_NOFOLLOW)
+	src, err := beneath.File(from, os.O_RDONLY, 0)
 	if err != nil {
 		return err
 	}
 	defer src.Close()
-	dst, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+	dst, err := beneath.File(to, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {
 		return err
 	}
@@ -211,7 +210,7 @@ func CopyDiskInto(ctx context.Context, from, folder, name string) error {
 
 // StateSettings returns the settings with which a VM continues from a saved state.
 func StateSettings(path string) (Settings, error) {
-	f, err := os.Open(path)
+	f, err := openState(path, os.O_RDONLY)
 	if err != nil {
 		return Settings{}, fmt.Errorf("%w: %w", ErrState, err)
 	}

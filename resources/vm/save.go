@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"quorate/internal/beneath"
 	"quorate/internal/qmp"
 
 	"go.uber.org/zap"
@@ -39,10 +40,24 @@ func (m *Machine) Save(ctx context.Context, path string) (StateInfo, error) {
 	return m.saveTo(path, func(f io.Writer) (StateInfo, error) { return m.save(ctx, f) })
 }
 
+// openState opens the file of a saved state or of a checkpoint's memory. It follows no link within the VM's directory.
+func openState(path string, flags int) (*os.File, error) {
+	folder, sub := filepath.Dir(path), "."
+	if filepath.Base(folder) == CheckpointFolder {
+		folder, sub = filepath.Dir(folder), CheckpointFolder
+	}
+	dir, err := beneath.Subdir(folder, sub, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer dir.Close()
+	return beneath.Entry(dir, filepath.Base(path), flags, 0o600)
+}
+
 // saveTo makes the file of a state, durably. After an error there is none.
 func (m *Machine) saveTo(path string, save func(io.Writer) (StateInfo, error)) (StateInfo, error) {
 	began := time.Now()
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	f, err := openState(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY)
 	if err != nil {
 		return StateInfo{}, fmt.Errorf("vm: save %s: %w", m.Name(), err)
 	}

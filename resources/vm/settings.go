@@ -3,19 +3,18 @@ package vm
 import (
 	"cmp"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"quorate/internal/beneath"
 	"quorate/internal/bounded"
 	"quorate/internal/durable"
 	"quorate/internal/edited"
 
 	"go.yaml.in/yaml/v4"
-	"golang.org/x/sys/unix"
 )
 
 // Defaults of a new VM.
@@ -207,11 +206,8 @@ func Load(folder string) (Settings, error) {
 // ReadSettings reads the settings file of the VM in folder. It refuses a link, which could
 // lead to any file of the host and so disclose it.
 func ReadSettings(folder string) ([]byte, error) {
-	// Without O_NONBLOCK, opening a pipe without a writer never returns (fifo(7)).
-	f, err := os.OpenFile(SettingsPath(folder), os.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
-	if errors.Is(err, unix.ELOOP) {
-		return nil, fmt.Errorf("%s is a link: replace it by the file itself", SettingsPath(folder))
-	} else if err != nil {
+	f, err := beneath.File(SettingsPath(folder), os.O_RDONLY, 0)
+	if err != nil {
 		return nil, err
 	}
 	defer f.Close()

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"quorate/internal/beneath"
 	"quorate/internal/qmp"
 	"quorate/resources/vm/hostfile"
 	"quorate/resources/vm/logfile"
@@ -89,7 +90,7 @@ func (s Settings) Boots(folder string) bool {
 	if overlays, _ := OverlaysIn(folder); len(overlays[s.Disks[0].Path]) > 0 {
 		return true // the guest OS may have been installed after a checkpoint
 	}
-	disk, err := os.Open(resolve(folder, s.Disks[0].Path))
+	disk, err := beneath.Peek(resolve(folder, s.Disks[0].Path))
 	if err != nil {
 		return false
 	}

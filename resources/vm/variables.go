@@ -10,8 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"quorate/internal/beneath"
 	"quorate/internal/bounded"
 	"quorate/internal/durable"
 	"quorate/resources/vm/firmware"
@@ -62,12 +61,7 @@ func ReadVariables(folder string, d Disk) ([]byte, error) {
 	if d.Format != "raw" || !filepath.IsLocal(d.Path) {
 		return nil, fmt.Errorf("%s is not a raw file in the VM's directory", d.Path)
 	}
-	root, err := os.OpenRoot(folder)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	f, err := root.OpenFile(d.Path, os.O_RDONLY|unix.O_NONBLOCK, 0) // a pipe without a writer never opens
+	f, err := beneath.Open(folder, d.Path, os.O_RDONLY, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -11,9 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	pb "quorate/cluster/clusterpb"
+	"quorate/internal/beneath"
 	"quorate/internal/socket"
 	"quorate/internal/sshdir"
 	"quorate/internal/tempdir"
@@ -76,22 +75,23 @@ func openImportFiles(ctx context.Context, from *pb.ImportSource) (_ *importFiles
 	return files, nil
 }
 
+// reopenImage opens an image by the path without links that it had when the import was checked. A link may have taken its place since.
+func reopenImage(path string, isDevice bool) (*os.File, error) {
+	if isDevice { // which only root may import
+		return beneath.Peek(path)
+	}
+	return beneath.File(path, os.O_RDONLY, 0)
+}
+
 func openImage(ctx context.Context, name, path string, described *pb.ImportImage) (*qemuimg.Source, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0) // opening a pipe would block
+	f, err := reopenImage(path, described.Device)
 	if err != nil {
-		return nil, fmt.Errorf("%s cannot be read: %w", name, errors.Unwrap(err))
+		return nil, fmt.Errorf("%s cannot be read: %w", name, cmp.Or(errors.Unwrap(err), err))
 	}
 	defer f.Close()
 	image := qemuimg.Image{Name: name, File: f, Offset: described.Offset, Size: described.Length, Raw: described.Raw}
 	if described.Length == 0 {
-		image.Beside = func(part string) (*os.File, error) {
-			dir, err := os.OpenRoot(filepath.Dir(path))
-			if err != nil {
-				return nil, err
-			}
-			defer dir.Close()
-			return dir.OpenFile(part, os.O_RDONLY|unix.O_NONBLOCK, 0)
-		}
+		image.Beside = func(part string) (*os.File, error) { return beneath.Open(filepath.Dir(path), part, os.O_RDONLY, 0) }
 	}
 	return image.Open(ctx)
 }

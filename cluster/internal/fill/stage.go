@@ -20,6 +20,7 @@ import (
 	"quorate/cluster/checkpoint"
 	pb "quorate/cluster/clusterpb"
 	"quorate/cluster/replica"
+	"quorate/internal/beneath"
 	"quorate/internal/rpcerr"
 	"quorate/resources/vm"
 )
@@ -84,7 +85,7 @@ func Begin(ctx context.Context, db *replica.Database, folder string, settings vm
 }
 
 func createSparse(path string, size int64) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
+	f, err := beneath.File(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o640)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/sys/unix"
-
+	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/internal/shell"
 	"quorate/resources/vm"
@@ -39,12 +38,7 @@ func (c AddDisk) completed(folder string, s vm.Settings) (AddDisk, error) {
 		filepath.Ext(base) == ".state" {
 		return c, fmt.Errorf("%w: %q is not a disk in its directory: move the file to %s, and give its name", ErrRefused, named, folder)
 	}
-	root, err := os.OpenRoot(folder)
-	if err != nil {
-		return c, err
-	}
-	defer root.Close()
-	f, err := root.OpenFile(c.Path, os.O_RDONLY|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0) // a pipe without a writer never opens
+	f, err := beneath.Open(folder, c.Path, os.O_RDONLY, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, fmt.Errorf("%w: there is no file %q in %s", ErrRefused, c.Path, folder)
 	}
@@ -131,7 +125,7 @@ func createDisk(folder, path string, size int64) (undo func() error, err error) 
 	} else if err := vm.MakeAnnex(path); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+	f, err := beneath.File(path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 	if err != nil {
 		vm.PruneAnnex(path)
 		return nil, err
@@ -147,7 +141,7 @@ func deleteDisk(folder string, s vm.Settings, d vm.Disk, trash Discarder) error 
 		folder, name = filepath.Split(d.Path)
 		defer vm.PruneAnnex(d.Path)
 	}
-	root, err := os.OpenRoot(folder)
+	root, err := beneath.Root(folder)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {

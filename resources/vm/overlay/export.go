@@ -10,6 +10,9 @@ import (
 	"strconv"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
+	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/resources/vm"
 )
@@ -25,7 +28,7 @@ func exportedOverlay(dir string, disk int) string {
 // ExportLayer makes the directory dir on the same volume, with a layer that nothing writes to any more and
 // the present state of the VM's TPM. The directory appears whole or not at all. No data is copied.
 func (d Disks) ExportLayer(layer uint64, dir string) error {
-	tpm, err := vm.TPMFolder(d.Folder)
+	tpm, err := currentTPM(d.Folder)
 	if err != nil {
 		return err
 	}
@@ -34,11 +37,15 @@ func (d Disks) ExportLayer(layer uint64, dir string) error {
 		return err
 	}
 	for i := range d.All {
-		if err := os.Link(filepath.Join(d.Folder, d.path(i, layer)), exportedOverlay(tmp, i)); err != nil {
+		path := d.path(i, layer)
+		err := beneath.In(d.Folder, filepath.Dir(path), 0, func(from string) error {
+			return os.Link(filepath.Join(from, filepath.Base(path)), exportedOverlay(tmp, i))
+		})
+		if err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(copyTPM(tpm, filepath.Join(tmp, exportedTPM)), durable.SyncDir(tmp)); err != nil {
+	if err := errors.Join(copyTPM(tpm, tpmDir{tmp, exportedTPM}), durable.SyncDir(tmp)); err != nil {
 		return err
 	}
 	return durable.Rename(tmp, dir)
@@ -48,23 +55,16 @@ func (d Disks) ExportLayer(layer uint64, dir string) error {
 // stored under the number of the new layer. It can be repeated.
 func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64) error {
 	for i := range d.All {
-		from, to := exportedOverlay(dir, i), filepath.Join(d.Folder, d.path(i, layer))
-		if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		info, err := os.Lstat(from)
+		err := beneath.In(d.Folder, vm.CheckpointFolder, 0, func(checkpoints string) error {
+			return importOverlay(ctx, exportedOverlay(dir, i), filepath.Join(checkpoints, filepath.Base(d.path(i, layer))))
+		})
 		if err != nil {
-			return err
-		}
-		// The VM will write to the file, so it must not have another hard link.
-		if info.Sys().(*syscall.Stat_t).Nlink != 1 || os.Link(from, to) != nil {
-			if err := vm.CopyDisk(ctx, from, to); err != nil {
-				return fmt.Errorf("copy the overlay of %s: %w", d.All[i].Path, err)
-			}
+			return fmt.Errorf("copy the overlay of %s: %w", d.All[i].Path, err)
 		}
 	}
-	tpm := tpmPath(d.Folder, layer)
-	if err := errors.Join(os.MkdirAll(tpm, 0o700), copyTPM(filepath.Join(dir, exportedTPM), tpm), d.Rebase(ctx, layer, below)); err != nil {
+	tpm := checkpointTPM(d.Folder, layer)
+	err := beneath.In(tpm.root, tpm.name, 0o700, func(string) error { return copyTPM(tpmDir{dir, exportedTPM}, tpm) })
+	if err := errors.Join(err, d.Rebase(ctx, layer, below)); err != nil {
 		return err
 	}
 	// copyTPM cannot tell a deleted state from a VM without a TPM, so check for the deletion.
@@ -72,6 +72,28 @@ func (d Disks) ImportLayer(ctx context.Context, dir string, layer, below uint64)
 		return fmt.Errorf("the discarded state was deleted while it was copied: %w", err)
 	}
 	return durable.SyncDir(filepath.Join(d.Folder, vm.CheckpointFolder))
+}
+
+// importOverlay replaces a file by a hard link to an exported overlay, or by a copy.
+func importOverlay(ctx context.Context, from, to string) error {
+	if err := os.Remove(to); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	f, err := beneath.File(from, os.O_RDONLY, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	// The VM will write to the file, so it must not have another hard link.
+	isOnlyName := info.Sys().(*syscall.Stat_t).Nlink == 1
+	if isOnlyName && unix.Linkat(unix.AT_FDCWD, beneath.Path(f), unix.AT_FDCWD, to, unix.AT_SYMLINK_FOLLOW) == nil {
+		return nil
+	}
+	return vm.CopyDisk(ctx, from, to)
 }
 
 // SharesLayer reports whether a layer and an exported one are the same files.
@@ -87,7 +109,7 @@ func (d Disks) SharesLayer(layer uint64, dir string) bool {
 
 // HasTPM reports whether the VM in folder has the state of a TPM under a number, even an empty one.
 func HasTPM(folder string, number uint64) bool {
-	_, err := os.Lstat(tpmPath(folder, number))
+	_, err := os.Lstat(filepath.Join(folder, checkpointTPM(folder, number).name))
 	return err == nil
 }
 

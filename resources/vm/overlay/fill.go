@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/resources/vm"
 )
 
@@ -43,4 +44,8 @@ func (d Disks) OpenToFill() (files []*os.File, release func(), err error) {
 }
 
 // RemoveFillLock removes what OpenToFill has left in the directory of a VM whose disks are complete.
-func RemoveFillLock(folder string) { _ = os.Remove(filepath.Join(folder, fillLock)) } // usually there is none
+func RemoveFillLock(folder string) {
+	_ = beneath.In(folder, vm.CheckpointFolder, 0, func(dir string) error { // usually there is no lock
+		return os.Remove(filepath.Join(dir, filepath.Base(fillLock)))
+	})
+}

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"quorate/internal/beneath"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
 )
@@ -126,7 +127,7 @@ func (d Disks) FlattenTo(ctx context.Context, layers []uint64, targets map[strin
 		if err != nil {
 			return err
 		}
-		to, err := os.OpenFile(targets[disk.Path], os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
+		to, err := beneath.File(targets[disk.Path], os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o640)
 		if err != nil {
 			return errors.Join(err, img.close())
 		}

@@ -23,6 +23,7 @@ import (
 	"slices"
 	"strconv"
 
+	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/resources/vm"
 	"quorate/resources/vm/qemuimg"
@@ -69,12 +70,7 @@ func (d Disks) open(path string, flags int) (*os.File, error) {
 	if vm.IsAnnexed(d.Folder, path) {
 		return vm.OpenAnnexed(d.Folder, path, flags)
 	}
-	root, err := os.OpenRoot(d.Folder)
-	if err != nil {
-		return nil, err
-	}
-	defer root.Close()
-	return root.OpenFile(path, flags, 0o640)
+	return beneath.Open(d.Folder, path, flags, 0o640)
 }
 
 // Of returns the disks of the VM in folder with their actual sizes. It refuses disks that cannot
@@ -110,7 +106,11 @@ func Of(folder string, s vm.Settings) (Disks, error) {
 // not create.
 func MakeFolder(folder string) error {
 	path := filepath.Join(folder, vm.CheckpointFolder)
-	entries, err := os.ReadDir(path)
+	var entries []fs.DirEntry
+	err := beneath.In(folder, vm.CheckpointFolder, 0, func(dir string) (err error) {
+		entries, err = os.ReadDir(dir)
+		return err
+	})
 	if errors.Is(err, fs.ErrNotExist) {
 		if err := os.Mkdir(path, 0o750); err != nil {
 			return err
@@ -156,11 +156,13 @@ func StatePath(folder string, id uint64) string {
 // LinkState durably hard-links the memory of a checkpoint for a revert. Like a saved state, the link is
 // removed when the VM resumes from it.
 func LinkState(folder string, checkpoint, revert uint64) error {
-	to := StatePath(folder, revert)
-	if err := os.Link(StatePath(folder, checkpoint), to); err != nil && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	return durable.SyncDir(filepath.Dir(to))
+	return beneath.In(folder, vm.CheckpointFolder, 0, func(dir string) error {
+		pinned := func(id uint64) string { return filepath.Join(dir, filepath.Base(StatePath(folder, id))) }
+		if err := os.Link(pinned(checkpoint), pinned(revert)); err != nil && !errors.Is(err, fs.ErrExist) {
+			return err
+		}
+		return durable.SyncDir(dir)
+	})
 }
 
 var (
@@ -178,11 +180,15 @@ type Usage struct {
 
 // each visits the files of the checkpoints of the VM in folder.
 func each(folder string, visit func(path string, number uint64, overlay bool) error) error {
-	dir := filepath.Join(folder, vm.CheckpointFolder)
-	entries, err := os.ReadDir(dir)
+	pinned, err := beneath.Subdir(folder, vm.CheckpointFolder, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err != nil {
+		return err
 	}
+	defer pinned.Close()
+	dir := beneath.Path(pinned)
+	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if name := ownFile.FindStringSubmatch(e.Name()); name != nil {
 			if number, bad := strconv.ParseUint(name[1]+name[2], 10, 64); bad == nil {

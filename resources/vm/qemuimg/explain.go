@@ -3,12 +3,12 @@ package qemuimg
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
 
+	"quorate/internal/beneath"
 	"quorate/internal/image"
 )
 
@@ -33,7 +33,7 @@ func (s *Source) explain(err error) error {
 	}
 	said.Text = innerName.ReplaceAllStringFunc(said.Text, func(inner string) string {
 		if i, err := strconv.Atoi(innerName.FindStringSubmatch(inner)[1]); err == nil && i < len(s.parts) {
-			if path, err := os.Readlink(SamePath(s.parts[i])); err == nil {
+			if path, err := beneath.RealPath(s.parts[i]); err == nil {
 				return filepath.Base(path)
 			}
 		}

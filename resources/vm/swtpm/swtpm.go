@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"quorate/internal/beneath"
 	"quorate/internal/bounded"
 	"quorate/internal/child"
 	"quorate/internal/durable"
@@ -34,7 +35,7 @@ var ErrMissing = errors.New("this node cannot emulate a TPM: install the package
 
 // Current is the number of the directory with the state of the TPM of the VM in folder.
 func Current(folder string) (int, error) {
-	text, err := os.ReadFile(filepath.Join(folder, Folder, current))
+	text, err := beneath.ReadFile(folder, filepath.Join(Folder, current))
 	if errors.Is(err, fs.ErrNotExist) {
 		return 1, nil
 	}
@@ -43,7 +44,7 @@ func Current(folder string) (int, error) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(string(text)))
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("%s contains %q instead of the number of the TPM state directory", filepath.Join(folder, Folder, current), text)
+		return 0, fmt.Errorf("%s contains %.20q instead of the number of the TPM state directory", filepath.Join(folder, Folder, current), text)
 	}
 	return n, nil
 }
@@ -57,29 +58,39 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 	if incoming {
 		n++
 	}
-	path := filepath.Join(folder, Folder, strconv.Itoa(n))
 	if incoming {
-		err = os.RemoveAll(path) // an earlier attempt may have left the directory
+		if err := Remove(folder, n); err != nil { // an earlier attempt may have left the directory
+			return nil, 0, err
+		}
 	}
-	if err == nil {
-		err = os.MkdirAll(path, 0o700)
-	}
-	if err == nil {
-		err = ownAll(path, int(user))
-	}
-	if err != nil {
+	if dir, err = beneath.Subdir(folder, StateDir(n), 0o700); err != nil {
 		return nil, 0, err
 	}
-	dir, err = os.OpenFile(path, unix.O_PATH|unix.O_DIRECTORY, 0)
-	return dir, n, err
+	if err := ownAll(dir, int(user)); err != nil {
+		return nil, 0, errors.Join(fmt.Errorf("%s: %w", dir.Name(), err), dir.Close())
+	}
+	return dir, n, nil
+}
+
+// StateDir is the state directory with a number, relative to the VM's directory.
+func StateDir(n int) string { return filepath.Join(Folder, strconv.Itoa(n)) }
+
+// Remove removes a state directory of the VM in folder, if it exists.
+func Remove(folder string, n int) error {
+	err := beneath.In(folder, Folder, 0, func(dir string) error { return os.RemoveAll(filepath.Join(dir, strconv.Itoa(n))) })
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // ownAll makes a directory and its files accessible only to the given user.
-func ownAll(folder string, user int) error {
-	entries, err := os.ReadDir(folder)
-	errs := []error{err, os.Lchown(folder, user, user), os.Chmod(folder, 0o700)}
+func ownAll(dir *os.File, user int) error {
+	pinned := beneath.Path(dir)
+	entries, err := os.ReadDir(pinned)
+	errs := []error{err, os.Chown(pinned, user, user), os.Chmod(pinned, 0o700)}
 	for _, e := range entries {
-		errs = append(errs, os.Lchown(filepath.Join(folder, e.Name()), user, user))
+		errs = append(errs, os.Lchown(filepath.Join(pinned, e.Name()), user, user))
 	}
 	return errors.Join(errs...)
 }
@@ -120,10 +131,13 @@ func Use(folder string, n int) error {
 	if err != nil || had == n {
 		return err
 	}
-	if err := durable.Write(filepath.Join(folder, Folder, current), fmt.Appendln(nil, n), 0o600); err != nil {
+	err = beneath.In(folder, Folder, 0, func(dir string) error {
+		return durable.Write(filepath.Join(dir, current), fmt.Appendln(nil, n), 0o600)
+	})
+	if err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join(folder, Folder, strconv.Itoa(had)))
+	return Remove(folder, had)
 }
 
 // StateFile is where a new VM's directory has the state of its TPM. swtpm replaces it by a rename.
@@ -135,8 +149,18 @@ func State(folder string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(folder, Folder, strconv.Itoa(n), filepath.Base(StateFile)),
-		unix.O_RDONLY|unix.O_NOFOLLOW|unix.O_NONBLOCK, 0)
+	return StateIn(folder, StateDir(n))
+}
+
+// StateIn reads the state of a TPM from a directory beneath folder; nil if there is none. The directory may belong to
+// the user of swtpm, who could put a link or a pipe there.
+func StateIn(folder, name string) ([]byte, error) {
+	dir, err := beneath.Subdir(folder, name, 0)
+	var f *os.File
+	if err == nil {
+		defer dir.Close()
+		f, err = beneath.Entry(dir, filepath.Base(StateFile), os.O_RDONLY, 0)
+	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	} else if err != nil {
