@@ -39,11 +39,14 @@ var _ disk.Device = (*Device)(nil)
 // Open opens the file at path, or creates it with size bytes; a new file's directory entry is durable when
 // Open returns. A shorter file is extended, and a longer file keeps its length. If size is zero, the file
 // must exist and is used as is. size must be a multiple of BlockSize.
-func Open(path string, size int64) (*Device, error) {
+func Open(path string, size int64) (*Device, error) { return OpenWith(os.OpenFile, path, size) }
+
+// OpenWith is like [Open], and opens the file with a function that takes the place of os.OpenFile.
+func OpenWith(open func(string, int, os.FileMode) (*os.File, error), path string, size int64) (*Device, error) {
 	if size < 0 || size%BlockSize != 0 {
 		return nil, fmt.Errorf("open %s as a disk of %d bytes: the size must be a multiple of %d", path, size, BlockSize)
 	}
-	f, created, err := openOrCreate(path, size)
+	f, created, err := openOrCreate(open, path, size)
 	if err != nil {
 		return nil, fmt.Errorf("open %s as a disk: %w", path, err)
 	}
@@ -54,12 +57,14 @@ func Open(path string, size int64) (*Device, error) {
 	return &Device{f: f, info: disk.Info{URL: path, Vendor: "QUORATE", Product: "FILE", Size: have, BlockSize: BlockSize}}, nil
 }
 
-func openOrCreate(path string, size int64) (f *os.File, created bool, err error) {
-	f, err = os.OpenFile(path, os.O_RDWR, 0)
+func openOrCreate(
+	open func(string, int, os.FileMode) (*os.File, error), path string, size int64,
+) (f *os.File, created bool, err error) {
+	f, err = open(path, os.O_RDWR, 0)
 	if !errors.Is(err, os.ErrNotExist) || size == 0 {
 		return f, false, err
 	}
-	f, err = os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
+	f, err = open(path, os.O_RDWR|os.O_CREATE, 0o600)
 	return f, true, err
 }
 
