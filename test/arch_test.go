@@ -197,7 +197,7 @@ var tools = []string{
 	"internal/quantity", "internal/image", "internal/choice", "internal/edited", "internal/durable", "internal/shell", "internal/cloudinit",
 	"internal/secret", "internal/qga", "internal/netbridge", "internal/qemucaps", "internal/child", "internal/knowndir", "internal/sparse",
 	"internal/charset", "internal/vmwords", "internal/sshdir", "internal/qemudisk",
-	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr",
+	"internal/hold", "internal/mounttable", "internal/qcow2header", "internal/rpcerr", "internal/beneath",
 }
 
 // TestAdaptersKnowNoOtherAdapter checks that an adapter imports only its parent, disk and its subpackages,

@@ -107,6 +107,21 @@ func ReadFile(dir, name string) ([]byte, error) {
 	return bounded.Read(f, bounded.Settings)
 }
 
+// ReadIn is like [ReadFile], for a file of a [Subdir]. It follows no link beneath dir.
+func ReadIn(dir, subdir, name string) ([]byte, error) {
+	sub, err := Subdir(dir, subdir, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer sub.Close()
+	f, err := Entry(sub, name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return bounded.Read(f, bounded.Settings)
+}
+
 // WriteNew writes a file that [Open] creates. It fails if the name exists, also as a link.
 func WriteNew(dir, name string, data []byte, perm fs.FileMode) error {
 	f, err := Open(dir, name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, perm)

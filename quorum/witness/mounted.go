@@ -75,7 +75,7 @@ func (m mounted) OpenLog(ctx context.Context, path string, size int64) (LogFile,
 				return err
 			}
 		}
-		dev, err := file.OpenWith(beneath.File, path, size) // whoever can write to the share could put a link there
+		dev, err := file.OpenWith(beneath.File, path, size) // a user of the share could put a link there
 		opened <- dev
 		return err
 	})

@@ -31,7 +31,7 @@ func (f Filesystem) mount(image, point *os.File, kind, options string) error {
 	return err
 }
 
-// withoutPrivileges are the flags of every mount: whoever wrote the file system chose the owners and modes of its files.
+// withoutPrivileges are the flags of every mount: a user may have chosen the owners and modes of the files.
 const withoutPrivileges = unix.MS_NOSUID | unix.MS_NODEV
 
 // loop returns a device for an image, which exists as long as it is open or mounted. With direct
@@ -134,6 +134,8 @@ func (d loopDevice) cutOff() error {
 	// status waits for all requests first (loop_set_status in Linux's drivers/block/loop.c, since 4.11). The second call
 	// waits for those that had passed the check of the size when the first began.
 	info := unix.LoopInfo64{Sizelimit: cutSize, Flags: unix.LO_FLAGS_AUTOCLEAR}
+	offset, _ := d.attribute("loop/offset") // root may have mounted a partition of an image
+	info.Offset, _ = strconv.ParseUint(offset, 10, 64)
 	image, _ := d.attribute("loop/backing_file")
 	copy(info.File_name[:unix.LO_NAME_SIZE-1], imageName(image))
 	for range 2 {

@@ -104,7 +104,11 @@ func (j allowedFiles) checkBase(folder string, f *os.File, realPath string) erro
 // CheckSharedBases refuses a disk that a caller other than root may not give to the VM in folder: one with a base image
 // outside the volumes and media, or with one of the VM's own files as a base that can name another.
 func (h *Host) CheckSharedBases(folder string, d Disk) error {
-	for path, format, depth := resolve(folder, d.Path), d.Format, 0; format != "raw" && depth <= maxLayers; depth++ {
+	path, format := resolve(folder, d.Path), d.Format
+	if !within(folder, path) && !IsAnnexed(folder, filepath.Clean(path)) {
+		return nil // the change refuses such a file without reading it
+	}
+	for depth := 0; format != "raw" && depth <= maxLayers; depth++ {
 		base, err := baseOf(allowedFiles{}, path)
 		if err != nil || base.path == "" {
 			return nil //nolint:nilerr // the change or the start reports an image that cannot be read

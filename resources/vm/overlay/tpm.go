@@ -3,13 +3,14 @@ package overlay
 import (
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"strconv"
 
 	"quorate/internal/beneath"
 	"quorate/internal/durable"
 	"quorate/resources/vm"
-	"quorate/resources/vm/swtpm"
 )
 
 // tpmState is the file with the TPM's persistent state. swtpm replaces it by a rename, so it is always
@@ -24,8 +25,12 @@ func checkpointTPM(folder string, checkpoint uint64) tpmDir {
 }
 
 func currentTPM(folder string) (tpmDir, error) {
-	n, err := swtpm.Current(folder)
-	return tpmDir{folder, swtpm.StateDir(n)}, err
+	path, err := vm.TPMFolder(folder)
+	if err != nil {
+		return tpmDir{}, err
+	}
+	name, err := filepath.Rel(folder, path)
+	return tpmDir{folder, name}, err
 }
 
 // KeepTPM copies the state of the TPM of the VM in folder to a checkpoint, durably, if it has one.
@@ -40,19 +45,26 @@ func KeepTPM(folder string, checkpoint uint64) error {
 // RestoreTPM copies the TPM state of a checkpoint of the VM in the directory from to the stopped VM in the
 // directory to. It is idempotent.
 func RestoreTPM(from string, checkpoint uint64, to string) error {
-	n, err := swtpm.Current(to)
-	if err == nil {
-		err = swtpm.Remove(to, n)
-	}
+	state, err := currentTPM(to)
 	if err != nil {
 		return err
 	}
-	return copyTPM(checkpointTPM(from, checkpoint), tpmDir{to, swtpm.StateDir(n)})
+	err = beneath.In(to, filepath.Dir(state.name), 0, func(dir string) error {
+		return os.RemoveAll(filepath.Join(dir, filepath.Base(state.name)))
+	})
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return copyTPM(checkpointTPM(from, checkpoint), state)
 }
 
 func copyTPM(from, to tpmDir) error {
-	data, err := swtpm.StateIn(from.root, from.name)
-	if data != nil {
+	// The directory belongs to the user of swtpm, which may have put a link or a pipe there.
+	data, err := beneath.ReadIn(from.root, from.name, tpmState)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err == nil {
 		err = beneath.In(to.root, to.name, 0o700, func(dir string) error {
 			return errors.Join(durable.Write(filepath.Join(dir, tpmState), data, 0o600), durable.SyncDir(dir+"/.."))
 		})

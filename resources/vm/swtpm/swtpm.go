@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quorate/internal/beneath"
-	"quorate/internal/bounded"
 	"quorate/internal/child"
 	"quorate/internal/durable"
 )
@@ -59,11 +58,11 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 		n++
 	}
 	if incoming {
-		if err := Remove(folder, n); err != nil { // an earlier attempt may have left the directory
+		if err := removeState(folder, n); err != nil { // an earlier attempt may have left the directory
 			return nil, 0, err
 		}
 	}
-	if dir, err = beneath.Subdir(folder, StateDir(n), 0o700); err != nil {
+	if dir, err = beneath.Subdir(folder, stateDir(n), 0o700); err != nil {
 		return nil, 0, err
 	}
 	if err := ownAll(dir, int(user)); err != nil {
@@ -72,11 +71,11 @@ func Open(folder string, user uint32, incoming bool) (dir *os.File, n int, err e
 	return dir, n, nil
 }
 
-// StateDir is the state directory with a number, relative to the VM's directory.
-func StateDir(n int) string { return filepath.Join(Folder, strconv.Itoa(n)) }
+// stateDir is the state directory with a number, relative to the VM's directory.
+func stateDir(n int) string { return filepath.Join(Folder, strconv.Itoa(n)) }
 
-// Remove removes a state directory of the VM in folder, if it exists.
-func Remove(folder string, n int) error {
+// removeState removes a state directory of the VM in folder, if it exists.
+func removeState(folder string, n int) error {
 	err := beneath.In(folder, Folder, 0, func(dir string) error { return os.RemoveAll(filepath.Join(dir, strconv.Itoa(n))) })
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -137,7 +136,7 @@ func Use(folder string, n int) error {
 	if err != nil {
 		return err
 	}
-	return Remove(folder, had)
+	return removeState(folder, had)
 }
 
 // StateFile is where a new VM's directory has the state of its TPM. swtpm replaces it by a rename.
@@ -149,23 +148,9 @@ func State(folder string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return StateIn(folder, StateDir(n))
-}
-
-// StateIn reads the state of a TPM from a directory beneath folder; nil if there is none. The directory may belong to
-// the user of swtpm, who could put a link or a pipe there.
-func StateIn(folder, name string) ([]byte, error) {
-	dir, err := beneath.Subdir(folder, name, 0)
-	var f *os.File
-	if err == nil {
-		defer dir.Close()
-		f, err = beneath.Entry(dir, filepath.Base(StateFile), os.O_RDONLY, 0)
-	}
+	text, err := beneath.ReadIn(folder, stateDir(n), filepath.Base(StateFile)) // swtpm's user may have put a link there
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
-	} else if err != nil {
-		return nil, err
 	}
-	defer f.Close()
-	return bounded.Read(f, bounded.Settings)
+	return text, err
 }
