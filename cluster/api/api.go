@@ -21,6 +21,7 @@ import (
 	"quorate/cluster/agent"
 	"quorate/cluster/api/apipb"
 	pb "quorate/cluster/clusterpb"
+	"quorate/cluster/internal/allowance"
 	"quorate/cluster/internal/fill"
 	"quorate/cluster/internal/quota"
 	"quorate/cluster/internal/signin"
@@ -72,6 +73,7 @@ type API struct {
 	// clone of this server.
 	instance    string
 	validations slots
+	streams     allowance.Counter
 	copies      imageCopies
 	imports     fill.Imports
 	vmTraffic   trafficMeter

@@ -57,7 +57,7 @@ func (h *API) cloneVM(ctx context.Context, m *member.Member, r *connect.Request[
 	if err != nil {
 		return nil, err
 	}
-	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next), Keeps: m.TakesDisks}
+	c := vm.Clone{From: m.Folder(from, name), To: m.Folder(on, next), Keeps: m.TakesDisks, CheckFiles: m.Host.CheckFiles}
 	if caller := access.CallerOf(ctx); caller.AdministersByTagOnly() { // a template may be shared with other teams
 		c.Tags = caller.AdministeredAmong(settings.Tags)
 	}

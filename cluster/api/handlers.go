@@ -116,7 +116,8 @@ func (h *API) options() connect.HandlerOption {
 		connect.WithCompressMinBytes(compressFrom),
 		connect.WithConditionalHandlerOptions(func(s connect.Spec) []connect.HandlerOption {
 			return []connect.HandlerOption{bounded.Requests(maxRequest(s.Schema.(protoreflect.MethodDescriptor)))}
-		}))
+		}),
+		connect.WithInterceptors(streamLimits{h}))
 }
 
 // maxRequest returns the maximum size of a call's request, in bytes. It is larger than usual if the request carries a file, which

@@ -15,6 +15,9 @@ import (
 // the settings of the copy here were changed while it was the standby, a tag gives a role only if both sites agree on it.
 func (k *vmBuilder) withCurrentTags(ctx context.Context, point protection.Point, folder string) (vm.FromPoint, error) {
 	p, err := k.fromPoint(ctx, point, folder)
+	if err == nil {
+		p, err = k.withPermittedFiles(p)
+	}
 	if err != nil {
 		return p, err
 	}

@@ -134,6 +134,17 @@ function follow(main, said) {
     said.classList.remove("is-lost")
     seen = Date.now()
   }
+  // A user with too many live pages gets the status 429 and a text that says so.
+  const explainRefusal = async () => {
+    const stop = new AbortController()
+    const response = await fetch("/live?page=" + encodeURIComponent(page), { signal: stop.signal })
+    if (response.status === 429) {
+      said.textContent = await response.text()
+      said.classList.add("is-lost")
+      lost = true
+    }
+    stop.abort()
+  }
   // The server sends a heartbeat once a second.
   const connect = () => {
     updates?.close()
@@ -146,6 +157,7 @@ function follow(main, said) {
     updates.onerror = () => {
       if (updates?.readyState !== EventSource.CLOSED) return
       fetch("/account", { method: "HEAD" }).then(r => { if (r.url.endsWith("/signin")) location.assign(r.url) }, () => {})
+      explainRefusal().catch(() => {})
     }
   }
   connect()
