@@ -19,6 +19,7 @@ var (
 	bin        = flag.String("bin", "", "directory of the programs to test, instead of those of this commit")
 	faultNames = flag.String("faults", "all", "with -minutes: all, none, or names of faults separated by commas")
 	without    = flag.String("without", "", "operations to leave out, separated by commas")
+	onlyTeams  = flag.Bool("only-teams", false, "leave out the administrators of the cluster and the faults")
 )
 
 func TestMain(m *testing.M) {
@@ -36,10 +37,15 @@ func TestChaos(t *testing.T) {
 	}
 	o := options{seed: *seed, bin: *bin, logs: logs, progress: t.Logf}
 	o.nodes, o.admins, o.round, o.faults = 2, 3, 15*time.Second, []string{"full-target"}
+	o.teamTime = 4 * time.Second
 	o.without = strings.FieldsFunc(*without, func(r rune) bool { return r == ',' })
 	if *minutes > 0 {
 		o.total, o.round = time.Duration(*minutes*float64(time.Minute)), 40*time.Second
 		o.nodes, o.admins, o.faults = 3, 4, strings.Split(*faultNames, ",")
+		o.teamTime = 25 * time.Second
+	}
+	if *onlyTeams {
+		o.round = 0
 	}
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM) // so that the lab is taken down
 	defer stop()

@@ -12,6 +12,8 @@
 //   - effects.go checks that the cluster's state follows from the commands and their exit statuses.
 //   - disks.go checks that the guests' disk contents follow from their writes and the commands.
 //   - checks.go looks for leftover processes, files and unfinished work.
+//   - teams.go follows each round with two administrators by tag, whose VMs root hands over; team_operations.go has their
+//     commands. markers.go checks that what one team writes reaches the other only by a handover.
 //
 // A VM is identified by the prefix of its name: m3 is renamed to m3-17. No name is used twice.
 package chaos

@@ -21,7 +21,9 @@ import (
 type options struct {
 	seed uint64
 	// total is the time after which no round begins, and round the time for which the administrators work in each.
-	total, round  time.Duration
+	total, round time.Duration
+	// teamTime is the time for which the teams work after each round.
+	teamTime      time.Duration
 	nodes, admins int
 	// bin is the directory of the programs; if it is empty, they are built.
 	bin string
@@ -86,9 +88,17 @@ func play(ctx context.Context, o options) (_ []violation, err error) {
 	if err := r.tell(ctx, "backup", "target", "set", rig.Target, "--bandwidth", "4MiB"); err != nil {
 		return nil, err
 	}
+	if err := r.addTeams(ctx); err != nil {
+		return nil, err
+	}
 	began := time.Now()
 	for round := uint64(1); len(r.violations) == 0 && ctx.Err() == nil && (round == 1 || time.Since(began) < o.total); round++ {
-		r.playRound(ctx, round)
+		if r.round > 0 {
+			r.playRound(ctx, round)
+		}
+		if r.teamTime > 0 && len(r.violations) == 0 {
+			r.playTeams(ctx, round)
+		}
 		o.progress("round %d has ended after %v", round, time.Since(began).Round(time.Second))
 	}
 	o.progress("%s", r.summary())
