@@ -183,7 +183,7 @@ func (d *Database) renameInBackups(c *pb.Command, g *pb.Group, name string) {
 		}
 		interruptBackup(g, "it was renamed")
 	}
-	if FormatOf(d.s) >= tenureFormat {
+	if FormatOf(d.s) >= tenureFormat && len(d.s.BackupTargets) > 0 { // namedNow would change the tenure
 		g.Backups = cmp.Or(g.Backups, &pb.Backups{})
 		g.Backups.AddedMs = TenureOf(g)
 	}
