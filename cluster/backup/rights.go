@@ -61,8 +61,11 @@ func (b *Backup) WithoutRemovedRights(now *pb.State) (rest *Backup, messages []s
 		case now.Replicas[name] != nil:
 		case saved.Peers[peer] == nil:
 			delete(saved.Replicas, name)
-		case now.Groups[name] != nil && withheld("replication of", name, "replica enable", "replica-disabled"):
+		case b.madeBy(now) || hasEvent(now, name, []string{"replica-disabled"}):
+			// Another cluster restores it in case of doubt: without it, the VM would start although the peer may run it.
 			delete(saved.Replicas, name)
+			messages = append(messages, fmt.Sprintf("the replication of %s is not restored, because it was ended: "+
+				"if it is needed, run `clusterctl replica enable`", name))
 		}
 	}
 	return &Backup{Version: b.Version, Made: b.Made, Secrets: b.Secrets, State: saved}, messages

@@ -87,6 +87,10 @@ with --node for each server as in clusterctl create. The cluster gets its old na
 witness. The volumes still belong to the lost cluster: make sure that its servers are off, and use
 --force.
 
+A new cluster also gets the local users, directories and peers of an encrypted backup, with the
+passwords and roles that they had then; the command names them. A cluster that has removed one of
+them does not get it back.
+
 If the command fails, fix the reported problem and run it again: it creates only the missing
 objects. Run it as root on a node.`,
 		Example: "  clusterctl cluster restore ws08r2-cl01.json --node s1 --node s2 --force\n  clusterctl cluster restore ws08r2-cl01.age " +
