@@ -29,13 +29,13 @@ func (b *Backup) WithoutRemovedRights(now *pb.State) (rest *Backup, messages []s
 		case !hasEvent(now, name, kindPrefixes):
 			return false
 		}
-		messages = append(messages, fmt.Sprintf("the %s %s is not restored, because %s: if it is needed, run `clusterctl %s`",
+		messages = append(messages, fmt.Sprintf("the %s %s is not restored, because %s: if it is needed, run %s",
 			what, name, why, remedy))
 		return true
 	}
 	userEvents := []string{"user-", "administrator-"}
 	for _, name := range slices.Sorted(maps.Keys(saved.Accounts)) {
-		if cluster.AccountNamed(now, name) == nil && withheld("user", name, "user add", userEvents...) {
+		if cluster.AccountNamed(now, name) == nil && withheld("user", name, "`clusterctl user add`", userEvents...) {
 			delete(saved.Accounts, name)
 		}
 	}
@@ -43,16 +43,16 @@ func (b *Backup) WithoutRemovedRights(now *pb.State) (rest *Backup, messages []s
 		present := onlyNames(now.GetCluster().GetTrust()).Administrators
 		t.Administrators = slices.DeleteFunc(t.Administrators, func(a *pb.Administrator) bool {
 			has := slices.ContainsFunc(present, func(other *pb.Administrator) bool { return other.User == a.User })
-			return !has && withheld("user", a.User, "user add", userEvents...)
+			return !has && withheld("user", a.User, "`clusterctl user add`", userEvents...)
 		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.UserDirectories)) {
-		if cluster.UserDirectoryNamed(now, name) == nil && withheld("directory", name, "directory add", "directory-") {
+		if cluster.UserDirectoryNamed(now, name) == nil && withheld("directory", name, "`clusterctl directory add`", "directory-") {
 			delete(saved.UserDirectories, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(saved.Peers)) {
-		if now.Peers[name] == nil && withheld("peer", name, "replica peer add", "peer-") {
+		if now.Peers[name] == nil && withheld("peer", name, "`clusterctl replica peer add`", "peer-") {
 			delete(saved.Peers, name)
 		}
 	}

@@ -180,7 +180,8 @@ func restoreKeepsTheCurrentTags(c teams) {
 	point := pointOf("erp", c.blueVM("erp"))
 	c.do(c.root, tagChange("erp", "red"))
 	for after, request := range map[string]*apipb.BackupRestoreRequest{
-		"a restore over it": {Replace: true}, "a restore of one disk": {Replace: true, Disk: "disk0.raw"}, "a restore as a copy": {NewName: "erp2"},
+		"a restore over it": {Replace: true}, "a restore of one disk": {Replace: true, Disk: "disk0.raw"},
+		"a restore as a copy": {NewName: "erp2"},
 	} {
 		request.Point = point
 		c.do(c.root, request)
@@ -201,8 +202,9 @@ func trashKeepsTheCurrentTags(c teams) {
 	c.do(c.root, &apipb.CheckpointRevertRequest{Name: "crm", Checkpoint: "blue"})
 	c.wantTags("crm", "a revert", "red")
 	c.do(c.root, &apipb.CheckpointDeleteRequest{Name: "crm", Checkpoints: []string{"blue"}})
-	c.awaitNoTask()
-	c.do(c.root, &apipb.TrashRestoreRequest{Entry: entries[0]})
+	c.Until("the checkpoint is merged, and the entry restored", func() bool {
+		return c.as(c.root, &apipb.TrashRestoreRequest{Entry: entries[0]}) == nil
+	})
 	c.wantTags("crm", "a restore from the trash", "red")
 	c.do(c.red, &apipb.VmRemoveRequest{Name: "crm"}, &apipb.VmAddRequest{Name: "crm"}, &apipb.VmDeleteRequest{Name: "crm"})
 	c.refuses(c.blue, &apipb.TrashRestoreRequest{Entry: entries[1]})
