@@ -149,12 +149,19 @@ func (a *actor) goBack() {
 	defer a.commands.Unlock()
 	a.owners.Lock()
 	defer a.owners.Unlock()
+	var points []pointInfo
+	_ = a.ask(a.ctx, &points, "backup", "list") // then there is none
+	point := pick(a.random, slices.DeleteFunc(points, func(p pointInfo) bool { return !strings.HasPrefix(p.Machine, "t") }))
+	if point.ID == "" {
+		return
+	}
+	a.vm.name = point.Machine
 	before := a.readVMs(a.vm.name)
 	if len(before) != 1 {
 		return
 	}
 	a.ledger.hand(before[0].team, a.vm.name) // root chooses what the VM gets
-	a.restoreOver()
+	a.issue("restore", "backup", "restore", point.Machine+"@"+point.ID, "--replace", "--yes")
 	if after := a.readVMs(a.vm.name); len(after) == 1 && after[0].team != before[0].team {
 		a.violate("right-returns", "a restore by root has moved %s from %q to %q", a.vm.name, before[0].team, after[0].team)
 	}
