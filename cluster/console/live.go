@@ -90,7 +90,7 @@ func (c *Console) follow(ctx context.Context, r *http.Request, u user, at *url.U
 		}
 	}
 	for {
-		if _, err := c.authenticate(r); err != nil {
+		if now, err := c.authenticate(r); err != nil || now.rightsKey() != u.rightsKey() {
 			return
 		}
 		if at.Path != "" {
