@@ -16,6 +16,7 @@ var appliers = [...]func(*Database, *pb.Command) *pb.Result{
 	(*Database).applyNotify,
 	(*Database).applyTrust,
 	(*Database).applyAccount,
+	(*Database).applySession,
 	(*Database).applyAffinity,
 	(*Database).applyBackup,
 	(*Database).applyCheckpoint,

@@ -32,6 +32,8 @@ func (d *Database) applyAccount(c *pb.Command) *pb.Result {
 		return d.accountSignIn(c, k.AccountSignIn)
 	case *pb.Command_AccountRecheck:
 		return d.accountRecheck(c, k.AccountRecheck)
+	case *pb.Command_AccountWrongCodes:
+		return d.accountWrongCodes(c, k.AccountWrongCodes)
 	case *pb.Command_UserDirectorySet:
 		return d.userDirectorySet(c, k.UserDirectorySet)
 	case *pb.Command_UserDirectoryRemove:
@@ -121,7 +123,7 @@ func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
 	case len(k.IfStamp) > 0 && !bytes.Equal(k.IfStamp, old.Stamp):
 		return refuse(pb.Code_CODE_REFUSED, "the user %s was changed meanwhile: sign in again", old.Name)
 	case old.Directory != "" && (len(k.Grants) > 0 || k.OnlyTheseGrants || k.PasswordHash != "" ||
-		k.SecondFactor != nil || k.RemoveSecondFactor):
+		FormatOf(d.s) < SignInFormat && (k.SecondFactor != nil || k.RemoveSecondFactor)):
 		return refuse(pb.Code_CODE_REFUSED, "the password and the groups of %s are managed in the directory %s: "+
 			"root on a node gives roles to groups with `clusterctl directory grant`", old.Name, old.Directory)
 	}
@@ -139,9 +141,8 @@ func (d *Database) accountSet(c *pb.Command, k *pb.AccountSet) *pb.Result {
 		return ok()
 	}
 	d.s.Accounts[a.Name] = a
-	// Open streams and pages keep the rights with which they began, so they must end when rights are lost.
 	if a.Disabled || a.PasswordHash != old.PasswordHash || !proto.Equal(a.SecondFactor, old.SecondFactor) ||
-		!grantsInclude(a.Grants, old.Grants) {
+		mustSignInAgain(d.s, a, old.Grants, a.Grants) {
 		d.signOut(a, k.KeepCertificate)
 	}
 	d.event(c, Info, "user-set", a.Name, "the user %s %s", a.Name, strings.Join(changes, ", and "))
@@ -164,6 +165,12 @@ func changedAccount(old *pb.Account, k *pb.AccountSet) (a *pb.Account, changes [
 		a.SecondFactor, changes = proto.CloneOf(k.SecondFactor), append(changes, "has a new second factor")
 	} else if k.RemoveSecondFactor && a.SecondFactor != nil {
 		a.SecondFactor, changes = nil, append(changes, "no longer has a second factor")
+	}
+	if k.Unlock && a.WrongCodes > 0 {
+		changes = append(changes, "is unlocked")
+	}
+	if k.Unlock || k.SecondFactor != nil || k.RemoveSecondFactor {
+		a.WrongCodes = 0
 	}
 	if k.Disabled != nil && *k.Disabled != a.Disabled {
 		a.Disabled = *k.Disabled
@@ -208,12 +215,15 @@ func (d *Database) accountSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result 
 	}
 	var res *pb.Result
 	if in.Directory == "" {
-		res = d.localSignIn(c, k)
+		res = d.useCode(c, k)
 	} else {
 		res = d.directorySignIn(c, in)
 	}
 	if res != nil {
 		return res
+	}
+	if k.NeedsCode {
+		return ok()
 	}
 	a := AccountNamed(d.s, in.Name)
 	a.SignedInMs = c.AtMs
@@ -224,8 +234,8 @@ func (d *Database) accountSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result 
 	return ok()
 }
 
-// localSignIn uses up the one-time code of a sign-in. It returns nil unless it refuses the sign-in.
-func (d *Database) localSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
+// useCode uses up the one-time code of a sign-in. It returns nil unless it refuses the sign-in.
+func (d *Database) useCode(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
 	a := d.s.Accounts[k.Account.Name]
 	if a == nil || a.Disabled || !bytes.Equal(a.Stamp, k.Account.Stamp) {
 		return refuse(pb.Code_CODE_STALE, "the user %s was changed during the sign-in", k.Account.Name)
@@ -239,10 +249,24 @@ func (d *Database) localSignIn(c *pb.Command, k *pb.AccountSignIn) *pb.Result {
 	case at >= 0:
 		factor.RecoveryCodes = slices.Delete(factor.RecoveryCodes, at, at+1)
 		d.event(c, Warning, "recovery-code-used", a.Name, "%s signed in with a recovery code, and has %d left", a.Name, len(factor.RecoveryCodes))
-	case k.TotpStep > factor.UsedStep:
+	case k.TotpStep > factor.UsedStep && a.WrongCodes < MaxWrongCodes:
 		factor.UsedStep = k.TotpStep
 	default:
 		return refuse(pb.Code_CODE_REFUSED, "the code was already used")
 	}
+	a.WrongCodes = 0
 	return nil
+}
+
+func (d *Database) accountWrongCodes(c *pb.Command, k *pb.AccountWrongCodes) *pb.Result {
+	a := d.s.Accounts[k.Name]
+	if a.GetSecondFactor() == nil || !bytes.Equal(a.Stamp, k.Stamp) || a.WrongCodes >= MaxWrongCodes {
+		return ok()
+	}
+	a.WrongCodes += min(k.Count, MaxWrongCodes-a.WrongCodes)
+	if a.WrongCodes == MaxWrongCodes {
+		d.event(c, Warning, "user-locked", a.Name, "the second factor of %s is locked after %d wrong codes in a row, so somebody else "+
+			"may know the password: have it changed, and run `clusterctl user set NAME --unlock`", a.Name, MaxWrongCodes)
+	}
+	return ok()
 }

@@ -30,6 +30,12 @@ func (d *Database) userDirectorySet(c *pb.Command, k *pb.UserDirectorySet) *pb.R
 		if old == nil {
 			return notFound("directory", directory.Name)
 		}
+		if FormatOf(d.s) >= SignInFormat && directory.Oidc.GetClientId() != old.Oidc.GetClientId() {
+			// A provider may give each client other subjects, as Entra ID does (OpenID Connect Core 1.0, section 8).
+			for _, a := range d.accountsOf(directory.Name) {
+				a.SubjectOutdated = true
+			}
+		}
 		directory.Groups = old.Groups
 		d.s.UserDirectories[directory.Name] = directory
 		d.event(c, Info, "directory-set", directory.Name, "the settings of the directory %s were changed", directory.Name)
@@ -92,7 +98,7 @@ func (d *Database) userDirectoryGrant(c *pb.Command, k *pb.UserDirectoryGrant) *
 	slices.SortFunc(directory.Groups, func(a, b *pb.DirectoryGroup) int { return cmp.Compare(a.Id, b.Id) })
 	d.s.UserDirectories[directory.Name] = directory
 	for _, a := range d.accountsOf(directory.Name) {
-		if !grantsInclude(GroupGrants(directory, a.Groups), GroupGrants(old, a.Groups)) {
+		if mustSignInAgain(d.s, a, GroupGrants(old, a.Groups), GroupGrants(directory, a.Groups)) {
 			d.signOut(a, nil)
 		}
 		a.Groups = MappedGroups(directory, a.Groups)
@@ -110,35 +116,54 @@ func (d *Database) directorySignIn(c *pb.Command, in *pb.Account) *pb.Result {
 		return notFound("directory", in.Directory)
 	}
 	a := AccountNamed(d.s, in.Name)
-	if a != nil && a.Subject != in.Subject { // users of some providers can choose their names
+	same := d.accountsWhere(func(a *pb.Account) bool { return a.Directory == in.Directory && a.Subject == in.Subject })
+	if a.GetSubjectOutdated() && len(same) == 0 { // the name is all that identifies the user across client IDs
+		same = []*pb.Account{a}
+	} else if a != nil && a.Subject != in.Subject { // users of some providers can choose their names
 		return refuse(pb.Code_CODE_REFUSED, "another user of the directory has signed in as %s before: "+
 			"ask an administrator to run `clusterctl user remove` for that name", a.Name)
 	}
-	same := d.accountsWhere(func(a *pb.Account) bool { return a.Directory == in.Directory && a.Subject == in.Subject })
 	if len(same) > 0 && same[0].Disabled {
 		return refuse(pb.Code_CODE_REFUSED, "%s is disabled in this cluster: ask an administrator", same[0].Name)
 	}
 	if a != nil {
+		if a.Subject != in.Subject {
+			d.signOut(a, nil)
+		}
+		a.Subject = in.Subject
+		a.SubjectOutdated = false
 		d.setGroups(a, in.Groups)
 		return nil
 	}
+	a = &pb.Account{Name: in.Name, Stamp: in.Stamp, Directory: in.Directory, Subject: in.Subject, Groups: MappedGroups(directory, in.Groups)}
 	if len(same) > 0 { // the user was renamed
+		a.SecondFactor = same[0].SecondFactor
+		a.WrongCodes = same[0].WrongCodes
 		d.deleteAccount(same[0])
 	}
 	if all := d.accountsWhere(func(a *pb.Account) bool { return a.Directory != "" && !a.Disabled }); len(all) >= maxAccounts {
-		d.deleteAccount(slices.MinFunc(all, func(a, b *pb.Account) int { return cmp.Compare(a.SignedInMs, b.SignedInMs) }))
+		d.deleteAccount(slices.MinFunc(all, compareForEviction))
 	}
-	d.storeAccount(c, &pb.Account{
-		Name: in.Name, Stamp: in.Stamp, Directory: in.Directory, Subject: in.Subject, Groups: MappedGroups(directory, in.Groups),
-	})
+	d.storeAccount(c, a)
 	return nil
 }
 
-// setGroups records the groups of a directory's user, and signs the user out if that takes rights away.
+// compareForEviction puts the accounts with a second factor last, because a password alone would then set up another.
+func compareForEviction(a, b *pb.Account) int {
+	switch {
+	case a.SecondFactor == nil && b.SecondFactor != nil:
+		return -1
+	case a.SecondFactor != nil && b.SecondFactor == nil:
+		return 1
+	}
+	return cmp.Compare(a.SignedInMs, b.SignedInMs)
+}
+
+// setGroups records the groups of a directory's user, and signs the user out if the new roles demand that.
 func (d *Database) setGroups(a *pb.Account, groups []string) (signedOut bool) {
 	before := AccountGrants(d.s, a)
 	a.Groups = MappedGroups(d.s.UserDirectories[a.Directory], groups)
-	if grantsInclude(AccountGrants(d.s, a), before) {
+	if !mustSignInAgain(d.s, a, before, AccountGrants(d.s, a)) {
 		return false
 	}
 	d.signOut(a, nil)
@@ -150,9 +175,14 @@ func (d *Database) accountRecheck(c *pb.Command, k *pb.AccountRecheck) *pb.Resul
 	if a.GetDirectory() == "" || !bytes.Equal(a.Stamp, k.Stamp) {
 		return refuse(pb.Code_CODE_STALE, "the user %s was changed since the check", k.Name)
 	}
+	before := AccountGrants(d.s, a)
 	if d.setGroups(a, k.Groups) {
+		reason := "the user has left a group"
+		if grantsInclude(AccountGrants(d.s, a), before) {
+			reason = "a new role of the user needs a second factor"
+		}
 		d.event(c, Info, "user-signed-out", a.Name, "the sessions and access files of %s were ended, because %s", a.Name,
-			cmp.Or(k.Reason, "the user has left a group"))
+			cmp.Or(k.Reason, reason))
 	}
 	return ok()
 }

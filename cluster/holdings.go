@@ -223,7 +223,7 @@ func (h *Holdings) changes(c *pb.Command) (names []string, all bool) {
 		return nil, false
 	case *pb.Command_GroupIdentify, *pb.Command_GroupFiles, *pb.Command_GroupVolumes, *pb.Command_TrashSet, *pb.Command_DirectorySeen:
 		return nil, false
-	case *pb.Command_AccountSignIn, *pb.Command_AccountRecheck:
+	case *pb.Command_AccountSignIn, *pb.Command_AccountRecheck, *pb.Command_SessionsSeen, *pb.Command_AccessEnd:
 		return nil, false
 	case *pb.Command_GroupTags, *pb.Command_GroupGuest, *pb.Command_BackupChecked, *pb.Command_BackupReport:
 		return nil, false

@@ -1530,7 +1530,10 @@ type State struct {
 	Directories     []*KnownDirectory          `protobuf:"bytes,1480,rep,name=directories,proto3" json:"directories,omitempty"`                                                                                                          // the most recently reported last
 	Accounts        map[string]*Account        `protobuf:"bytes,1750,rep,name=accounts,proto3" json:"accounts,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                      // by name
 	UserDirectories map[string]*UserDirectory  `protobuf:"bytes,1751,rep,name=user_directories,json=userDirectories,proto3" json:"user_directories,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"` // by name
-	NextControl     uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"`                                                                                      // the last ID given to a control or a shutdown
+	SignInPolicy    *SignInPolicy              `protobuf:"bytes,2100,opt,name=sign_in_policy,json=signInPolicy,proto3" json:"sign_in_policy,omitempty"`                                                                                  // unset: the defaults
+	Sessions        map[string]*UserSessions   `protobuf:"bytes,2101,rep,name=sessions,proto3" json:"sessions,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`                                      // by user
+	ConsoleKey      *ConsoleKey                `protobuf:"bytes,2102,opt,name=console_key,json=consoleKey,proto3" json:"console_key,omitempty"`
+	NextControl     uint64                     `protobuf:"varint,1700,opt,name=next_control,json=nextControl,proto3" json:"next_control,omitempty"` // the last ID given to a control or a shutdown
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1813,6 +1816,27 @@ func (x *State) GetAccounts() map[string]*Account {
 func (x *State) GetUserDirectories() map[string]*UserDirectory {
 	if x != nil {
 		return x.UserDirectories
+	}
+	return nil
+}
+
+func (x *State) GetSignInPolicy() *SignInPolicy {
+	if x != nil {
+		return x.SignInPolicy
+	}
+	return nil
+}
+
+func (x *State) GetSessions() map[string]*UserSessions {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+func (x *State) GetConsoleKey() *ConsoleKey {
+	if x != nil {
+		return x.ConsoleKey
 	}
 	return nil
 }
@@ -4841,14 +4865,17 @@ type Account struct {
 	Places     [][]byte `protobuf:"bytes,6,rep,name=places,proto3" json:"places,omitempty"` // hashes of the browsers and addresses of the latest sign-ins, the newest last
 	// The following fields are set only for local users.
 	PasswordHash string        `protobuf:"bytes,7,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
-	SecondFactor *SecondFactor `protobuf:"bytes,8,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
+	SecondFactor *SecondFactor `protobuf:"bytes,8,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"` // from format 17 on also of a directory's user
 	Grants       []*Grant      `protobuf:"bytes,9,rep,name=grants,proto3" json:"grants,omitempty"`
 	// The following fields are set only for users of a directory.
-	Directory     string   `protobuf:"bytes,10,opt,name=directory,proto3" json:"directory,omitempty"`
-	Subject       string   `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"` // the directory's permanent ID of the user
-	Groups        []string `protobuf:"bytes,12,rep,name=groups,proto3" json:"groups,omitempty"`   // IDs of the user's groups that have a role
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Directory string   `protobuf:"bytes,10,opt,name=directory,proto3" json:"directory,omitempty"`
+	Subject   string   `protobuf:"bytes,11,opt,name=subject,proto3" json:"subject,omitempty"` // the directory's permanent ID of the user
+	Groups    []string `protobuf:"bytes,12,rep,name=groups,proto3" json:"groups,omitempty"`   // IDs of the user's groups that have a role
+	// The subject was given to a former client ID of the directory, so the provider may now send another one.
+	SubjectOutdated bool   `protobuf:"varint,2100,opt,name=subject_outdated,json=subjectOutdated,proto3" json:"subject_outdated,omitempty"`
+	WrongCodes      uint32 `protobuf:"varint,2101,opt,name=wrong_codes,json=wrongCodes,proto3" json:"wrong_codes,omitempty"` // wrong codes of the second factor since the last right one
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Account) Reset() {
@@ -4963,6 +4990,20 @@ func (x *Account) GetGroups() []string {
 		return x.Groups
 	}
 	return nil
+}
+
+func (x *Account) GetSubjectOutdated() bool {
+	if x != nil {
+		return x.SubjectOutdated
+	}
+	return false
+}
+
+func (x *Account) GetWrongCodes() uint32 {
+	if x != nil {
+		return x.WrongCodes
+	}
+	return 0
 }
 
 // SecondFactor is a local user's authenticator app (TOTP) and recovery codes.
@@ -5395,6 +5436,7 @@ type AccountSet struct {
 	PasswordHash       string                 `protobuf:"bytes,7,opt,name=password_hash,json=passwordHash,proto3" json:"password_hash,omitempty"`
 	SecondFactor       *SecondFactor          `protobuf:"bytes,8,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`
 	RemoveSecondFactor bool                   `protobuf:"varint,9,opt,name=remove_second_factor,json=removeSecondFactor,proto3" json:"remove_second_factor,omitempty"`
+	Unlock             bool                   `protobuf:"varint,2100,opt,name=unlock,proto3" json:"unlock,omitempty"` // forget the wrong codes
 	Disabled           *bool                  `protobuf:"varint,10,opt,name=disabled,proto3,oneof" json:"disabled,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
@@ -5493,6 +5535,13 @@ func (x *AccountSet) GetRemoveSecondFactor() bool {
 	return false
 }
 
+func (x *AccountSet) GetUnlock() bool {
+	if x != nil {
+		return x.Unlock
+	}
+	return false
+}
+
 func (x *AccountSet) GetDisabled() bool {
 	if x != nil && x.Disabled != nil {
 		return *x.Disabled
@@ -5560,6 +5609,7 @@ type AccountSignIn struct {
 	Account       *Account `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	TotpStep      uint64   `protobuf:"varint,2,opt,name=totp_step,json=totpStep,proto3" json:"totp_step,omitempty"`
 	RecoveryCode  []byte   `protobuf:"bytes,3,opt,name=recovery_code,json=recoveryCode,proto3" json:"recovery_code,omitempty"` // its SHA-256
+	NeedsCode     bool     `protobuf:"varint,2100,opt,name=needs_code,json=needsCode,proto3" json:"needs_code,omitempty"`      // a directory has authenticated the user, who is not signed in yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5615,7 +5665,506 @@ func (x *AccountSignIn) GetRecoveryCode() []byte {
 	return nil
 }
 
+func (x *AccountSignIn) GetNeedsCode() bool {
+	if x != nil {
+		return x.NeedsCode
+	}
+	return false
+}
+
 // AccountRecheck records what a directory now says about a user who is signed in.
+type AccountWrongCodes struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Stamp         []byte                 `protobuf:"bytes,2,opt,name=stamp,proto3" json:"stamp,omitempty"`
+	Count         uint32                 `protobuf:"varint,3,opt,name=count,proto3" json:"count,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccountWrongCodes) Reset() {
+	*x = AccountWrongCodes{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccountWrongCodes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccountWrongCodes) ProtoMessage() {}
+
+func (x *AccountWrongCodes) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccountWrongCodes.ProtoReflect.Descriptor instead.
+func (*AccountWrongCodes) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *AccountWrongCodes) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *AccountWrongCodes) GetStamp() []byte {
+	if x != nil {
+		return x.Stamp
+	}
+	return nil
+}
+
+func (x *AccountWrongCodes) GetCount() uint32 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+type SignInPolicy struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	SecondFactorFrom *UserRole              `protobuf:"varint,1,opt,name=second_factor_from,json=secondFactorFrom,proto3,enum=quorate.cluster.v1.UserRole,oneof" json:"second_factor_from,omitempty"` // the lowest role that needs a second factor; unset or none: no role does
+	IdleMs           *int64                 `protobuf:"varint,2,opt,name=idle_ms,json=idleMs,proto3,oneof" json:"idle_ms,omitempty"`                                                                  // how long a session lasts without activity; 0: no limit; unset: the default
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *SignInPolicy) Reset() {
+	*x = SignInPolicy{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignInPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignInPolicy) ProtoMessage() {}
+
+func (x *SignInPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignInPolicy.ProtoReflect.Descriptor instead.
+func (*SignInPolicy) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *SignInPolicy) GetSecondFactorFrom() UserRole {
+	if x != nil && x.SecondFactorFrom != nil {
+		return *x.SecondFactorFrom
+	}
+	return UserRole_USER_ROLE_ADMIN
+}
+
+func (x *SignInPolicy) GetIdleMs() int64 {
+	if x != nil && x.IdleMs != nil {
+		return *x.IdleMs
+	}
+	return 0
+}
+
+type SignInPolicySet struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Policy        *SignInPolicy          `protobuf:"bytes,1,opt,name=policy,proto3" json:"policy,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SignInPolicySet) Reset() {
+	*x = SignInPolicySet{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SignInPolicySet) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SignInPolicySet) ProtoMessage() {}
+
+func (x *SignInPolicySet) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SignInPolicySet.ProtoReflect.Descriptor instead.
+func (*SignInPolicySet) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *SignInPolicySet) GetPolicy() *SignInPolicy {
+	if x != nil {
+		return x.Policy
+	}
+	return nil
+}
+
+// Session is the record of a session in the web console.
+type Session struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"` // SHA-256 of its cookie, in hexadecimal
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Credential    []byte                 `protobuf:"bytes,3,opt,name=credential,proto3" json:"credential,omitempty"` // the stamp of the user's account, or the SHA-256 of the user's certificate; empty: root
+	SinceMs       int64                  `protobuf:"varint,4,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	UntilMs       int64                  `protobuf:"varint,5,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
+	ActiveMs      int64                  `protobuf:"varint,6,opt,name=active_ms,json=activeMs,proto3" json:"active_ms,omitempty"`
+	Address       string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`
+	Browser       string                 `protobuf:"bytes,8,opt,name=browser,proto3" json:"browser,omitempty"`
+	Display       bool                   `protobuf:"varint,9,opt,name=display,proto3" json:"display,omitempty"` // a wall display, which has no idle timeout
+	Gossip        uint64                 `protobuf:"varint,10,opt,name=gossip,proto3" json:"gossip,omitempty"`  // the generation of the gossip key, which has signed the cookie
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Session) Reset() {
+	*x = Session{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Session) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Session) ProtoMessage() {}
+
+func (x *Session) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Session.ProtoReflect.Descriptor instead.
+func (*Session) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{45}
+}
+
+func (x *Session) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Session) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *Session) GetCredential() []byte {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+func (x *Session) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *Session) GetUntilMs() int64 {
+	if x != nil {
+		return x.UntilMs
+	}
+	return 0
+}
+
+func (x *Session) GetActiveMs() int64 {
+	if x != nil {
+		return x.ActiveMs
+	}
+	return 0
+}
+
+func (x *Session) GetAddress() string {
+	if x != nil {
+		return x.Address
+	}
+	return ""
+}
+
+func (x *Session) GetBrowser() string {
+	if x != nil {
+		return x.Browser
+	}
+	return ""
+}
+
+func (x *Session) GetDisplay() bool {
+	if x != nil {
+		return x.Display
+	}
+	return false
+}
+
+func (x *Session) GetGossip() uint64 {
+	if x != nil {
+		return x.Gossip
+	}
+	return 0
+}
+
+type UserSessions struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Open  []*Session             `protobuf:"bytes,1,rep,name=open,proto3" json:"open,omitempty"`
+	// A session that is not listed, and that expires at this time or earlier, has ended. One that expires later has not been
+	// recorded yet.
+	EndedUntilMs  int64 `protobuf:"varint,2,opt,name=ended_until_ms,json=endedUntilMs,proto3" json:"ended_until_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UserSessions) Reset() {
+	*x = UserSessions{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UserSessions) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UserSessions) ProtoMessage() {}
+
+func (x *UserSessions) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UserSessions.ProtoReflect.Descriptor instead.
+func (*UserSessions) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *UserSessions) GetOpen() []*Session {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+func (x *UserSessions) GetEndedUntilMs() int64 {
+	if x != nil {
+		return x.EndedUntilMs
+	}
+	return 0
+}
+
+type SessionsSeen struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Sessions      []*Session             `protobuf:"bytes,1,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionsSeen) Reset() {
+	*x = SessionsSeen{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionsSeen) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionsSeen) ProtoMessage() {}
+
+func (x *SessionsSeen) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionsSeen.ProtoReflect.Descriptor instead.
+func (*SessionsSeen) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *SessionsSeen) GetSessions() []*Session {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+type AccessEnd struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	User            string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Sessions        []string               `protobuf:"bytes,2,rep,name=sessions,proto3" json:"sessions,omitempty"`                                         // IDs
+	SessionsUntilMs int64                  `protobuf:"varint,3,opt,name=sessions_until_ms,json=sessionsUntilMs,proto3" json:"sessions_until_ms,omitempty"` // all sessions end that expire at this time or earlier
+	Certificates    [][]byte               `protobuf:"bytes,4,rep,name=certificates,proto3" json:"certificates,omitempty"`                                 // their SHA-256
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *AccessEnd) Reset() {
+	*x = AccessEnd{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessEnd) ProtoMessage() {}
+
+func (x *AccessEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessEnd.ProtoReflect.Descriptor instead.
+func (*AccessEnd) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *AccessEnd) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *AccessEnd) GetSessions() []string {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+func (x *AccessEnd) GetSessionsUntilMs() int64 {
+	if x != nil {
+		return x.SessionsUntilMs
+	}
+	return 0
+}
+
+func (x *AccessEnd) GetCertificates() [][]byte {
+	if x != nil {
+		return x.Certificates
+	}
+	return nil
+}
+
+// ConsoleKey is the key of the certificates that the web console makes for itself.
+type ConsoleKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Seed          []byte                 `protobuf:"bytes,1,opt,name=seed,proto3" json:"seed,omitempty"`            // secret
+	Authority     uint64                 `protobuf:"varint,2,opt,name=authority,proto3" json:"authority,omitempty"` // the oldest CA that was trusted when the key was made; the key is replaced when that is retired
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConsoleKey) Reset() {
+	*x = ConsoleKey{}
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConsoleKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConsoleKey) ProtoMessage() {}
+
+func (x *ConsoleKey) ProtoReflect() protoreflect.Message {
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConsoleKey.ProtoReflect.Descriptor instead.
+func (*ConsoleKey) Descriptor() ([]byte, []int) {
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *ConsoleKey) GetSeed() []byte {
+	if x != nil {
+		return x.Seed
+	}
+	return nil
+}
+
+func (x *ConsoleKey) GetAuthority() uint64 {
+	if x != nil {
+		return x.Authority
+	}
+	return 0
+}
+
 type AccountRecheck struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -5628,7 +6177,7 @@ type AccountRecheck struct {
 
 func (x *AccountRecheck) Reset() {
 	*x = AccountRecheck{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5640,7 +6189,7 @@ func (x *AccountRecheck) String() string {
 func (*AccountRecheck) ProtoMessage() {}
 
 func (x *AccountRecheck) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[42]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5653,7 +6202,7 @@ func (x *AccountRecheck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccountRecheck.ProtoReflect.Descriptor instead.
 func (*AccountRecheck) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{42}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AccountRecheck) GetName() string {
@@ -5694,7 +6243,7 @@ type UserDirectorySet struct {
 
 func (x *UserDirectorySet) Reset() {
 	*x = UserDirectorySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5706,7 +6255,7 @@ func (x *UserDirectorySet) String() string {
 func (*UserDirectorySet) ProtoMessage() {}
 
 func (x *UserDirectorySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[43]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5719,7 +6268,7 @@ func (x *UserDirectorySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserDirectorySet.ProtoReflect.Descriptor instead.
 func (*UserDirectorySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{43}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *UserDirectorySet) GetDirectory() *UserDirectory {
@@ -5745,7 +6294,7 @@ type UserDirectoryRemove struct {
 
 func (x *UserDirectoryRemove) Reset() {
 	*x = UserDirectoryRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5757,7 +6306,7 @@ func (x *UserDirectoryRemove) String() string {
 func (*UserDirectoryRemove) ProtoMessage() {}
 
 func (x *UserDirectoryRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[44]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5770,7 +6319,7 @@ func (x *UserDirectoryRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserDirectoryRemove.ProtoReflect.Descriptor instead.
 func (*UserDirectoryRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{44}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *UserDirectoryRemove) GetName() string {
@@ -5790,7 +6339,7 @@ type UserDirectoryGrant struct {
 
 func (x *UserDirectoryGrant) Reset() {
 	*x = UserDirectoryGrant{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5802,7 +6351,7 @@ func (x *UserDirectoryGrant) String() string {
 func (*UserDirectoryGrant) ProtoMessage() {}
 
 func (x *UserDirectoryGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[45]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5815,7 +6364,7 @@ func (x *UserDirectoryGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UserDirectoryGrant.ProtoReflect.Descriptor instead.
 func (*UserDirectoryGrant) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{45}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UserDirectoryGrant) GetDirectory() string {
@@ -5852,7 +6401,7 @@ type Administrator struct {
 
 func (x *Administrator) Reset() {
 	*x = Administrator{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5864,7 +6413,7 @@ func (x *Administrator) String() string {
 func (*Administrator) ProtoMessage() {}
 
 func (x *Administrator) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[46]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5877,7 +6426,7 @@ func (x *Administrator) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Administrator.ProtoReflect.Descriptor instead.
 func (*Administrator) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{46}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *Administrator) GetUser() string {
@@ -5964,7 +6513,7 @@ type Update struct {
 
 func (x *Update) Reset() {
 	*x = Update{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5976,7 +6525,7 @@ func (x *Update) String() string {
 func (*Update) ProtoMessage() {}
 
 func (x *Update) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[47]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5989,7 +6538,7 @@ func (x *Update) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Update.ProtoReflect.Descriptor instead.
 func (*Update) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{47}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Update) GetId() uint64 {
@@ -6087,7 +6636,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6099,7 +6648,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[48]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6112,7 +6661,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{48}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *UpdateNode) GetNode() uint64 {
@@ -6191,7 +6740,7 @@ type BalanceSettings struct {
 
 func (x *BalanceSettings) Reset() {
 	*x = BalanceSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6203,7 +6752,7 @@ func (x *BalanceSettings) String() string {
 func (*BalanceSettings) ProtoMessage() {}
 
 func (x *BalanceSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[49]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6216,7 +6765,7 @@ func (x *BalanceSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSettings.ProtoReflect.Descriptor instead.
 func (*BalanceSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{49}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *BalanceSettings) GetLevel() BalanceLevel {
@@ -6258,7 +6807,7 @@ type BalanceHours struct {
 
 func (x *BalanceHours) Reset() {
 	*x = BalanceHours{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6270,7 +6819,7 @@ func (x *BalanceHours) String() string {
 func (*BalanceHours) ProtoMessage() {}
 
 func (x *BalanceHours) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[50]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6283,7 +6832,7 @@ func (x *BalanceHours) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceHours.ProtoReflect.Descriptor instead.
 func (*BalanceHours) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{50}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *BalanceHours) GetFrom() uint32 {
@@ -6316,7 +6865,7 @@ type BalanceRule struct {
 
 func (x *BalanceRule) Reset() {
 	*x = BalanceRule{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6328,7 +6877,7 @@ func (x *BalanceRule) String() string {
 func (*BalanceRule) ProtoMessage() {}
 
 func (x *BalanceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[51]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6341,7 +6890,7 @@ func (x *BalanceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRule.ProtoReflect.Descriptor instead.
 func (*BalanceRule) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{51}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *BalanceRule) GetName() string {
@@ -6406,7 +6955,7 @@ type PlacementSettings struct {
 
 func (x *PlacementSettings) Reset() {
 	*x = PlacementSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6418,7 +6967,7 @@ func (x *PlacementSettings) String() string {
 func (*PlacementSettings) ProtoMessage() {}
 
 func (x *PlacementSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[52]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6431,7 +6980,7 @@ func (x *PlacementSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSettings.ProtoReflect.Descriptor instead.
 func (*PlacementSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{52}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *PlacementSettings) GetMemoryPercent() uint32 {
@@ -6475,7 +7024,7 @@ type Shortage struct {
 
 func (x *Shortage) Reset() {
 	*x = Shortage{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6487,7 +7036,7 @@ func (x *Shortage) String() string {
 func (*Shortage) ProtoMessage() {}
 
 func (x *Shortage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[53]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6500,7 +7049,7 @@ func (x *Shortage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shortage.ProtoReflect.Descriptor instead.
 func (*Shortage) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{53}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Shortage) GetLost() []uint64 {
@@ -6544,7 +7093,7 @@ type Disarmed struct {
 
 func (x *Disarmed) Reset() {
 	*x = Disarmed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6556,7 +7105,7 @@ func (x *Disarmed) String() string {
 func (*Disarmed) ProtoMessage() {}
 
 func (x *Disarmed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[54]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6569,7 +7118,7 @@ func (x *Disarmed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarmed.ProtoReflect.Descriptor instead.
 func (*Disarmed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{54}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Disarmed) GetId() uint64 {
@@ -6613,7 +7162,7 @@ type MigrationSettings struct {
 
 func (x *MigrationSettings) Reset() {
 	*x = MigrationSettings{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6625,7 +7174,7 @@ func (x *MigrationSettings) String() string {
 func (*MigrationSettings) ProtoMessage() {}
 
 func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[55]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6638,7 +7187,7 @@ func (x *MigrationSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSettings.ProtoReflect.Descriptor instead.
 func (*MigrationSettings) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{55}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *MigrationSettings) GetOut() uint32 {
@@ -6685,7 +7234,7 @@ type MigrationOptions struct {
 
 func (x *MigrationOptions) Reset() {
 	*x = MigrationOptions{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6697,7 +7246,7 @@ func (x *MigrationOptions) String() string {
 func (*MigrationOptions) ProtoMessage() {}
 
 func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[56]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6710,7 +7259,7 @@ func (x *MigrationOptions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOptions.ProtoReflect.Descriptor instead.
 func (*MigrationOptions) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{56}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *MigrationOptions) GetStreams() uint32 {
@@ -6770,7 +7319,7 @@ type Network struct {
 
 func (x *Network) Reset() {
 	*x = Network{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6782,7 +7331,7 @@ func (x *Network) String() string {
 func (*Network) ProtoMessage() {}
 
 func (x *Network) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[57]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6795,7 +7344,7 @@ func (x *Network) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Network.ProtoReflect.Descriptor instead.
 func (*Network) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{57}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Network) GetSubnet() string {
@@ -6854,7 +7403,7 @@ type VirtualNetwork struct {
 
 func (x *VirtualNetwork) Reset() {
 	*x = VirtualNetwork{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6866,7 +7415,7 @@ func (x *VirtualNetwork) String() string {
 func (*VirtualNetwork) ProtoMessage() {}
 
 func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[58]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6879,7 +7428,7 @@ func (x *VirtualNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetwork.ProtoReflect.Descriptor instead.
 func (*VirtualNetwork) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{58}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *VirtualNetwork) GetName() string {
@@ -6948,7 +7497,7 @@ type Node struct {
 
 func (x *Node) Reset() {
 	*x = Node{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6960,7 +7509,7 @@ func (x *Node) String() string {
 func (*Node) ProtoMessage() {}
 
 func (x *Node) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[59]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6973,7 +7522,7 @@ func (x *Node) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Node.ProtoReflect.Descriptor instead.
 func (*Node) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{59}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *Node) GetId() uint64 {
@@ -7152,7 +7701,7 @@ type PowerSwitch struct {
 
 func (x *PowerSwitch) Reset() {
 	*x = PowerSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7164,7 +7713,7 @@ func (x *PowerSwitch) String() string {
 func (*PowerSwitch) ProtoMessage() {}
 
 func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[60]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7177,7 +7726,7 @@ func (x *PowerSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSwitch.ProtoReflect.Descriptor instead.
 func (*PowerSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{60}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *PowerSwitch) GetAgent() string {
@@ -7238,7 +7787,7 @@ type Drain struct {
 
 func (x *Drain) Reset() {
 	*x = Drain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7250,7 +7799,7 @@ func (x *Drain) String() string {
 func (*Drain) ProtoMessage() {}
 
 func (x *Drain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[61]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7263,7 +7812,7 @@ func (x *Drain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Drain.ProtoReflect.Descriptor instead.
 func (*Drain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{61}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Drain) GetSinceMs() int64 {
@@ -7369,7 +7918,7 @@ type Setback struct {
 
 func (x *Setback) Reset() {
 	*x = Setback{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7381,7 +7930,7 @@ func (x *Setback) String() string {
 func (*Setback) ProtoMessage() {}
 
 func (x *Setback) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[62]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7394,7 +7943,7 @@ func (x *Setback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setback.ProtoReflect.Descriptor instead.
 func (*Setback) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{62}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *Setback) GetTimes() uint32 {
@@ -7431,7 +7980,7 @@ type Returning struct {
 
 func (x *Returning) Reset() {
 	*x = Returning{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7443,7 +7992,7 @@ func (x *Returning) String() string {
 func (*Returning) ProtoMessage() {}
 
 func (x *Returning) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[63]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7456,7 +8005,7 @@ func (x *Returning) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Returning.ProtoReflect.Descriptor instead.
 func (*Returning) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{63}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *Returning) GetSinceMs() int64 {
@@ -7498,7 +8047,7 @@ type Unreached struct {
 
 func (x *Unreached) Reset() {
 	*x = Unreached{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7510,7 +8059,7 @@ func (x *Unreached) String() string {
 func (*Unreached) ProtoMessage() {}
 
 func (x *Unreached) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[64]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7523,7 +8072,7 @@ func (x *Unreached) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Unreached.ProtoReflect.Descriptor instead.
 func (*Unreached) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{64}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Unreached) GetNetwork() string {
@@ -7551,7 +8100,7 @@ type NodeAddress struct {
 
 func (x *NodeAddress) Reset() {
 	*x = NodeAddress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7563,7 +8112,7 @@ func (x *NodeAddress) String() string {
 func (*NodeAddress) ProtoMessage() {}
 
 func (x *NodeAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[65]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7576,7 +8125,7 @@ func (x *NodeAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAddress.ProtoReflect.Descriptor instead.
 func (*NodeAddress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{65}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *NodeAddress) GetNetwork() string {
@@ -7634,7 +8183,7 @@ type NodeFacts struct {
 
 func (x *NodeFacts) Reset() {
 	*x = NodeFacts{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7646,7 +8195,7 @@ func (x *NodeFacts) String() string {
 func (*NodeFacts) ProtoMessage() {}
 
 func (x *NodeFacts) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[66]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7659,7 +8208,7 @@ func (x *NodeFacts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeFacts.ProtoReflect.Descriptor instead.
 func (*NodeFacts) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{66}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *NodeFacts) GetVersion() string {
@@ -7827,7 +8376,7 @@ type MachineTypes struct {
 
 func (x *MachineTypes) Reset() {
 	*x = MachineTypes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7839,7 +8388,7 @@ func (x *MachineTypes) String() string {
 func (*MachineTypes) ProtoMessage() {}
 
 func (x *MachineTypes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[67]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7852,7 +8401,7 @@ func (x *MachineTypes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineTypes.ProtoReflect.Descriptor instead.
 func (*MachineTypes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{67}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *MachineTypes) GetCurrent() []string {
@@ -7884,7 +8433,7 @@ type SanPath struct {
 
 func (x *SanPath) Reset() {
 	*x = SanPath{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7896,7 +8445,7 @@ func (x *SanPath) String() string {
 func (*SanPath) ProtoMessage() {}
 
 func (x *SanPath) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[68]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7909,7 +8458,7 @@ func (x *SanPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SanPath.ProtoReflect.Descriptor instead.
 func (*SanPath) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{68}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SanPath) GetLun() string {
@@ -7964,7 +8513,7 @@ type Hardware struct {
 
 func (x *Hardware) Reset() {
 	*x = Hardware{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7976,7 +8525,7 @@ func (x *Hardware) String() string {
 func (*Hardware) ProtoMessage() {}
 
 func (x *Hardware) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[69]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7989,7 +8538,7 @@ func (x *Hardware) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hardware.ProtoReflect.Descriptor instead.
 func (*Hardware) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{69}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Hardware) GetEmulated() []string {
@@ -8014,7 +8563,7 @@ type NodeTrust struct {
 
 func (x *NodeTrust) Reset() {
 	*x = NodeTrust{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8026,7 +8575,7 @@ func (x *NodeTrust) String() string {
 func (*NodeTrust) ProtoMessage() {}
 
 func (x *NodeTrust) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[70]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8039,7 +8588,7 @@ func (x *NodeTrust) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeTrust.ProtoReflect.Descriptor instead.
 func (*NodeTrust) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{70}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *NodeTrust) GetHas() uint64 {
@@ -8096,7 +8645,7 @@ type Watchdog struct {
 
 func (x *Watchdog) Reset() {
 	*x = Watchdog{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8108,7 +8657,7 @@ func (x *Watchdog) String() string {
 func (*Watchdog) ProtoMessage() {}
 
 func (x *Watchdog) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[71]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8121,7 +8670,7 @@ func (x *Watchdog) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watchdog.ProtoReflect.Descriptor instead.
 func (*Watchdog) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{71}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Watchdog) GetDevice() string {
@@ -8156,7 +8705,7 @@ type Bridges struct {
 
 func (x *Bridges) Reset() {
 	*x = Bridges{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8168,7 +8717,7 @@ func (x *Bridges) String() string {
 func (*Bridges) ProtoMessage() {}
 
 func (x *Bridges) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[72]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8181,7 +8730,7 @@ func (x *Bridges) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridges.ProtoReflect.Descriptor instead.
 func (*Bridges) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{72}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Bridges) GetBridges() []*Bridge {
@@ -8209,7 +8758,7 @@ type Bridge struct {
 
 func (x *Bridge) Reset() {
 	*x = Bridge{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8221,7 +8770,7 @@ func (x *Bridge) String() string {
 func (*Bridge) ProtoMessage() {}
 
 func (x *Bridge) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[73]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8234,7 +8783,7 @@ func (x *Bridge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bridge.ProtoReflect.Descriptor instead.
 func (*Bridge) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{73}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *Bridge) GetName() string {
@@ -8269,7 +8818,7 @@ type CpuModel struct {
 
 func (x *CpuModel) Reset() {
 	*x = CpuModel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8281,7 +8830,7 @@ func (x *CpuModel) String() string {
 func (*CpuModel) ProtoMessage() {}
 
 func (x *CpuModel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[74]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8294,7 +8843,7 @@ func (x *CpuModel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CpuModel.ProtoReflect.Descriptor instead.
 func (*CpuModel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{74}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *CpuModel) GetName() string {
@@ -8323,7 +8872,7 @@ type Proof struct {
 
 func (x *Proof) Reset() {
 	*x = Proof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8335,7 +8884,7 @@ func (x *Proof) String() string {
 func (*Proof) ProtoMessage() {}
 
 func (x *Proof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[75]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8348,7 +8897,7 @@ func (x *Proof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Proof.ProtoReflect.Descriptor instead.
 func (*Proof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{75}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Proof) GetKind() ProofKind {
@@ -8398,7 +8947,7 @@ type Fence struct {
 
 func (x *Fence) Reset() {
 	*x = Fence{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8410,7 +8959,7 @@ func (x *Fence) String() string {
 func (*Fence) ProtoMessage() {}
 
 func (x *Fence) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[76]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8423,7 +8972,7 @@ func (x *Fence) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fence.ProtoReflect.Descriptor instead.
 func (*Fence) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{76}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Fence) GetEpoch() uint64 {
@@ -8523,7 +9072,7 @@ type Quorum struct {
 
 func (x *Quorum) Reset() {
 	*x = Quorum{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8535,7 +9084,7 @@ func (x *Quorum) String() string {
 func (*Quorum) ProtoMessage() {}
 
 func (x *Quorum) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[77]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8548,7 +9097,7 @@ func (x *Quorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quorum.ProtoReflect.Descriptor instead.
 func (*Quorum) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{77}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Quorum) GetMode() QuorumMode {
@@ -8638,7 +9187,7 @@ type Disk struct {
 
 func (x *Disk) Reset() {
 	*x = Disk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8650,7 +9199,7 @@ func (x *Disk) String() string {
 func (*Disk) ProtoMessage() {}
 
 func (x *Disk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[78]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8663,7 +9212,7 @@ func (x *Disk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disk.ProtoReflect.Descriptor instead.
 func (*Disk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{78}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *Disk) GetId() string {
@@ -8741,7 +9290,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8753,7 +9302,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[79]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8766,7 +9315,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{79}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *Claim) GetId() uint64 {
@@ -8830,7 +9379,7 @@ type Volume struct {
 
 func (x *Volume) Reset() {
 	*x = Volume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8842,7 +9391,7 @@ func (x *Volume) String() string {
 func (*Volume) ProtoMessage() {}
 
 func (x *Volume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[80]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8855,7 +9404,7 @@ func (x *Volume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Volume.ProtoReflect.Descriptor instead.
 func (*Volume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{80}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *Volume) GetName() string {
@@ -9059,7 +9608,7 @@ type UnmapStatus struct {
 
 func (x *UnmapStatus) Reset() {
 	*x = UnmapStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9071,7 +9620,7 @@ func (x *UnmapStatus) String() string {
 func (*UnmapStatus) ProtoMessage() {}
 
 func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[81]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9084,7 +9633,7 @@ func (x *UnmapStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnmapStatus.ProtoReflect.Descriptor instead.
 func (*UnmapStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{81}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *UnmapStatus) GetSweptPercent() uint32 {
@@ -9121,7 +9670,7 @@ type LeftKey struct {
 
 func (x *LeftKey) Reset() {
 	*x = LeftKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9133,7 +9682,7 @@ func (x *LeftKey) String() string {
 func (*LeftKey) ProtoMessage() {}
 
 func (x *LeftKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[82]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9146,7 +9695,7 @@ func (x *LeftKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftKey.ProtoReflect.Descriptor instead.
 func (*LeftKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *LeftKey) GetNode() uint64 {
@@ -9180,7 +9729,7 @@ type VolumeStatus struct {
 
 func (x *VolumeStatus) Reset() {
 	*x = VolumeStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9192,7 +9741,7 @@ func (x *VolumeStatus) String() string {
 func (*VolumeStatus) ProtoMessage() {}
 
 func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[83]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9205,7 +9754,7 @@ func (x *VolumeStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeStatus.ProtoReflect.Descriptor instead.
 func (*VolumeStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *VolumeStatus) GetState() string {
@@ -9261,7 +9810,7 @@ type HeldUp struct {
 
 func (x *HeldUp) Reset() {
 	*x = HeldUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9273,7 +9822,7 @@ func (x *HeldUp) String() string {
 func (*HeldUp) ProtoMessage() {}
 
 func (x *HeldUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[84]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9286,7 +9835,7 @@ func (x *HeldUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeldUp.ProtoReflect.Descriptor instead.
 func (*HeldUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *HeldUp) GetNode() uint64 {
@@ -9315,7 +9864,7 @@ type Pauses struct {
 
 func (x *Pauses) Reset() {
 	*x = Pauses{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9327,7 +9876,7 @@ func (x *Pauses) String() string {
 func (*Pauses) ProtoMessage() {}
 
 func (x *Pauses) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[85]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9340,7 +9889,7 @@ func (x *Pauses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Pauses.ProtoReflect.Descriptor instead.
 func (*Pauses) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *Pauses) GetCounts() []uint32 {
@@ -9412,7 +9961,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9424,7 +9973,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[86]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9437,7 +9986,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *Group) GetName() string {
@@ -9738,7 +10287,7 @@ type Watch struct {
 
 func (x *Watch) Reset() {
 	*x = Watch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9750,7 +10299,7 @@ func (x *Watch) String() string {
 func (*Watch) ProtoMessage() {}
 
 func (x *Watch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[87]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9763,7 +10312,7 @@ func (x *Watch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Watch.ProtoReflect.Descriptor instead.
 func (*Watch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *Watch) GetAgent() bool {
@@ -9836,7 +10385,7 @@ type GuestHealth struct {
 
 func (x *GuestHealth) Reset() {
 	*x = GuestHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9848,7 +10397,7 @@ func (x *GuestHealth) String() string {
 func (*GuestHealth) ProtoMessage() {}
 
 func (x *GuestHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[88]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9861,7 +10410,7 @@ func (x *GuestHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestHealth.ProtoReflect.Descriptor instead.
 func (*GuestHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *GuestHealth) GetAgent() Health {
@@ -9911,7 +10460,7 @@ type WatchAnswer struct {
 
 func (x *WatchAnswer) Reset() {
 	*x = WatchAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9923,7 +10472,7 @@ func (x *WatchAnswer) String() string {
 func (*WatchAnswer) ProtoMessage() {}
 
 func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[89]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9936,7 +10485,7 @@ func (x *WatchAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchAnswer.ProtoReflect.Descriptor instead.
 func (*WatchAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *WatchAnswer) GetAtMs() int64 {
@@ -9974,7 +10523,7 @@ type Resource struct {
 
 func (x *Resource) Reset() {
 	*x = Resource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9986,7 +10535,7 @@ func (x *Resource) String() string {
 func (*Resource) ProtoMessage() {}
 
 func (x *Resource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[90]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9999,7 +10548,7 @@ func (x *Resource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resource.ProtoReflect.Descriptor instead.
 func (*Resource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *Resource) GetName() string {
@@ -10046,7 +10595,7 @@ type AnyOf struct {
 
 func (x *AnyOf) Reset() {
 	*x = AnyOf{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10058,7 +10607,7 @@ func (x *AnyOf) String() string {
 func (*AnyOf) ProtoMessage() {}
 
 func (x *AnyOf) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[91]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10071,7 +10620,7 @@ func (x *AnyOf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnyOf.ProtoReflect.Descriptor instead.
 func (*AnyOf) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *AnyOf) GetResources() []string {
@@ -10098,7 +10647,7 @@ type ResourcePolicy struct {
 
 func (x *ResourcePolicy) Reset() {
 	*x = ResourcePolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10110,7 +10659,7 @@ func (x *ResourcePolicy) String() string {
 func (*ResourcePolicy) ProtoMessage() {}
 
 func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[92]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10123,7 +10672,7 @@ func (x *ResourcePolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourcePolicy.ProtoReflect.Descriptor instead.
 func (*ResourcePolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *ResourcePolicy) GetLooksAliveMs() int64 {
@@ -10197,7 +10746,7 @@ type ResourceStatus struct {
 
 func (x *ResourceStatus) Reset() {
 	*x = ResourceStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10209,7 +10758,7 @@ func (x *ResourceStatus) String() string {
 func (*ResourceStatus) ProtoMessage() {}
 
 func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[93]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10222,7 +10771,7 @@ func (x *ResourceStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceStatus.ProtoReflect.Descriptor instead.
 func (*ResourceStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *ResourceStatus) GetName() string {
@@ -10278,7 +10827,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10290,7 +10839,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[94]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10303,7 +10852,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *Failover) GetAtMs() int64 {
@@ -10341,7 +10890,7 @@ type GroupPolicy struct {
 
 func (x *GroupPolicy) Reset() {
 	*x = GroupPolicy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10353,7 +10902,7 @@ func (x *GroupPolicy) String() string {
 func (*GroupPolicy) ProtoMessage() {}
 
 func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[95]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10366,7 +10915,7 @@ func (x *GroupPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicy.ProtoReflect.Descriptor instead.
 func (*GroupPolicy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *GroupPolicy) GetPriority() Priority {
@@ -10467,7 +11016,7 @@ type Affinity struct {
 
 func (x *Affinity) Reset() {
 	*x = Affinity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10479,7 +11028,7 @@ func (x *Affinity) String() string {
 func (*Affinity) ProtoMessage() {}
 
 func (x *Affinity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[96]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10492,7 +11041,7 @@ func (x *Affinity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Affinity.ProtoReflect.Descriptor instead.
 func (*Affinity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *Affinity) GetName() string {
@@ -10542,7 +11091,7 @@ type Saving struct {
 
 func (x *Saving) Reset() {
 	*x = Saving{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10554,7 +11103,7 @@ func (x *Saving) String() string {
 func (*Saving) ProtoMessage() {}
 
 func (x *Saving) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[97]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10567,7 +11116,7 @@ func (x *Saving) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Saving.ProtoReflect.Descriptor instead.
 func (*Saving) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *Saving) GetId() uint64 {
@@ -10604,7 +11153,7 @@ type Control struct {
 
 func (x *Control) Reset() {
 	*x = Control{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10616,7 +11165,7 @@ func (x *Control) String() string {
 func (*Control) ProtoMessage() {}
 
 func (x *Control) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[98]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10629,7 +11178,7 @@ func (x *Control) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Control.ProtoReflect.Descriptor instead.
 func (*Control) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *Control) GetId() uint64 {
@@ -10670,7 +11219,7 @@ type GroupControl struct {
 
 func (x *GroupControl) Reset() {
 	*x = GroupControl{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10682,7 +11231,7 @@ func (x *GroupControl) String() string {
 func (*GroupControl) ProtoMessage() {}
 
 func (x *GroupControl) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[99]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10695,7 +11244,7 @@ func (x *GroupControl) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControl.ProtoReflect.Descriptor instead.
 func (*GroupControl) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *GroupControl) GetName() string {
@@ -10724,7 +11273,7 @@ type GroupControlEnd struct {
 
 func (x *GroupControlEnd) Reset() {
 	*x = GroupControlEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10736,7 +11285,7 @@ func (x *GroupControlEnd) String() string {
 func (*GroupControlEnd) ProtoMessage() {}
 
 func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[100]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10749,7 +11298,7 @@ func (x *GroupControlEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupControlEnd.ProtoReflect.Descriptor instead.
 func (*GroupControlEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *GroupControlEnd) GetName() string {
@@ -10791,7 +11340,7 @@ type GroupTags struct {
 
 func (x *GroupTags) Reset() {
 	*x = GroupTags{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10803,7 +11352,7 @@ func (x *GroupTags) String() string {
 func (*GroupTags) ProtoMessage() {}
 
 func (x *GroupTags) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[101]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10816,7 +11365,7 @@ func (x *GroupTags) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupTags.ProtoReflect.Descriptor instead.
 func (*GroupTags) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *GroupTags) GetName() string {
@@ -10852,7 +11401,7 @@ type GuestInfo struct {
 
 func (x *GuestInfo) Reset() {
 	*x = GuestInfo{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10864,7 +11413,7 @@ func (x *GuestInfo) String() string {
 func (*GuestInfo) ProtoMessage() {}
 
 func (x *GuestInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[102]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10877,7 +11426,7 @@ func (x *GuestInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GuestInfo.ProtoReflect.Descriptor instead.
 func (*GuestInfo) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *GuestInfo) GetHostName() string {
@@ -10912,7 +11461,7 @@ type GroupGuest struct {
 
 func (x *GroupGuest) Reset() {
 	*x = GroupGuest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10924,7 +11473,7 @@ func (x *GroupGuest) String() string {
 func (*GroupGuest) ProtoMessage() {}
 
 func (x *GroupGuest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[103]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10937,7 +11486,7 @@ func (x *GroupGuest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupGuest.ProtoReflect.Descriptor instead.
 func (*GroupGuest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *GroupGuest) GetName() string {
@@ -10979,7 +11528,7 @@ type Shutdown struct {
 
 func (x *Shutdown) Reset() {
 	*x = Shutdown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10991,7 +11540,7 @@ func (x *Shutdown) String() string {
 func (*Shutdown) ProtoMessage() {}
 
 func (x *Shutdown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[104]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11004,7 +11553,7 @@ func (x *Shutdown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shutdown.ProtoReflect.Descriptor instead.
 func (*Shutdown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *Shutdown) GetId() uint64 {
@@ -11080,7 +11629,7 @@ type ShutdownBegin struct {
 
 func (x *ShutdownBegin) Reset() {
 	*x = ShutdownBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11092,7 +11641,7 @@ func (x *ShutdownBegin) String() string {
 func (*ShutdownBegin) ProtoMessage() {}
 
 func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[105]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11105,7 +11654,7 @@ func (x *ShutdownBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownBegin.ProtoReflect.Descriptor instead.
 func (*ShutdownBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *ShutdownBegin) GetStop() bool {
@@ -11134,7 +11683,7 @@ type ShutdownHold struct {
 
 func (x *ShutdownHold) Reset() {
 	*x = ShutdownHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11146,7 +11695,7 @@ func (x *ShutdownHold) String() string {
 func (*ShutdownHold) ProtoMessage() {}
 
 func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[106]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11159,7 +11708,7 @@ func (x *ShutdownHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownHold.ProtoReflect.Descriptor instead.
 func (*ShutdownHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *ShutdownHold) GetId() uint64 {
@@ -11200,7 +11749,7 @@ type ShutdownAdvance struct {
 
 func (x *ShutdownAdvance) Reset() {
 	*x = ShutdownAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11212,7 +11761,7 @@ func (x *ShutdownAdvance) String() string {
 func (*ShutdownAdvance) ProtoMessage() {}
 
 func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[107]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11225,7 +11774,7 @@ func (x *ShutdownAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownAdvance.ProtoReflect.Descriptor instead.
 func (*ShutdownAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *ShutdownAdvance) GetId() uint64 {
@@ -11252,7 +11801,7 @@ type ShutdownNodeBack struct {
 
 func (x *ShutdownNodeBack) Reset() {
 	*x = ShutdownNodeBack{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11264,7 +11813,7 @@ func (x *ShutdownNodeBack) String() string {
 func (*ShutdownNodeBack) ProtoMessage() {}
 
 func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[108]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11277,7 +11826,7 @@ func (x *ShutdownNodeBack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownNodeBack.ProtoReflect.Descriptor instead.
 func (*ShutdownNodeBack) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *ShutdownNodeBack) GetId() uint64 {
@@ -11302,7 +11851,7 @@ type ShutdownCancel struct {
 
 func (x *ShutdownCancel) Reset() {
 	*x = ShutdownCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11314,7 +11863,7 @@ func (x *ShutdownCancel) String() string {
 func (*ShutdownCancel) ProtoMessage() {}
 
 func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[109]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11327,7 +11876,7 @@ func (x *ShutdownCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ShutdownCancel.ProtoReflect.Descriptor instead.
 func (*ShutdownCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 // SavedState is a VM's memory and devices in a file of its directory. It is used once.
@@ -11350,7 +11899,7 @@ type SavedState struct {
 
 func (x *SavedState) Reset() {
 	*x = SavedState{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11362,7 +11911,7 @@ func (x *SavedState) String() string {
 func (*SavedState) ProtoMessage() {}
 
 func (x *SavedState) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[110]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11375,7 +11924,7 @@ func (x *SavedState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedState.ProtoReflect.Descriptor instead.
 func (*SavedState) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *SavedState) GetId() uint64 {
@@ -11485,7 +12034,7 @@ type Checkpoints struct {
 
 func (x *Checkpoints) Reset() {
 	*x = Checkpoints{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11497,7 +12046,7 @@ func (x *Checkpoints) String() string {
 func (*Checkpoints) ProtoMessage() {}
 
 func (x *Checkpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[111]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11510,7 +12059,7 @@ func (x *Checkpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoints.ProtoReflect.Descriptor instead.
 func (*Checkpoints) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Checkpoints) GetList() []*Checkpoint {
@@ -11665,7 +12214,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11677,7 +12226,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[112]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11690,7 +12239,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *Checkpoint) GetId() uint64 {
@@ -11781,7 +12330,7 @@ type CheckpointDisk struct {
 
 func (x *CheckpointDisk) Reset() {
 	*x = CheckpointDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11793,7 +12342,7 @@ func (x *CheckpointDisk) String() string {
 func (*CheckpointDisk) ProtoMessage() {}
 
 func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[113]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11806,7 +12355,7 @@ func (x *CheckpointDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDisk.ProtoReflect.Descriptor instead.
 func (*CheckpointDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *CheckpointDisk) GetPath() string {
@@ -11849,7 +12398,7 @@ type CheckpointRequest struct {
 
 func (x *CheckpointRequest) Reset() {
 	*x = CheckpointRequest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11861,7 +12410,7 @@ func (x *CheckpointRequest) String() string {
 func (*CheckpointRequest) ProtoMessage() {}
 
 func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[114]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11874,7 +12423,7 @@ func (x *CheckpointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRequest.ProtoReflect.Descriptor instead.
 func (*CheckpointRequest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *CheckpointRequest) GetId() uint64 {
@@ -11961,7 +12510,7 @@ type SavedBy struct {
 
 func (x *SavedBy) Reset() {
 	*x = SavedBy{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11973,7 +12522,7 @@ func (x *SavedBy) String() string {
 func (*SavedBy) ProtoMessage() {}
 
 func (x *SavedBy) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[115]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11986,7 +12535,7 @@ func (x *SavedBy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SavedBy.ProtoReflect.Descriptor instead.
 func (*SavedBy) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *SavedBy) GetNode() string {
@@ -12085,7 +12634,7 @@ type StorageMove struct {
 
 func (x *StorageMove) Reset() {
 	*x = StorageMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12097,7 +12646,7 @@ func (x *StorageMove) String() string {
 func (*StorageMove) ProtoMessage() {}
 
 func (x *StorageMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[116]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12110,7 +12659,7 @@ func (x *StorageMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMove.ProtoReflect.Descriptor instead.
 func (*StorageMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *StorageMove) GetId() uint64 {
@@ -12195,7 +12744,7 @@ type Cards struct {
 
 func (x *Cards) Reset() {
 	*x = Cards{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12207,7 +12756,7 @@ func (x *Cards) String() string {
 func (*Cards) ProtoMessage() {}
 
 func (x *Cards) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[117]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12220,7 +12769,7 @@ func (x *Cards) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cards.ProtoReflect.Descriptor instead.
 func (*Cards) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *Cards) GetNetworks() []string {
@@ -12258,7 +12807,7 @@ type GroupStatus struct {
 
 func (x *GroupStatus) Reset() {
 	*x = GroupStatus{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12270,7 +12819,7 @@ func (x *GroupStatus) String() string {
 func (*GroupStatus) ProtoMessage() {}
 
 func (x *GroupStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[118]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12283,7 +12832,7 @@ func (x *GroupStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupStatus.ProtoReflect.Descriptor instead.
 func (*GroupStatus) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *GroupStatus) GetState() GroupState {
@@ -12387,7 +12936,7 @@ type MachineSize struct {
 
 func (x *MachineSize) Reset() {
 	*x = MachineSize{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12399,7 +12948,7 @@ func (x *MachineSize) String() string {
 func (*MachineSize) ProtoMessage() {}
 
 func (x *MachineSize) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[119]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12412,7 +12961,7 @@ func (x *MachineSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineSize.ProtoReflect.Descriptor instead.
 func (*MachineSize) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *MachineSize) GetMemoryMib() uint64 {
@@ -12485,7 +13034,7 @@ type Migration struct {
 
 func (x *Migration) Reset() {
 	*x = Migration{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12497,7 +13046,7 @@ func (x *Migration) String() string {
 func (*Migration) ProtoMessage() {}
 
 func (x *Migration) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[120]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12510,7 +13059,7 @@ func (x *Migration) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Migration.ProtoReflect.Descriptor instead.
 func (*Migration) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *Migration) GetId() uint64 {
@@ -12621,7 +13170,7 @@ type Event struct {
 
 func (x *Event) Reset() {
 	*x = Event{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12633,7 +13182,7 @@ func (x *Event) String() string {
 func (*Event) ProtoMessage() {}
 
 func (x *Event) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[121]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12646,7 +13195,7 @@ func (x *Event) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Event.ProtoReflect.Descriptor instead.
 func (*Event) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *Event) GetId() uint64 {
@@ -12722,7 +13271,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12734,7 +13283,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[122]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12747,7 +13296,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *Applied) GetId() uint64 {
@@ -12775,7 +13324,7 @@ type Result struct {
 
 func (x *Result) Reset() {
 	*x = Result{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12787,7 +13336,7 @@ func (x *Result) String() string {
 func (*Result) ProtoMessage() {}
 
 func (x *Result) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[123]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12800,7 +13349,7 @@ func (x *Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Result.ProtoReflect.Descriptor instead.
 func (*Result) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *Result) GetCode() Code {
@@ -12978,6 +13527,11 @@ type Command struct {
 	//	*Command_UserDirectorySet
 	//	*Command_UserDirectoryRemove
 	//	*Command_UserDirectoryGrant
+	//	*Command_SignInPolicySet
+	//	*Command_SessionsSeen
+	//	*Command_AccessEnd
+	//	*Command_AccountWrongCodes
+	//	*Command_ConsoleKeySet
 	//	*Command_GroupControl
 	//	*Command_GroupControlEnd
 	//	*Command_GroupTags
@@ -13006,7 +13560,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13018,7 +13572,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[124]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13031,7 +13585,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *Command) GetId() uint64 {
@@ -14370,6 +14924,51 @@ func (x *Command) GetUserDirectoryGrant() *UserDirectoryGrant {
 	return nil
 }
 
+func (x *Command) GetSignInPolicySet() *SignInPolicySet {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SignInPolicySet); ok {
+			return x.SignInPolicySet
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetSessionsSeen() *SessionsSeen {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_SessionsSeen); ok {
+			return x.SessionsSeen
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAccessEnd() *AccessEnd {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AccessEnd); ok {
+			return x.AccessEnd
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetAccountWrongCodes() *AccountWrongCodes {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_AccountWrongCodes); ok {
+			return x.AccountWrongCodes
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetConsoleKeySet() *ConsoleKey {
+	if x != nil {
+		if x, ok := x.Kind.(*Command_ConsoleKeySet); ok {
+			return x.ConsoleKeySet
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetGroupControl() *GroupControl {
 	if x != nil {
 		if x, ok := x.Kind.(*Command_GroupControl); ok {
@@ -15135,6 +15734,26 @@ type Command_UserDirectoryGrant struct {
 	UserDirectoryGrant *UserDirectoryGrant `protobuf:"bytes,1757,opt,name=user_directory_grant,json=userDirectoryGrant,proto3,oneof"`
 }
 
+type Command_SignInPolicySet struct {
+	SignInPolicySet *SignInPolicySet `protobuf:"bytes,2100,opt,name=sign_in_policy_set,json=signInPolicySet,proto3,oneof"`
+}
+
+type Command_SessionsSeen struct {
+	SessionsSeen *SessionsSeen `protobuf:"bytes,2101,opt,name=sessions_seen,json=sessionsSeen,proto3,oneof"`
+}
+
+type Command_AccessEnd struct {
+	AccessEnd *AccessEnd `protobuf:"bytes,2102,opt,name=access_end,json=accessEnd,proto3,oneof"`
+}
+
+type Command_AccountWrongCodes struct {
+	AccountWrongCodes *AccountWrongCodes `protobuf:"bytes,2103,opt,name=account_wrong_codes,json=accountWrongCodes,proto3,oneof"`
+}
+
+type Command_ConsoleKeySet struct {
+	ConsoleKeySet *ConsoleKey `protobuf:"bytes,2104,opt,name=console_key_set,json=consoleKeySet,proto3,oneof"`
+}
+
 type Command_GroupControl struct {
 	GroupControl *GroupControl `protobuf:"bytes,1700,opt,name=group_control,json=groupControl,proto3,oneof"`
 }
@@ -15505,6 +16124,16 @@ func (*Command_UserDirectoryRemove) isCommand_Kind() {}
 
 func (*Command_UserDirectoryGrant) isCommand_Kind() {}
 
+func (*Command_SignInPolicySet) isCommand_Kind() {}
+
+func (*Command_SessionsSeen) isCommand_Kind() {}
+
+func (*Command_AccessEnd) isCommand_Kind() {}
+
+func (*Command_AccountWrongCodes) isCommand_Kind() {}
+
+func (*Command_ConsoleKeySet) isCommand_Kind() {}
+
 func (*Command_GroupControl) isCommand_Kind() {}
 
 func (*Command_GroupControlEnd) isCommand_Kind() {}
@@ -15563,7 +16192,7 @@ type TaskBegin struct {
 
 func (x *TaskBegin) Reset() {
 	*x = TaskBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15575,7 +16204,7 @@ func (x *TaskBegin) String() string {
 func (*TaskBegin) ProtoMessage() {}
 
 func (x *TaskBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[125]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15588,7 +16217,7 @@ func (x *TaskBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBegin.ProtoReflect.Descriptor instead.
 func (*TaskBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *TaskBegin) GetOperation() Operation {
@@ -15650,7 +16279,7 @@ type TaskCommit struct {
 
 func (x *TaskCommit) Reset() {
 	*x = TaskCommit{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15662,7 +16291,7 @@ func (x *TaskCommit) String() string {
 func (*TaskCommit) ProtoMessage() {}
 
 func (x *TaskCommit) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[126]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15675,7 +16304,7 @@ func (x *TaskCommit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCommit.ProtoReflect.Descriptor instead.
 func (*TaskCommit) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *TaskCommit) GetId() uint64 {
@@ -15697,7 +16326,7 @@ type TaskEnd struct {
 
 func (x *TaskEnd) Reset() {
 	*x = TaskEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15709,7 +16338,7 @@ func (x *TaskEnd) String() string {
 func (*TaskEnd) ProtoMessage() {}
 
 func (x *TaskEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[127]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15722,7 +16351,7 @@ func (x *TaskEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskEnd.ProtoReflect.Descriptor instead.
 func (*TaskEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *TaskEnd) GetId() uint64 {
@@ -15756,7 +16385,7 @@ type TaskCancel struct {
 
 func (x *TaskCancel) Reset() {
 	*x = TaskCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15768,7 +16397,7 @@ func (x *TaskCancel) String() string {
 func (*TaskCancel) ProtoMessage() {}
 
 func (x *TaskCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[128]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15781,7 +16410,7 @@ func (x *TaskCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskCancel.ProtoReflect.Descriptor instead.
 func (*TaskCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *TaskCancel) GetId() uint64 {
@@ -15808,7 +16437,7 @@ type TaskProgress struct {
 
 func (x *TaskProgress) Reset() {
 	*x = TaskProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15820,7 +16449,7 @@ func (x *TaskProgress) String() string {
 func (*TaskProgress) ProtoMessage() {}
 
 func (x *TaskProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[129]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15833,7 +16462,7 @@ func (x *TaskProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskProgress.ProtoReflect.Descriptor instead.
 func (*TaskProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *TaskProgress) GetTasks() []*TaskBytes {
@@ -15855,7 +16484,7 @@ type TaskBytes struct {
 
 func (x *TaskBytes) Reset() {
 	*x = TaskBytes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15867,7 +16496,7 @@ func (x *TaskBytes) String() string {
 func (*TaskBytes) ProtoMessage() {}
 
 func (x *TaskBytes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[130]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15880,7 +16509,7 @@ func (x *TaskBytes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskBytes.ProtoReflect.Descriptor instead.
 func (*TaskBytes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *TaskBytes) GetMachine() string {
@@ -15922,7 +16551,7 @@ type ReplicaYield struct {
 
 func (x *ReplicaYield) Reset() {
 	*x = ReplicaYield{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15934,7 +16563,7 @@ func (x *ReplicaYield) String() string {
 func (*ReplicaYield) ProtoMessage() {}
 
 func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[131]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15947,7 +16576,7 @@ func (x *ReplicaYield) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaYield.ProtoReflect.Descriptor instead.
 func (*ReplicaYield) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *ReplicaYield) GetMachine() string {
@@ -15973,7 +16602,7 @@ type LeftoverRemoved struct {
 
 func (x *LeftoverRemoved) Reset() {
 	*x = LeftoverRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15985,7 +16614,7 @@ func (x *LeftoverRemoved) String() string {
 func (*LeftoverRemoved) ProtoMessage() {}
 
 func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[132]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15998,7 +16627,7 @@ func (x *LeftoverRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeftoverRemoved.ProtoReflect.Descriptor instead.
 func (*LeftoverRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *LeftoverRemoved) GetMove() uint64 {
@@ -16018,7 +16647,7 @@ type NotifyAdd struct {
 
 func (x *NotifyAdd) Reset() {
 	*x = NotifyAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16030,7 +16659,7 @@ func (x *NotifyAdd) String() string {
 func (*NotifyAdd) ProtoMessage() {}
 
 func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[133]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16043,7 +16672,7 @@ func (x *NotifyAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdd.ProtoReflect.Descriptor instead.
 func (*NotifyAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *NotifyAdd) GetTarget() *NotifyTarget {
@@ -16062,7 +16691,7 @@ type NotifyRemove struct {
 
 func (x *NotifyRemove) Reset() {
 	*x = NotifyRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16074,7 +16703,7 @@ func (x *NotifyRemove) String() string {
 func (*NotifyRemove) ProtoMessage() {}
 
 func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[134]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16087,7 +16716,7 @@ func (x *NotifyRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyRemove.ProtoReflect.Descriptor instead.
 func (*NotifyRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *NotifyRemove) GetName() string {
@@ -16109,7 +16738,7 @@ type NotifyAdvance struct {
 
 func (x *NotifyAdvance) Reset() {
 	*x = NotifyAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16121,7 +16750,7 @@ func (x *NotifyAdvance) String() string {
 func (*NotifyAdvance) ProtoMessage() {}
 
 func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[135]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16134,7 +16763,7 @@ func (x *NotifyAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotifyAdvance.ProtoReflect.Descriptor instead.
 func (*NotifyAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *NotifyAdvance) GetName() string {
@@ -16170,7 +16799,7 @@ type BackupTargetSet struct {
 
 func (x *BackupTargetSet) Reset() {
 	*x = BackupTargetSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16182,7 +16811,7 @@ func (x *BackupTargetSet) String() string {
 func (*BackupTargetSet) ProtoMessage() {}
 
 func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[136]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16195,7 +16824,7 @@ func (x *BackupTargetSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetSet.ProtoReflect.Descriptor instead.
 func (*BackupTargetSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *BackupTargetSet) GetTarget() *BackupTarget {
@@ -16228,7 +16857,7 @@ type BackupTargetRemove struct {
 
 func (x *BackupTargetRemove) Reset() {
 	*x = BackupTargetRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16240,7 +16869,7 @@ func (x *BackupTargetRemove) String() string {
 func (*BackupTargetRemove) ProtoMessage() {}
 
 func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[137]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16253,7 +16882,7 @@ func (x *BackupTargetRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupTargetRemove.ProtoReflect.Descriptor instead.
 func (*BackupTargetRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *BackupTargetRemove) GetName() string {
@@ -16273,7 +16902,7 @@ type BackupScheduleSet struct {
 
 func (x *BackupScheduleSet) Reset() {
 	*x = BackupScheduleSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16285,7 +16914,7 @@ func (x *BackupScheduleSet) String() string {
 func (*BackupScheduleSet) ProtoMessage() {}
 
 func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[138]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16298,7 +16927,7 @@ func (x *BackupScheduleSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleSet.ProtoReflect.Descriptor instead.
 func (*BackupScheduleSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *BackupScheduleSet) GetSchedule() *BackupSchedule {
@@ -16317,7 +16946,7 @@ type BackupScheduleRemove struct {
 
 func (x *BackupScheduleRemove) Reset() {
 	*x = BackupScheduleRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16329,7 +16958,7 @@ func (x *BackupScheduleRemove) String() string {
 func (*BackupScheduleRemove) ProtoMessage() {}
 
 func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[139]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16342,7 +16971,7 @@ func (x *BackupScheduleRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupScheduleRemove.ProtoReflect.Descriptor instead.
 func (*BackupScheduleRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *BackupScheduleRemove) GetName() string {
@@ -16367,7 +16996,7 @@ type BackupSlot struct {
 
 func (x *BackupSlot) Reset() {
 	*x = BackupSlot{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16379,7 +17008,7 @@ func (x *BackupSlot) String() string {
 func (*BackupSlot) ProtoMessage() {}
 
 func (x *BackupSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[140]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16392,7 +17021,7 @@ func (x *BackupSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupSlot.ProtoReflect.Descriptor instead.
 func (*BackupSlot) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *BackupSlot) GetSchedule() string {
@@ -16441,7 +17070,7 @@ type BackupRun struct {
 
 func (x *BackupRun) Reset() {
 	*x = BackupRun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16453,7 +17082,7 @@ func (x *BackupRun) String() string {
 func (*BackupRun) ProtoMessage() {}
 
 func (x *BackupRun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[141]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16466,7 +17095,7 @@ func (x *BackupRun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRun.ProtoReflect.Descriptor instead.
 func (*BackupRun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *BackupRun) GetMachines() []string {
@@ -16493,7 +17122,7 @@ type BackupCancel struct {
 
 func (x *BackupCancel) Reset() {
 	*x = BackupCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16505,7 +17134,7 @@ func (x *BackupCancel) String() string {
 func (*BackupCancel) ProtoMessage() {}
 
 func (x *BackupCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[142]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16518,7 +17147,7 @@ func (x *BackupCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupCancel.ProtoReflect.Descriptor instead.
 func (*BackupCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *BackupCancel) GetMachine() string {
@@ -16549,7 +17178,7 @@ type BackupBegin struct {
 
 func (x *BackupBegin) Reset() {
 	*x = BackupBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16561,7 +17190,7 @@ func (x *BackupBegin) String() string {
 func (*BackupBegin) ProtoMessage() {}
 
 func (x *BackupBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[143]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16574,7 +17203,7 @@ func (x *BackupBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupBegin.ProtoReflect.Descriptor instead.
 func (*BackupBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *BackupBegin) GetMachine() string {
@@ -16627,7 +17256,7 @@ type BackupEnd struct {
 
 func (x *BackupEnd) Reset() {
 	*x = BackupEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16639,7 +17268,7 @@ func (x *BackupEnd) String() string {
 func (*BackupEnd) ProtoMessage() {}
 
 func (x *BackupEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[144]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16652,7 +17281,7 @@ func (x *BackupEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupEnd.ProtoReflect.Descriptor instead.
 func (*BackupEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *BackupEnd) GetMachine() string {
@@ -16711,7 +17340,7 @@ type BackupRead struct {
 
 func (x *BackupRead) Reset() {
 	*x = BackupRead{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16723,7 +17352,7 @@ func (x *BackupRead) String() string {
 func (*BackupRead) ProtoMessage() {}
 
 func (x *BackupRead) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[145]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16736,7 +17365,7 @@ func (x *BackupRead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRead.ProtoReflect.Descriptor instead.
 func (*BackupRead) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *BackupRead) GetMachine() string {
@@ -16779,7 +17408,7 @@ type BackupChecked struct {
 
 func (x *BackupChecked) Reset() {
 	*x = BackupChecked{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16791,7 +17420,7 @@ func (x *BackupChecked) String() string {
 func (*BackupChecked) ProtoMessage() {}
 
 func (x *BackupChecked) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[146]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16804,7 +17433,7 @@ func (x *BackupChecked) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupChecked.ProtoReflect.Descriptor instead.
 func (*BackupChecked) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *BackupChecked) GetMachine() string {
@@ -16837,7 +17466,7 @@ type BackupReportingSet struct {
 
 func (x *BackupReportingSet) Reset() {
 	*x = BackupReportingSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16849,7 +17478,7 @@ func (x *BackupReportingSet) String() string {
 func (*BackupReportingSet) ProtoMessage() {}
 
 func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[147]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16862,7 +17491,7 @@ func (x *BackupReportingSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReportingSet.ProtoReflect.Descriptor instead.
 func (*BackupReportingSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *BackupReportingSet) GetReporting() *BackupReporting {
@@ -16885,7 +17514,7 @@ type BackupReport struct {
 
 func (x *BackupReport) Reset() {
 	*x = BackupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16897,7 +17526,7 @@ func (x *BackupReport) String() string {
 func (*BackupReport) ProtoMessage() {}
 
 func (x *BackupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[148]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16910,7 +17539,7 @@ func (x *BackupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupReport.ProtoReflect.Descriptor instead.
 func (*BackupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *BackupReport) GetAfterMs() int64 {
@@ -16954,7 +17583,7 @@ type BackupLatest struct {
 
 func (x *BackupLatest) Reset() {
 	*x = BackupLatest{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16966,7 +17595,7 @@ func (x *BackupLatest) String() string {
 func (*BackupLatest) ProtoMessage() {}
 
 func (x *BackupLatest) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[149]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16979,7 +17608,7 @@ func (x *BackupLatest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupLatest.ProtoReflect.Descriptor instead.
 func (*BackupLatest) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *BackupLatest) GetMachine() string {
@@ -17020,7 +17649,7 @@ type PeerInvite struct {
 
 func (x *PeerInvite) Reset() {
 	*x = PeerInvite{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17032,7 +17661,7 @@ func (x *PeerInvite) String() string {
 func (*PeerInvite) ProtoMessage() {}
 
 func (x *PeerInvite) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[150]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17045,7 +17674,7 @@ func (x *PeerInvite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerInvite.ProtoReflect.Descriptor instead.
 func (*PeerInvite) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *PeerInvite) GetInvitation() *Invitation {
@@ -17065,7 +17694,7 @@ type PeerAdd struct {
 
 func (x *PeerAdd) Reset() {
 	*x = PeerAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17077,7 +17706,7 @@ func (x *PeerAdd) String() string {
 func (*PeerAdd) ProtoMessage() {}
 
 func (x *PeerAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[151]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17090,7 +17719,7 @@ func (x *PeerAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerAdd.ProtoReflect.Descriptor instead.
 func (*PeerAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *PeerAdd) GetPeer() *Peer {
@@ -17118,7 +17747,7 @@ type PeerSet struct {
 
 func (x *PeerSet) Reset() {
 	*x = PeerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17130,7 +17759,7 @@ func (x *PeerSet) String() string {
 func (*PeerSet) ProtoMessage() {}
 
 func (x *PeerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[152]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17143,7 +17772,7 @@ func (x *PeerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerSet.ProtoReflect.Descriptor instead.
 func (*PeerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *PeerSet) GetName() string {
@@ -17176,7 +17805,7 @@ type PeerRemove struct {
 
 func (x *PeerRemove) Reset() {
 	*x = PeerRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17188,7 +17817,7 @@ func (x *PeerRemove) String() string {
 func (*PeerRemove) ProtoMessage() {}
 
 func (x *PeerRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[153]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17201,7 +17830,7 @@ func (x *PeerRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerRemove.ProtoReflect.Descriptor instead.
 func (*PeerRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *PeerRemove) GetName() string {
@@ -17227,7 +17856,7 @@ type PeerHeard struct {
 
 func (x *PeerHeard) Reset() {
 	*x = PeerHeard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17239,7 +17868,7 @@ func (x *PeerHeard) String() string {
 func (*PeerHeard) ProtoMessage() {}
 
 func (x *PeerHeard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[154]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17252,7 +17881,7 @@ func (x *PeerHeard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerHeard.ProtoReflect.Descriptor instead.
 func (*PeerHeard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *PeerHeard) GetPeer() string {
@@ -17312,7 +17941,7 @@ type SiteAlive struct {
 
 func (x *SiteAlive) Reset() {
 	*x = SiteAlive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17324,7 +17953,7 @@ func (x *SiteAlive) String() string {
 func (*SiteAlive) ProtoMessage() {}
 
 func (x *SiteAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[155]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17337,7 +17966,7 @@ func (x *SiteAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SiteAlive.ProtoReflect.Descriptor instead.
 func (*SiteAlive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 type ReplicaEnable struct {
@@ -17353,7 +17982,7 @@ type ReplicaEnable struct {
 
 func (x *ReplicaEnable) Reset() {
 	*x = ReplicaEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17365,7 +17994,7 @@ func (x *ReplicaEnable) String() string {
 func (*ReplicaEnable) ProtoMessage() {}
 
 func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[156]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17378,7 +18007,7 @@ func (x *ReplicaEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaEnable.ProtoReflect.Descriptor instead.
 func (*ReplicaEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *ReplicaEnable) GetMachine() string {
@@ -17425,7 +18054,7 @@ type ReplicaDisable struct {
 
 func (x *ReplicaDisable) Reset() {
 	*x = ReplicaDisable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17437,7 +18066,7 @@ func (x *ReplicaDisable) String() string {
 func (*ReplicaDisable) ProtoMessage() {}
 
 func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[157]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17450,7 +18079,7 @@ func (x *ReplicaDisable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDisable.ProtoReflect.Descriptor instead.
 func (*ReplicaDisable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *ReplicaDisable) GetMachine() string {
@@ -17470,7 +18099,7 @@ type ReplicaDue struct {
 
 func (x *ReplicaDue) Reset() {
 	*x = ReplicaDue{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17482,7 +18111,7 @@ func (x *ReplicaDue) String() string {
 func (*ReplicaDue) ProtoMessage() {}
 
 func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[158]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17495,7 +18124,7 @@ func (x *ReplicaDue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaDue.ProtoReflect.Descriptor instead.
 func (*ReplicaDue) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *ReplicaDue) GetMachine() string {
@@ -17514,7 +18143,7 @@ type ReplicaLate struct {
 
 func (x *ReplicaLate) Reset() {
 	*x = ReplicaLate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17526,7 +18155,7 @@ func (x *ReplicaLate) String() string {
 func (*ReplicaLate) ProtoMessage() {}
 
 func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[159]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17539,7 +18168,7 @@ func (x *ReplicaLate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLate.ProtoReflect.Descriptor instead.
 func (*ReplicaLate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *ReplicaLate) GetMachine() string {
@@ -17564,7 +18193,7 @@ type ReplicaReceive struct {
 
 func (x *ReplicaReceive) Reset() {
 	*x = ReplicaReceive{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17576,7 +18205,7 @@ func (x *ReplicaReceive) String() string {
 func (*ReplicaReceive) ProtoMessage() {}
 
 func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[160]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17589,7 +18218,7 @@ func (x *ReplicaReceive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReceive.ProtoReflect.Descriptor instead.
 func (*ReplicaReceive) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *ReplicaReceive) GetPeer() string {
@@ -17639,7 +18268,7 @@ type ReplicaLeave struct {
 
 func (x *ReplicaLeave) Reset() {
 	*x = ReplicaLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +18280,7 @@ func (x *ReplicaLeave) String() string {
 func (*ReplicaLeave) ProtoMessage() {}
 
 func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[161]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +18293,7 @@ func (x *ReplicaLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaLeave.ProtoReflect.Descriptor instead.
 func (*ReplicaLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ReplicaLeave) GetMachine() string {
@@ -17699,7 +18328,7 @@ type ReplicaTake struct {
 
 func (x *ReplicaTake) Reset() {
 	*x = ReplicaTake{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17711,7 +18340,7 @@ func (x *ReplicaTake) String() string {
 func (*ReplicaTake) ProtoMessage() {}
 
 func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[162]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17724,7 +18353,7 @@ func (x *ReplicaTake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaTake.ProtoReflect.Descriptor instead.
 func (*ReplicaTake) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ReplicaTake) GetMachine() string {
@@ -17758,7 +18387,7 @@ type ReplicaRestore struct {
 
 func (x *ReplicaRestore) Reset() {
 	*x = ReplicaRestore{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17770,7 +18399,7 @@ func (x *ReplicaRestore) String() string {
 func (*ReplicaRestore) ProtoMessage() {}
 
 func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[163]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17783,7 +18412,7 @@ func (x *ReplicaRestore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaRestore.ProtoReflect.Descriptor instead.
 func (*ReplicaRestore) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ReplicaRestore) GetReplica() *Replica {
@@ -17804,7 +18433,7 @@ type AuthorityAdd struct {
 
 func (x *AuthorityAdd) Reset() {
 	*x = AuthorityAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17816,7 +18445,7 @@ func (x *AuthorityAdd) String() string {
 func (*AuthorityAdd) ProtoMessage() {}
 
 func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[164]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17829,7 +18458,7 @@ func (x *AuthorityAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdd.ProtoReflect.Descriptor instead.
 func (*AuthorityAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AuthorityAdd) GetCertificate() []byte {
@@ -17857,7 +18486,7 @@ type AuthorityAdvance struct {
 
 func (x *AuthorityAdvance) Reset() {
 	*x = AuthorityAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17869,7 +18498,7 @@ func (x *AuthorityAdvance) String() string {
 func (*AuthorityAdvance) ProtoMessage() {}
 
 func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[165]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17882,7 +18511,7 @@ func (x *AuthorityAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorityAdvance.ProtoReflect.Descriptor instead.
 func (*AuthorityAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuthorityAdvance) GetId() uint64 {
@@ -17911,7 +18540,7 @@ type AdministratorAdd struct {
 
 func (x *AdministratorAdd) Reset() {
 	*x = AdministratorAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17923,7 +18552,7 @@ func (x *AdministratorAdd) String() string {
 func (*AdministratorAdd) ProtoMessage() {}
 
 func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[166]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17936,7 +18565,7 @@ func (x *AdministratorAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorAdd.ProtoReflect.Descriptor instead.
 func (*AdministratorAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{166}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *AdministratorAdd) GetAdministrator() *Administrator {
@@ -17963,7 +18592,7 @@ type AdministratorRemove struct {
 
 func (x *AdministratorRemove) Reset() {
 	*x = AdministratorRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17975,7 +18604,7 @@ func (x *AdministratorRemove) String() string {
 func (*AdministratorRemove) ProtoMessage() {}
 
 func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[167]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17988,7 +18617,7 @@ func (x *AdministratorRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdministratorRemove.ProtoReflect.Descriptor instead.
 func (*AdministratorRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{167}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *AdministratorRemove) GetUser() string {
@@ -18009,7 +18638,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18021,7 +18650,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[168]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18034,7 +18663,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{168}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *GossipKey) GetGeneration() uint64 {
@@ -18061,7 +18690,7 @@ type ClusterUpgrade struct {
 
 func (x *ClusterUpgrade) Reset() {
 	*x = ClusterUpgrade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18073,7 +18702,7 @@ func (x *ClusterUpgrade) String() string {
 func (*ClusterUpgrade) ProtoMessage() {}
 
 func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[169]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18086,7 +18715,7 @@ func (x *ClusterUpgrade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterUpgrade.ProtoReflect.Descriptor instead.
 func (*ClusterUpgrade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{169}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *ClusterUpgrade) GetFormat() uint32 {
@@ -18105,7 +18734,7 @@ type NodeAdd struct {
 
 func (x *NodeAdd) Reset() {
 	*x = NodeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18117,7 +18746,7 @@ func (x *NodeAdd) String() string {
 func (*NodeAdd) ProtoMessage() {}
 
 func (x *NodeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[170]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18130,7 +18759,7 @@ func (x *NodeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeAdd.ProtoReflect.Descriptor instead.
 func (*NodeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{170}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *NodeAdd) GetNode() *Node {
@@ -18149,7 +18778,7 @@ type NodeRemove struct {
 
 func (x *NodeRemove) Reset() {
 	*x = NodeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18161,7 +18790,7 @@ func (x *NodeRemove) String() string {
 func (*NodeRemove) ProtoMessage() {}
 
 func (x *NodeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[171]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18174,7 +18803,7 @@ func (x *NodeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRemove.ProtoReflect.Descriptor instead.
 func (*NodeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{171}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *NodeRemove) GetNode() uint64 {
@@ -18194,7 +18823,7 @@ type NodeLeave struct {
 
 func (x *NodeLeave) Reset() {
 	*x = NodeLeave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18206,7 +18835,7 @@ func (x *NodeLeave) String() string {
 func (*NodeLeave) ProtoMessage() {}
 
 func (x *NodeLeave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[172]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18219,7 +18848,7 @@ func (x *NodeLeave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeLeave.ProtoReflect.Descriptor instead.
 func (*NodeLeave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{172}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *NodeLeave) GetNode() uint64 {
@@ -18246,7 +18875,7 @@ type NodeSet struct {
 
 func (x *NodeSet) Reset() {
 	*x = NodeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18258,7 +18887,7 @@ func (x *NodeSet) String() string {
 func (*NodeSet) ProtoMessage() {}
 
 func (x *NodeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[173]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18271,7 +18900,7 @@ func (x *NodeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeSet.ProtoReflect.Descriptor instead.
 func (*NodeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{173}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *NodeSet) GetNode() uint64 {
@@ -18306,7 +18935,7 @@ type NodeDown struct {
 
 func (x *NodeDown) Reset() {
 	*x = NodeDown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18318,7 +18947,7 @@ func (x *NodeDown) String() string {
 func (*NodeDown) ProtoMessage() {}
 
 func (x *NodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[174]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18331,7 +18960,7 @@ func (x *NodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDown.ProtoReflect.Descriptor instead.
 func (*NodeDown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{174}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *NodeDown) GetNode() uint64 {
@@ -18408,7 +19037,7 @@ type FenceProof struct {
 
 func (x *FenceProof) Reset() {
 	*x = FenceProof{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18420,7 +19049,7 @@ func (x *FenceProof) String() string {
 func (*FenceProof) ProtoMessage() {}
 
 func (x *FenceProof) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[175]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18433,7 +19062,7 @@ func (x *FenceProof) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FenceProof.ProtoReflect.Descriptor instead.
 func (*FenceProof) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{175}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *FenceProof) GetNode() uint64 {
@@ -18468,7 +19097,7 @@ type PowerSet struct {
 
 func (x *PowerSet) Reset() {
 	*x = PowerSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18480,7 +19109,7 @@ func (x *PowerSet) String() string {
 func (*PowerSet) ProtoMessage() {}
 
 func (x *PowerSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[176]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18493,7 +19122,7 @@ func (x *PowerSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerSet.ProtoReflect.Descriptor instead.
 func (*PowerSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{176}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PowerSet) GetNode() uint64 {
@@ -18522,7 +19151,7 @@ type PowerCut struct {
 
 func (x *PowerCut) Reset() {
 	*x = PowerCut{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18534,7 +19163,7 @@ func (x *PowerCut) String() string {
 func (*PowerCut) ProtoMessage() {}
 
 func (x *PowerCut) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[177]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18547,7 +19176,7 @@ func (x *PowerCut) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerCut.ProtoReflect.Descriptor instead.
 func (*PowerCut) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{177}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PowerCut) GetNode() uint64 {
@@ -18583,7 +19212,7 @@ type PowerFailed struct {
 
 func (x *PowerFailed) Reset() {
 	*x = PowerFailed{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18595,7 +19224,7 @@ func (x *PowerFailed) String() string {
 func (*PowerFailed) ProtoMessage() {}
 
 func (x *PowerFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[178]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18608,7 +19237,7 @@ func (x *PowerFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerFailed.ProtoReflect.Descriptor instead.
 func (*PowerFailed) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{178}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *PowerFailed) GetNode() uint64 {
@@ -18643,7 +19272,7 @@ type PowerRestored struct {
 
 func (x *PowerRestored) Reset() {
 	*x = PowerRestored{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18655,7 +19284,7 @@ func (x *PowerRestored) String() string {
 func (*PowerRestored) ProtoMessage() {}
 
 func (x *PowerRestored) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[179]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18668,7 +19297,7 @@ func (x *PowerRestored) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PowerRestored.ProtoReflect.Descriptor instead.
 func (*PowerRestored) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{179}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *PowerRestored) GetNode() uint64 {
@@ -18695,7 +19324,7 @@ type NodeUp struct {
 
 func (x *NodeUp) Reset() {
 	*x = NodeUp{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18707,7 +19336,7 @@ func (x *NodeUp) String() string {
 func (*NodeUp) ProtoMessage() {}
 
 func (x *NodeUp) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[180]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18720,7 +19349,7 @@ func (x *NodeUp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeUp.ProtoReflect.Descriptor instead.
 func (*NodeUp) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{180}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *NodeUp) GetNode() uint64 {
@@ -18749,7 +19378,7 @@ type NodeReport struct {
 
 func (x *NodeReport) Reset() {
 	*x = NodeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18761,7 +19390,7 @@ func (x *NodeReport) String() string {
 func (*NodeReport) ProtoMessage() {}
 
 func (x *NodeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[181]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18774,7 +19403,7 @@ func (x *NodeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReport.ProtoReflect.Descriptor instead.
 func (*NodeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{181}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *NodeReport) GetNode() uint64 {
@@ -18814,7 +19443,7 @@ type DiskAdd struct {
 
 func (x *DiskAdd) Reset() {
 	*x = DiskAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18826,7 +19455,7 @@ func (x *DiskAdd) String() string {
 func (*DiskAdd) ProtoMessage() {}
 
 func (x *DiskAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[182]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18839,7 +19468,7 @@ func (x *DiskAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskAdd.ProtoReflect.Descriptor instead.
 func (*DiskAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{182}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *DiskAdd) GetDisk() *Disk {
@@ -18861,7 +19490,7 @@ type DiskClaim struct {
 
 func (x *DiskClaim) Reset() {
 	*x = DiskClaim{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18873,7 +19502,7 @@ func (x *DiskClaim) String() string {
 func (*DiskClaim) ProtoMessage() {}
 
 func (x *DiskClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[183]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18886,7 +19515,7 @@ func (x *DiskClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskClaim.ProtoReflect.Descriptor instead.
 func (*DiskClaim) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{183}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DiskClaim) GetDisk() string {
@@ -18919,7 +19548,7 @@ type PortalAdd struct {
 
 func (x *PortalAdd) Reset() {
 	*x = PortalAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18931,7 +19560,7 @@ func (x *PortalAdd) String() string {
 func (*PortalAdd) ProtoMessage() {}
 
 func (x *PortalAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[184]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18944,7 +19573,7 @@ func (x *PortalAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PortalAdd.ProtoReflect.Descriptor instead.
 func (*PortalAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{184}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *PortalAdd) GetPortal() string {
@@ -18967,7 +19596,7 @@ type QuorumSet struct {
 
 func (x *QuorumSet) Reset() {
 	*x = QuorumSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -18979,7 +19608,7 @@ func (x *QuorumSet) String() string {
 func (*QuorumSet) ProtoMessage() {}
 
 func (x *QuorumSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[185]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -18992,7 +19621,7 @@ func (x *QuorumSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuorumSet.ProtoReflect.Descriptor instead.
 func (*QuorumSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{185}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *QuorumSet) GetMode() QuorumMode {
@@ -19041,7 +19670,7 @@ type WitnessHosted struct {
 
 func (x *WitnessHosted) Reset() {
 	*x = WitnessHosted{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19053,7 +19682,7 @@ func (x *WitnessHosted) String() string {
 func (*WitnessHosted) ProtoMessage() {}
 
 func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[186]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19066,7 +19695,7 @@ func (x *WitnessHosted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessHosted.ProtoReflect.Descriptor instead.
 func (*WitnessHosted) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{186}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *WitnessHosted) GetNode() uint64 {
@@ -19099,7 +19728,7 @@ type WitnessDropped struct {
 
 func (x *WitnessDropped) Reset() {
 	*x = WitnessDropped{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19111,7 +19740,7 @@ func (x *WitnessDropped) String() string {
 func (*WitnessDropped) ProtoMessage() {}
 
 func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[187]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19124,7 +19753,7 @@ func (x *WitnessDropped) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WitnessDropped.ProtoReflect.Descriptor instead.
 func (*WitnessDropped) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{187}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *WitnessDropped) GetVoter() uint64 {
@@ -19143,7 +19772,7 @@ type CsvEnable struct {
 
 func (x *CsvEnable) Reset() {
 	*x = CsvEnable{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19155,7 +19784,7 @@ func (x *CsvEnable) String() string {
 func (*CsvEnable) ProtoMessage() {}
 
 func (x *CsvEnable) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[188]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19168,7 +19797,7 @@ func (x *CsvEnable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CsvEnable.ProtoReflect.Descriptor instead.
 func (*CsvEnable) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{188}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *CsvEnable) GetEnabled() bool {
@@ -19193,7 +19822,7 @@ type VolumeAdd struct {
 
 func (x *VolumeAdd) Reset() {
 	*x = VolumeAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19205,7 +19834,7 @@ func (x *VolumeAdd) String() string {
 func (*VolumeAdd) ProtoMessage() {}
 
 func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[189]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19218,7 +19847,7 @@ func (x *VolumeAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAdd.ProtoReflect.Descriptor instead.
 func (*VolumeAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{189}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *VolumeAdd) GetName() string {
@@ -19282,7 +19911,7 @@ type VolumeAssign struct {
 
 func (x *VolumeAssign) Reset() {
 	*x = VolumeAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19294,7 +19923,7 @@ func (x *VolumeAssign) String() string {
 func (*VolumeAssign) ProtoMessage() {}
 
 func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[190]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19307,7 +19936,7 @@ func (x *VolumeAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeAssign.ProtoReflect.Descriptor instead.
 func (*VolumeAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{190}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *VolumeAssign) GetName() string {
@@ -19356,7 +19985,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19368,7 +19997,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[191]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19381,7 +20010,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{191}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *VolumeReport) GetName() string {
@@ -19467,7 +20096,7 @@ type VolumeMove struct {
 
 func (x *VolumeMove) Reset() {
 	*x = VolumeMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19479,7 +20108,7 @@ func (x *VolumeMove) String() string {
 func (*VolumeMove) ProtoMessage() {}
 
 func (x *VolumeMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[192]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19492,7 +20121,7 @@ func (x *VolumeMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMove.ProtoReflect.Descriptor instead.
 func (*VolumeMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{192}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *VolumeMove) GetName() string {
@@ -19539,7 +20168,7 @@ type VolumeReleased struct {
 
 func (x *VolumeReleased) Reset() {
 	*x = VolumeReleased{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19551,7 +20180,7 @@ func (x *VolumeReleased) String() string {
 func (*VolumeReleased) ProtoMessage() {}
 
 func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[193]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19564,7 +20193,7 @@ func (x *VolumeReleased) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReleased.ProtoReflect.Descriptor instead.
 func (*VolumeReleased) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{193}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *VolumeReleased) GetName() string {
@@ -19615,7 +20244,7 @@ type VolumeMaintenance struct {
 
 func (x *VolumeMaintenance) Reset() {
 	*x = VolumeMaintenance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19627,7 +20256,7 @@ func (x *VolumeMaintenance) String() string {
 func (*VolumeMaintenance) ProtoMessage() {}
 
 func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[194]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19640,7 +20269,7 @@ func (x *VolumeMaintenance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeMaintenance.ProtoReflect.Descriptor instead.
 func (*VolumeMaintenance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{194}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *VolumeMaintenance) GetName() string {
@@ -19681,7 +20310,7 @@ type VolumeRemove struct {
 
 func (x *VolumeRemove) Reset() {
 	*x = VolumeRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19693,7 +20322,7 @@ func (x *VolumeRemove) String() string {
 func (*VolumeRemove) ProtoMessage() {}
 
 func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[195]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19706,7 +20335,7 @@ func (x *VolumeRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemove.ProtoReflect.Descriptor instead.
 func (*VolumeRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{195}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *VolumeRemove) GetName() string {
@@ -19726,7 +20355,7 @@ type VolumeRemoved struct {
 
 func (x *VolumeRemoved) Reset() {
 	*x = VolumeRemoved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19738,7 +20367,7 @@ func (x *VolumeRemoved) String() string {
 func (*VolumeRemoved) ProtoMessage() {}
 
 func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[196]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19751,7 +20380,7 @@ func (x *VolumeRemoved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeRemoved.ProtoReflect.Descriptor instead.
 func (*VolumeRemoved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{196}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *VolumeRemoved) GetName() string {
@@ -19778,7 +20407,7 @@ type VolumeSet struct {
 
 func (x *VolumeSet) Reset() {
 	*x = VolumeSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19790,7 +20419,7 @@ func (x *VolumeSet) String() string {
 func (*VolumeSet) ProtoMessage() {}
 
 func (x *VolumeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[197]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19803,7 +20432,7 @@ func (x *VolumeSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSet.ProtoReflect.Descriptor instead.
 func (*VolumeSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{197}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
 }
 
 func (x *VolumeSet) GetName() string {
@@ -19833,7 +20462,7 @@ type VolumeUnmap struct {
 
 func (x *VolumeUnmap) Reset() {
 	*x = VolumeUnmap{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19845,7 +20474,7 @@ func (x *VolumeUnmap) String() string {
 func (*VolumeUnmap) ProtoMessage() {}
 
 func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[198]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19858,7 +20487,7 @@ func (x *VolumeUnmap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeUnmap.ProtoReflect.Descriptor instead.
 func (*VolumeUnmap) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{198}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *VolumeUnmap) GetName() string {
@@ -19902,7 +20531,7 @@ type VolumeGrown struct {
 
 func (x *VolumeGrown) Reset() {
 	*x = VolumeGrown{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19914,7 +20543,7 @@ func (x *VolumeGrown) String() string {
 func (*VolumeGrown) ProtoMessage() {}
 
 func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[199]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19927,7 +20556,7 @@ func (x *VolumeGrown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeGrown.ProtoReflect.Descriptor instead.
 func (*VolumeGrown) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{199}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *VolumeGrown) GetName() string {
@@ -19968,7 +20597,7 @@ type GroupAdd struct {
 
 func (x *GroupAdd) Reset() {
 	*x = GroupAdd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -19980,7 +20609,7 @@ func (x *GroupAdd) String() string {
 func (*GroupAdd) ProtoMessage() {}
 
 func (x *GroupAdd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[200]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -19993,7 +20622,7 @@ func (x *GroupAdd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAdd.ProtoReflect.Descriptor instead.
 func (*GroupAdd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{200}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *GroupAdd) GetGroup() *Group {
@@ -20022,7 +20651,7 @@ type GroupPolicySet struct {
 
 func (x *GroupPolicySet) Reset() {
 	*x = GroupPolicySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20034,7 +20663,7 @@ func (x *GroupPolicySet) String() string {
 func (*GroupPolicySet) ProtoMessage() {}
 
 func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[201]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20047,7 +20676,7 @@ func (x *GroupPolicySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupPolicySet.ProtoReflect.Descriptor instead.
 func (*GroupPolicySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{201}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *GroupPolicySet) GetName() string {
@@ -20086,7 +20715,7 @@ type ResourceSet struct {
 
 func (x *ResourceSet) Reset() {
 	*x = ResourceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20098,7 +20727,7 @@ func (x *ResourceSet) String() string {
 func (*ResourceSet) ProtoMessage() {}
 
 func (x *ResourceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[202]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20111,7 +20740,7 @@ func (x *ResourceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceSet.ProtoReflect.Descriptor instead.
 func (*ResourceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{202}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *ResourceSet) GetGroup() string {
@@ -20159,7 +20788,7 @@ type ResourceRemove struct {
 
 func (x *ResourceRemove) Reset() {
 	*x = ResourceRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20171,7 +20800,7 @@ func (x *ResourceRemove) String() string {
 func (*ResourceRemove) ProtoMessage() {}
 
 func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[203]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20184,7 +20813,7 @@ func (x *ResourceRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResourceRemove.ProtoReflect.Descriptor instead.
 func (*ResourceRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{203}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *ResourceRemove) GetGroup() string {
@@ -20213,7 +20842,7 @@ type GroupHealth struct {
 
 func (x *GroupHealth) Reset() {
 	*x = GroupHealth{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20225,7 +20854,7 @@ func (x *GroupHealth) String() string {
 func (*GroupHealth) ProtoMessage() {}
 
 func (x *GroupHealth) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[204]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20238,7 +20867,7 @@ func (x *GroupHealth) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupHealth.ProtoReflect.Descriptor instead.
 func (*GroupHealth) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{204}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *GroupHealth) GetName() string {
@@ -20276,7 +20905,7 @@ type GroupAnswer struct {
 
 func (x *GroupAnswer) Reset() {
 	*x = GroupAnswer{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20288,7 +20917,7 @@ func (x *GroupAnswer) String() string {
 func (*GroupAnswer) ProtoMessage() {}
 
 func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[205]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20301,7 +20930,7 @@ func (x *GroupAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAnswer.ProtoReflect.Descriptor instead.
 func (*GroupAnswer) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{205}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *GroupAnswer) GetName() string {
@@ -20349,7 +20978,7 @@ type AffinitySet struct {
 
 func (x *AffinitySet) Reset() {
 	*x = AffinitySet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20361,7 +20990,7 @@ func (x *AffinitySet) String() string {
 func (*AffinitySet) ProtoMessage() {}
 
 func (x *AffinitySet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[206]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20374,7 +21003,7 @@ func (x *AffinitySet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinitySet.ProtoReflect.Descriptor instead.
 func (*AffinitySet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{206}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *AffinitySet) GetAffinity() *Affinity {
@@ -20393,7 +21022,7 @@ type AffinityRemove struct {
 
 func (x *AffinityRemove) Reset() {
 	*x = AffinityRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20405,7 +21034,7 @@ func (x *AffinityRemove) String() string {
 func (*AffinityRemove) ProtoMessage() {}
 
 func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[207]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20418,7 +21047,7 @@ func (x *AffinityRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AffinityRemove.ProtoReflect.Descriptor instead.
 func (*AffinityRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{207}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *AffinityRemove) GetName() string {
@@ -20439,7 +21068,7 @@ type PlacementSet struct {
 
 func (x *PlacementSet) Reset() {
 	*x = PlacementSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20451,7 +21080,7 @@ func (x *PlacementSet) String() string {
 func (*PlacementSet) ProtoMessage() {}
 
 func (x *PlacementSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[208]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20464,7 +21093,7 @@ func (x *PlacementSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementSet.ProtoReflect.Descriptor instead.
 func (*PlacementSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{208}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *PlacementSet) GetSettings() *PlacementSettings {
@@ -20492,7 +21121,7 @@ type QuarantineEnd struct {
 
 func (x *QuarantineEnd) Reset() {
 	*x = QuarantineEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20504,7 +21133,7 @@ func (x *QuarantineEnd) String() string {
 func (*QuarantineEnd) ProtoMessage() {}
 
 func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[209]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20517,7 +21146,7 @@ func (x *QuarantineEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QuarantineEnd.ProtoReflect.Descriptor instead.
 func (*QuarantineEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{209}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *QuarantineEnd) GetNode() uint64 {
@@ -20545,7 +21174,7 @@ type BalanceSet struct {
 
 func (x *BalanceSet) Reset() {
 	*x = BalanceSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20557,7 +21186,7 @@ func (x *BalanceSet) String() string {
 func (*BalanceSet) ProtoMessage() {}
 
 func (x *BalanceSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[210]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20570,7 +21199,7 @@ func (x *BalanceSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceSet.ProtoReflect.Descriptor instead.
 func (*BalanceSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{210}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *BalanceSet) GetSettings() *BalanceSettings {
@@ -20598,7 +21227,7 @@ type NodeClassify struct {
 
 func (x *NodeClassify) Reset() {
 	*x = NodeClassify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20610,7 +21239,7 @@ func (x *NodeClassify) String() string {
 func (*NodeClassify) ProtoMessage() {}
 
 func (x *NodeClassify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[211]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20623,7 +21252,7 @@ func (x *NodeClassify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeClassify.ProtoReflect.Descriptor instead.
 func (*NodeClassify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{211}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *NodeClassify) GetNode() uint64 {
@@ -20650,7 +21279,7 @@ type UpdateStart struct {
 
 func (x *UpdateStart) Reset() {
 	*x = UpdateStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20662,7 +21291,7 @@ func (x *UpdateStart) String() string {
 func (*UpdateStart) ProtoMessage() {}
 
 func (x *UpdateStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[212]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20675,7 +21304,7 @@ func (x *UpdateStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStart.ProtoReflect.Descriptor instead.
 func (*UpdateStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{212}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *UpdateStart) GetUpdate() *Update {
@@ -20697,7 +21326,7 @@ type UpdateAdvance struct {
 
 func (x *UpdateAdvance) Reset() {
 	*x = UpdateAdvance{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20709,7 +21338,7 @@ func (x *UpdateAdvance) String() string {
 func (*UpdateAdvance) ProtoMessage() {}
 
 func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[213]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20722,7 +21351,7 @@ func (x *UpdateAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateAdvance.ProtoReflect.Descriptor instead.
 func (*UpdateAdvance) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{213}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *UpdateAdvance) GetId() uint64 {
@@ -20759,7 +21388,7 @@ type UpdateEnd struct {
 
 func (x *UpdateEnd) Reset() {
 	*x = UpdateEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20771,7 +21400,7 @@ func (x *UpdateEnd) String() string {
 func (*UpdateEnd) ProtoMessage() {}
 
 func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[214]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20784,7 +21413,7 @@ func (x *UpdateEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateEnd.ProtoReflect.Descriptor instead.
 func (*UpdateEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{214}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *UpdateEnd) GetId() uint64 {
@@ -20825,7 +21454,7 @@ type UpdateResume struct {
 
 func (x *UpdateResume) Reset() {
 	*x = UpdateResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20837,7 +21466,7 @@ func (x *UpdateResume) String() string {
 func (*UpdateResume) ProtoMessage() {}
 
 func (x *UpdateResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[215]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20850,7 +21479,7 @@ func (x *UpdateResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateResume.ProtoReflect.Descriptor instead.
 func (*UpdateResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{215}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *UpdateResume) GetSkip() bool {
@@ -20873,7 +21502,7 @@ type UpdateBegun struct {
 
 func (x *UpdateBegun) Reset() {
 	*x = UpdateBegun{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20885,7 +21514,7 @@ func (x *UpdateBegun) String() string {
 func (*UpdateBegun) ProtoMessage() {}
 
 func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[216]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20898,7 +21527,7 @@ func (x *UpdateBegun) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateBegun.ProtoReflect.Descriptor instead.
 func (*UpdateBegun) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{216}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *UpdateBegun) GetId() uint64 {
@@ -20944,7 +21573,7 @@ type UpdateRan struct {
 
 func (x *UpdateRan) Reset() {
 	*x = UpdateRan{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -20956,7 +21585,7 @@ func (x *UpdateRan) String() string {
 func (*UpdateRan) ProtoMessage() {}
 
 func (x *UpdateRan) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[217]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -20969,7 +21598,7 @@ func (x *UpdateRan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateRan.ProtoReflect.Descriptor instead.
 func (*UpdateRan) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{217}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *UpdateRan) GetId() uint64 {
@@ -21024,7 +21653,7 @@ type RoomReport struct {
 
 func (x *RoomReport) Reset() {
 	*x = RoomReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21036,7 +21665,7 @@ func (x *RoomReport) String() string {
 func (*RoomReport) ProtoMessage() {}
 
 func (x *RoomReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[218]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21049,7 +21678,7 @@ func (x *RoomReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomReport.ProtoReflect.Descriptor instead.
 func (*RoomReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{218}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *RoomReport) GetShortages() []*Shortage {
@@ -21070,7 +21699,7 @@ type GroupRemove struct {
 
 func (x *GroupRemove) Reset() {
 	*x = GroupRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21082,7 +21711,7 @@ func (x *GroupRemove) String() string {
 func (*GroupRemove) ProtoMessage() {}
 
 func (x *GroupRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[219]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21095,7 +21724,7 @@ func (x *GroupRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRemove.ProtoReflect.Descriptor instead.
 func (*GroupRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{219}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *GroupRemove) GetName() string {
@@ -21133,7 +21762,7 @@ type GroupDesire struct {
 
 func (x *GroupDesire) Reset() {
 	*x = GroupDesire{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21145,7 +21774,7 @@ func (x *GroupDesire) String() string {
 func (*GroupDesire) ProtoMessage() {}
 
 func (x *GroupDesire) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[220]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21158,7 +21787,7 @@ func (x *GroupDesire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDesire.ProtoReflect.Descriptor instead.
 func (*GroupDesire) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{220}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *GroupDesire) GetName() string {
@@ -21215,7 +21844,7 @@ type GroupAssign struct {
 
 func (x *GroupAssign) Reset() {
 	*x = GroupAssign{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21227,7 +21856,7 @@ func (x *GroupAssign) String() string {
 func (*GroupAssign) ProtoMessage() {}
 
 func (x *GroupAssign) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[221]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21240,7 +21869,7 @@ func (x *GroupAssign) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupAssign.ProtoReflect.Descriptor instead.
 func (*GroupAssign) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{221}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *GroupAssign) GetName() string {
@@ -21284,7 +21913,7 @@ type GroupReport struct {
 
 func (x *GroupReport) Reset() {
 	*x = GroupReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21296,7 +21925,7 @@ func (x *GroupReport) String() string {
 func (*GroupReport) ProtoMessage() {}
 
 func (x *GroupReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[222]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21309,7 +21938,7 @@ func (x *GroupReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupReport.ProtoReflect.Descriptor instead.
 func (*GroupReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{222}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *GroupReport) GetName() string {
@@ -21358,7 +21987,7 @@ type GroupSave struct {
 
 func (x *GroupSave) Reset() {
 	*x = GroupSave{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21370,7 +21999,7 @@ func (x *GroupSave) String() string {
 func (*GroupSave) ProtoMessage() {}
 
 func (x *GroupSave) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[223]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21383,7 +22012,7 @@ func (x *GroupSave) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSave.ProtoReflect.Descriptor instead.
 func (*GroupSave) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{223}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *GroupSave) GetName() string {
@@ -21417,7 +22046,7 @@ type GroupSaved struct {
 
 func (x *GroupSaved) Reset() {
 	*x = GroupSaved{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21429,7 +22058,7 @@ func (x *GroupSaved) String() string {
 func (*GroupSaved) ProtoMessage() {}
 
 func (x *GroupSaved) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[224]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21442,7 +22071,7 @@ func (x *GroupSaved) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaved.ProtoReflect.Descriptor instead.
 func (*GroupSaved) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{224}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *GroupSaved) GetName() string {
@@ -21506,7 +22135,7 @@ type GroupSaveEnd struct {
 
 func (x *GroupSaveEnd) Reset() {
 	*x = GroupSaveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21518,7 +22147,7 @@ func (x *GroupSaveEnd) String() string {
 func (*GroupSaveEnd) ProtoMessage() {}
 
 func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[225]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21531,7 +22160,7 @@ func (x *GroupSaveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupSaveEnd.ProtoReflect.Descriptor instead.
 func (*GroupSaveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{225}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *GroupSaveEnd) GetName() string {
@@ -21570,7 +22199,7 @@ type GroupResume struct {
 
 func (x *GroupResume) Reset() {
 	*x = GroupResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21582,7 +22211,7 @@ func (x *GroupResume) String() string {
 func (*GroupResume) ProtoMessage() {}
 
 func (x *GroupResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[226]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21595,7 +22224,7 @@ func (x *GroupResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupResume.ProtoReflect.Descriptor instead.
 func (*GroupResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{226}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *GroupResume) GetName() string {
@@ -21643,7 +22272,7 @@ type GroupDiscard struct {
 
 func (x *GroupDiscard) Reset() {
 	*x = GroupDiscard{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21655,7 +22284,7 @@ func (x *GroupDiscard) String() string {
 func (*GroupDiscard) ProtoMessage() {}
 
 func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[227]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21668,7 +22297,7 @@ func (x *GroupDiscard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupDiscard.ProtoReflect.Descriptor instead.
 func (*GroupDiscard) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{227}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *GroupDiscard) GetName() string {
@@ -21690,7 +22319,7 @@ type CheckpointCreate struct {
 
 func (x *CheckpointCreate) Reset() {
 	*x = CheckpointCreate{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21702,7 +22331,7 @@ func (x *CheckpointCreate) String() string {
 func (*CheckpointCreate) ProtoMessage() {}
 
 func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[228]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21715,7 +22344,7 @@ func (x *CheckpointCreate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointCreate.ProtoReflect.Descriptor instead.
 func (*CheckpointCreate) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{228}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *CheckpointCreate) GetGroup() string {
@@ -21760,7 +22389,7 @@ type CheckpointRevert struct {
 
 func (x *CheckpointRevert) Reset() {
 	*x = CheckpointRevert{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21772,7 +22401,7 @@ func (x *CheckpointRevert) String() string {
 func (*CheckpointRevert) ProtoMessage() {}
 
 func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[229]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21785,7 +22414,7 @@ func (x *CheckpointRevert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRevert.ProtoReflect.Descriptor instead.
 func (*CheckpointRevert) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{229}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *CheckpointRevert) GetGroup() string {
@@ -21833,7 +22462,7 @@ type CheckpointDelete struct {
 
 func (x *CheckpointDelete) Reset() {
 	*x = CheckpointDelete{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21845,7 +22474,7 @@ func (x *CheckpointDelete) String() string {
 func (*CheckpointDelete) ProtoMessage() {}
 
 func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[230]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21858,7 +22487,7 @@ func (x *CheckpointDelete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointDelete.ProtoReflect.Descriptor instead.
 func (*CheckpointDelete) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{230}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *CheckpointDelete) GetGroup() string {
@@ -21887,7 +22516,7 @@ type CheckpointsBegin struct {
 
 func (x *CheckpointsBegin) Reset() {
 	*x = CheckpointsBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21899,7 +22528,7 @@ func (x *CheckpointsBegin) String() string {
 func (*CheckpointsBegin) ProtoMessage() {}
 
 func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[231]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21912,7 +22541,7 @@ func (x *CheckpointsBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsBegin.ProtoReflect.Descriptor instead.
 func (*CheckpointsBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{231}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *CheckpointsBegin) GetGroup() string {
@@ -21947,7 +22576,7 @@ type CheckpointsStep struct {
 
 func (x *CheckpointsStep) Reset() {
 	*x = CheckpointsStep{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -21959,7 +22588,7 @@ func (x *CheckpointsStep) String() string {
 func (*CheckpointsStep) ProtoMessage() {}
 
 func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[232]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -21972,7 +22601,7 @@ func (x *CheckpointsStep) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsStep.ProtoReflect.Descriptor instead.
 func (*CheckpointsStep) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{232}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *CheckpointsStep) GetGroup() string {
@@ -22071,7 +22700,7 @@ type LayerMade struct {
 
 func (x *LayerMade) Reset() {
 	*x = LayerMade{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22083,7 +22712,7 @@ func (x *LayerMade) String() string {
 func (*LayerMade) ProtoMessage() {}
 
 func (x *LayerMade) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[233]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22096,7 +22725,7 @@ func (x *LayerMade) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LayerMade.ProtoReflect.Descriptor instead.
 func (*LayerMade) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{233}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *LayerMade) GetRequest() uint64 {
@@ -22125,7 +22754,7 @@ type CheckpointTaken struct {
 
 func (x *CheckpointTaken) Reset() {
 	*x = CheckpointTaken{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22137,7 +22766,7 @@ func (x *CheckpointTaken) String() string {
 func (*CheckpointTaken) ProtoMessage() {}
 
 func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[234]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22150,7 +22779,7 @@ func (x *CheckpointTaken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointTaken.ProtoReflect.Descriptor instead.
 func (*CheckpointTaken) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{234}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *CheckpointTaken) GetId() uint64 {
@@ -22190,7 +22819,7 @@ type CheckpointsEnd struct {
 
 func (x *CheckpointsEnd) Reset() {
 	*x = CheckpointsEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22202,7 +22831,7 @@ func (x *CheckpointsEnd) String() string {
 func (*CheckpointsEnd) ProtoMessage() {}
 
 func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[235]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22215,7 +22844,7 @@ func (x *CheckpointsEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsEnd.ProtoReflect.Descriptor instead.
 func (*CheckpointsEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{235}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *CheckpointsEnd) GetGroup() string {
@@ -22272,7 +22901,7 @@ type CheckpointsAdopt struct {
 
 func (x *CheckpointsAdopt) Reset() {
 	*x = CheckpointsAdopt{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22284,7 +22913,7 @@ func (x *CheckpointsAdopt) String() string {
 func (*CheckpointsAdopt) ProtoMessage() {}
 
 func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[236]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22297,7 +22926,7 @@ func (x *CheckpointsAdopt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsAdopt.ProtoReflect.Descriptor instead.
 func (*CheckpointsAdopt) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{236}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *CheckpointsAdopt) GetGroup() string {
@@ -22327,7 +22956,7 @@ type Fill struct {
 
 func (x *Fill) Reset() {
 	*x = Fill{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22339,7 +22968,7 @@ func (x *Fill) String() string {
 func (*Fill) ProtoMessage() {}
 
 func (x *Fill) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[237]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22352,7 +22981,7 @@ func (x *Fill) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fill.ProtoReflect.Descriptor instead.
 func (*Fill) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{237}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *Fill) GetId() uint64 {
@@ -22397,7 +23026,7 @@ type FillSource struct {
 
 func (x *FillSource) Reset() {
 	*x = FillSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22409,7 +23038,7 @@ func (x *FillSource) String() string {
 func (*FillSource) ProtoMessage() {}
 
 func (x *FillSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[238]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22422,7 +23051,7 @@ func (x *FillSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillSource.ProtoReflect.Descriptor instead.
 func (*FillSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{238}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *FillSource) GetTarget() string {
@@ -22472,7 +23101,7 @@ type ImportSource struct {
 
 func (x *ImportSource) Reset() {
 	*x = ImportSource{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22484,7 +23113,7 @@ func (x *ImportSource) String() string {
 func (*ImportSource) ProtoMessage() {}
 
 func (x *ImportSource) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[239]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22497,7 +23126,7 @@ func (x *ImportSource) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportSource.ProtoReflect.Descriptor instead.
 func (*ImportSource) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{239}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *ImportSource) GetNode() uint64 {
@@ -22536,7 +23165,7 @@ type ImportImage struct {
 
 func (x *ImportImage) Reset() {
 	*x = ImportImage{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22548,7 +23177,7 @@ func (x *ImportImage) String() string {
 func (*ImportImage) ProtoMessage() {}
 
 func (x *ImportImage) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[240]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22561,7 +23190,7 @@ func (x *ImportImage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportImage.ProtoReflect.Descriptor instead.
 func (*ImportImage) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{240}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *ImportImage) GetPath() string {
@@ -22627,7 +23256,7 @@ type FillProgress struct {
 
 func (x *FillProgress) Reset() {
 	*x = FillProgress{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22639,7 +23268,7 @@ func (x *FillProgress) String() string {
 func (*FillProgress) ProtoMessage() {}
 
 func (x *FillProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[241]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22652,7 +23281,7 @@ func (x *FillProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillProgress.ProtoReflect.Descriptor instead.
 func (*FillProgress) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{241}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *FillProgress) GetPosition() int64 {
@@ -22710,7 +23339,7 @@ type FillReport struct {
 
 func (x *FillReport) Reset() {
 	*x = FillReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22722,7 +23351,7 @@ func (x *FillReport) String() string {
 func (*FillReport) ProtoMessage() {}
 
 func (x *FillReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[242]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22735,7 +23364,7 @@ func (x *FillReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FillReport.ProtoReflect.Descriptor instead.
 func (*FillReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{242}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *FillReport) GetGroup() string {
@@ -22778,7 +23407,7 @@ type CheckpointsWarn struct {
 
 func (x *CheckpointsWarn) Reset() {
 	*x = CheckpointsWarn{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22790,7 +23419,7 @@ func (x *CheckpointsWarn) String() string {
 func (*CheckpointsWarn) ProtoMessage() {}
 
 func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[243]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22803,7 +23432,7 @@ func (x *CheckpointsWarn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointsWarn.ProtoReflect.Descriptor instead.
 func (*CheckpointsWarn) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{243}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *CheckpointsWarn) GetGroup() string {
@@ -22838,7 +23467,7 @@ type GroupRename struct {
 
 func (x *GroupRename) Reset() {
 	*x = GroupRename{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22850,7 +23479,7 @@ func (x *GroupRename) String() string {
 func (*GroupRename) ProtoMessage() {}
 
 func (x *GroupRename) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[244]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22863,7 +23492,7 @@ func (x *GroupRename) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRename.ProtoReflect.Descriptor instead.
 func (*GroupRename) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{244}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
 }
 
 func (x *GroupRename) GetName() string {
@@ -22892,7 +23521,7 @@ type GroupMove struct {
 
 func (x *GroupMove) Reset() {
 	*x = GroupMove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22904,7 +23533,7 @@ func (x *GroupMove) String() string {
 func (*GroupMove) ProtoMessage() {}
 
 func (x *GroupMove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[245]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22917,7 +23546,7 @@ func (x *GroupMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupMove.ProtoReflect.Descriptor instead.
 func (*GroupMove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{245}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
 }
 
 func (x *GroupMove) GetName() string {
@@ -22957,7 +23586,7 @@ type MigrationStart struct {
 
 func (x *MigrationStart) Reset() {
 	*x = MigrationStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -22969,7 +23598,7 @@ func (x *MigrationStart) String() string {
 func (*MigrationStart) ProtoMessage() {}
 
 func (x *MigrationStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[246]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -22982,7 +23611,7 @@ func (x *MigrationStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationStart.ProtoReflect.Descriptor instead.
 func (*MigrationStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{246}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
 }
 
 func (x *MigrationStart) GetGroup() string {
@@ -23052,7 +23681,7 @@ type MigrationBegin struct {
 
 func (x *MigrationBegin) Reset() {
 	*x = MigrationBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23064,7 +23693,7 @@ func (x *MigrationBegin) String() string {
 func (*MigrationBegin) ProtoMessage() {}
 
 func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[247]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23077,7 +23706,7 @@ func (x *MigrationBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationBegin.ProtoReflect.Descriptor instead.
 func (*MigrationBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{247}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
 }
 
 func (x *MigrationBegin) GetGroup() string {
@@ -23103,7 +23732,7 @@ type MigrationSet struct {
 
 func (x *MigrationSet) Reset() {
 	*x = MigrationSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23115,7 +23744,7 @@ func (x *MigrationSet) String() string {
 func (*MigrationSet) ProtoMessage() {}
 
 func (x *MigrationSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[248]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23128,7 +23757,7 @@ func (x *MigrationSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSet.ProtoReflect.Descriptor instead.
 func (*MigrationSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{248}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
 }
 
 func (x *MigrationSet) GetSettings() *MigrationSettings {
@@ -23149,7 +23778,7 @@ type StorageMoveStart struct {
 
 func (x *StorageMoveStart) Reset() {
 	*x = StorageMoveStart{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23161,7 +23790,7 @@ func (x *StorageMoveStart) String() string {
 func (*StorageMoveStart) ProtoMessage() {}
 
 func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[249]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23174,7 +23803,7 @@ func (x *StorageMoveStart) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveStart.ProtoReflect.Descriptor instead.
 func (*StorageMoveStart) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{249}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
 }
 
 func (x *StorageMoveStart) GetGroup() string {
@@ -23210,7 +23839,7 @@ type StorageMoveBegin struct {
 
 func (x *StorageMoveBegin) Reset() {
 	*x = StorageMoveBegin{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23222,7 +23851,7 @@ func (x *StorageMoveBegin) String() string {
 func (*StorageMoveBegin) ProtoMessage() {}
 
 func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[250]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23235,7 +23864,7 @@ func (x *StorageMoveBegin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveBegin.ProtoReflect.Descriptor instead.
 func (*StorageMoveBegin) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{250}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
 }
 
 func (x *StorageMoveBegin) GetGroup() string {
@@ -23277,7 +23906,7 @@ type StorageMoveSwitch struct {
 
 func (x *StorageMoveSwitch) Reset() {
 	*x = StorageMoveSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23289,7 +23918,7 @@ func (x *StorageMoveSwitch) String() string {
 func (*StorageMoveSwitch) ProtoMessage() {}
 
 func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[251]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23302,7 +23931,7 @@ func (x *StorageMoveSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveSwitch.ProtoReflect.Descriptor instead.
 func (*StorageMoveSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{251}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
 }
 
 func (x *StorageMoveSwitch) GetGroup() string {
@@ -23337,7 +23966,7 @@ type StorageMoveFail struct {
 
 func (x *StorageMoveFail) Reset() {
 	*x = StorageMoveFail{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23349,7 +23978,7 @@ func (x *StorageMoveFail) String() string {
 func (*StorageMoveFail) ProtoMessage() {}
 
 func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[252]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23362,7 +23991,7 @@ func (x *StorageMoveFail) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveFail.ProtoReflect.Descriptor instead.
 func (*StorageMoveFail) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{252}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
 }
 
 func (x *StorageMoveFail) GetGroup() string {
@@ -23397,7 +24026,7 @@ type StorageMoveEnd struct {
 
 func (x *StorageMoveEnd) Reset() {
 	*x = StorageMoveEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23409,7 +24038,7 @@ func (x *StorageMoveEnd) String() string {
 func (*StorageMoveEnd) ProtoMessage() {}
 
 func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[253]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23422,7 +24051,7 @@ func (x *StorageMoveEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorageMoveEnd.ProtoReflect.Descriptor instead.
 func (*StorageMoveEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{253}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
 }
 
 func (x *StorageMoveEnd) GetGroup() string {
@@ -23457,7 +24086,7 @@ type MigrationSwitch struct {
 
 func (x *MigrationSwitch) Reset() {
 	*x = MigrationSwitch{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23469,7 +24098,7 @@ func (x *MigrationSwitch) String() string {
 func (*MigrationSwitch) ProtoMessage() {}
 
 func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[254]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23482,7 +24111,7 @@ func (x *MigrationSwitch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationSwitch.ProtoReflect.Descriptor instead.
 func (*MigrationSwitch) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{254}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
 }
 
 func (x *MigrationSwitch) GetGroup() string {
@@ -23518,7 +24147,7 @@ type MigrationEnd struct {
 
 func (x *MigrationEnd) Reset() {
 	*x = MigrationEnd{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23530,7 +24159,7 @@ func (x *MigrationEnd) String() string {
 func (*MigrationEnd) ProtoMessage() {}
 
 func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[255]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23543,7 +24172,7 @@ func (x *MigrationEnd) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationEnd.ProtoReflect.Descriptor instead.
 func (*MigrationEnd) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{255}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
 }
 
 func (x *MigrationEnd) GetGroup() string {
@@ -23584,7 +24213,7 @@ type MigrationCancel struct {
 
 func (x *MigrationCancel) Reset() {
 	*x = MigrationCancel{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23596,7 +24225,7 @@ func (x *MigrationCancel) String() string {
 func (*MigrationCancel) ProtoMessage() {}
 
 func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[256]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23609,7 +24238,7 @@ func (x *MigrationCancel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationCancel.ProtoReflect.Descriptor instead.
 func (*MigrationCancel) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{256}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
 }
 
 func (x *MigrationCancel) GetGroup() string {
@@ -23638,7 +24267,7 @@ type Note struct {
 
 func (x *Note) Reset() {
 	*x = Note{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23650,7 +24279,7 @@ func (x *Note) String() string {
 func (*Note) ProtoMessage() {}
 
 func (x *Note) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[257]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23663,7 +24292,7 @@ func (x *Note) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Note.ProtoReflect.Descriptor instead.
 func (*Note) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{257}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
 }
 
 func (x *Note) GetLevel() string {
@@ -23707,7 +24336,7 @@ type NetworkSet struct {
 
 func (x *NetworkSet) Reset() {
 	*x = NetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23719,7 +24348,7 @@ func (x *NetworkSet) String() string {
 func (*NetworkSet) ProtoMessage() {}
 
 func (x *NetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[258]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23732,7 +24361,7 @@ func (x *NetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NetworkSet.ProtoReflect.Descriptor instead.
 func (*NetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{258}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
 }
 
 func (x *NetworkSet) GetNetwork() string {
@@ -23779,7 +24408,7 @@ type MigrationOrder struct {
 
 func (x *MigrationOrder) Reset() {
 	*x = MigrationOrder{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23791,7 +24420,7 @@ func (x *MigrationOrder) String() string {
 func (*MigrationOrder) ProtoMessage() {}
 
 func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[259]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23804,7 +24433,7 @@ func (x *MigrationOrder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationOrder.ProtoReflect.Descriptor instead.
 func (*MigrationOrder) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{259}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
 }
 
 func (x *MigrationOrder) GetOrder() uint32 {
@@ -23825,7 +24454,7 @@ type PathsReport struct {
 
 func (x *PathsReport) Reset() {
 	*x = PathsReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23837,7 +24466,7 @@ func (x *PathsReport) String() string {
 func (*PathsReport) ProtoMessage() {}
 
 func (x *PathsReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[260]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23850,7 +24479,7 @@ func (x *PathsReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathsReport.ProtoReflect.Descriptor instead.
 func (*PathsReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{260}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
 }
 
 func (x *PathsReport) GetNode() uint64 {
@@ -23886,7 +24515,7 @@ type ClusterSet struct {
 
 func (x *ClusterSet) Reset() {
 	*x = ClusterSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23898,7 +24527,7 @@ func (x *ClusterSet) String() string {
 func (*ClusterSet) ProtoMessage() {}
 
 func (x *ClusterSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[261]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23911,7 +24540,7 @@ func (x *ClusterSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSet.ProtoReflect.Descriptor instead.
 func (*ClusterSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{261}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
 }
 
 func (x *ClusterSet) GetAddress() string {
@@ -23952,7 +24581,7 @@ type ProfileReport struct {
 
 func (x *ProfileReport) Reset() {
 	*x = ProfileReport{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -23964,7 +24593,7 @@ func (x *ProfileReport) String() string {
 func (*ProfileReport) ProtoMessage() {}
 
 func (x *ProfileReport) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[262]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -23977,7 +24606,7 @@ func (x *ProfileReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProfileReport.ProtoReflect.Descriptor instead.
 func (*ProfileReport) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{262}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
 }
 
 func (x *ProfileReport) GetNode() uint64 {
@@ -24008,7 +24637,7 @@ type VirtualNetworkSet struct {
 
 func (x *VirtualNetworkSet) Reset() {
 	*x = VirtualNetworkSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24020,7 +24649,7 @@ func (x *VirtualNetworkSet) String() string {
 func (*VirtualNetworkSet) ProtoMessage() {}
 
 func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[263]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24033,7 +24662,7 @@ func (x *VirtualNetworkSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkSet.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{263}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
 }
 
 func (x *VirtualNetworkSet) GetName() string {
@@ -24087,7 +24716,7 @@ type VlanList struct {
 
 func (x *VlanList) Reset() {
 	*x = VlanList{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24099,7 +24728,7 @@ func (x *VlanList) String() string {
 func (*VlanList) ProtoMessage() {}
 
 func (x *VlanList) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[264]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24112,7 +24741,7 @@ func (x *VlanList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VlanList.ProtoReflect.Descriptor instead.
 func (*VlanList) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{264}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
 }
 
 func (x *VlanList) GetIds() []uint32 {
@@ -24138,7 +24767,7 @@ type KnownDirectory struct {
 
 func (x *KnownDirectory) Reset() {
 	*x = KnownDirectory{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24150,7 +24779,7 @@ func (x *KnownDirectory) String() string {
 func (*KnownDirectory) ProtoMessage() {}
 
 func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[265]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24163,7 +24792,7 @@ func (x *KnownDirectory) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KnownDirectory.ProtoReflect.Descriptor instead.
 func (*KnownDirectory) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{265}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
 }
 
 func (x *KnownDirectory) GetNode() string {
@@ -24219,7 +24848,7 @@ type NodeDisk struct {
 
 func (x *NodeDisk) Reset() {
 	*x = NodeDisk{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24231,7 +24860,7 @@ func (x *NodeDisk) String() string {
 func (*NodeDisk) ProtoMessage() {}
 
 func (x *NodeDisk) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[266]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24244,7 +24873,7 @@ func (x *NodeDisk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDisk.ProtoReflect.Descriptor instead.
 func (*NodeDisk) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{266}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
 }
 
 func (x *NodeDisk) GetNode() uint64 {
@@ -24270,7 +24899,7 @@ type VirtualNetworkRemove struct {
 
 func (x *VirtualNetworkRemove) Reset() {
 	*x = VirtualNetworkRemove{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24282,7 +24911,7 @@ func (x *VirtualNetworkRemove) String() string {
 func (*VirtualNetworkRemove) ProtoMessage() {}
 
 func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[267]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24295,7 +24924,7 @@ func (x *VirtualNetworkRemove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VirtualNetworkRemove.ProtoReflect.Descriptor instead.
 func (*VirtualNetworkRemove) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{267}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
 }
 
 func (x *VirtualNetworkRemove) GetName() string {
@@ -24318,7 +24947,7 @@ type NodeDrain struct {
 
 func (x *NodeDrain) Reset() {
 	*x = NodeDrain{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24330,7 +24959,7 @@ func (x *NodeDrain) String() string {
 func (*NodeDrain) ProtoMessage() {}
 
 func (x *NodeDrain) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[268]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24343,7 +24972,7 @@ func (x *NodeDrain) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrain.ProtoReflect.Descriptor instead.
 func (*NodeDrain) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{268}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
 }
 
 func (x *NodeDrain) GetNode() uint64 {
@@ -24386,7 +25015,7 @@ type NodeDrained struct {
 
 func (x *NodeDrained) Reset() {
 	*x = NodeDrained{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24398,7 +25027,7 @@ func (x *NodeDrained) String() string {
 func (*NodeDrained) ProtoMessage() {}
 
 func (x *NodeDrained) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[269]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24411,7 +25040,7 @@ func (x *NodeDrained) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDrained.ProtoReflect.Descriptor instead.
 func (*NodeDrained) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{269}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
 }
 
 func (x *NodeDrained) GetNode() uint64 {
@@ -24439,7 +25068,7 @@ type NodeResume struct {
 
 func (x *NodeResume) Reset() {
 	*x = NodeResume{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24451,7 +25080,7 @@ func (x *NodeResume) String() string {
 func (*NodeResume) ProtoMessage() {}
 
 func (x *NodeResume) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[270]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24464,7 +25093,7 @@ func (x *NodeResume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeResume.ProtoReflect.Descriptor instead.
 func (*NodeResume) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{270}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
 }
 
 func (x *NodeResume) GetNode() uint64 {
@@ -24495,7 +25124,7 @@ type DrainHold struct {
 
 func (x *DrainHold) Reset() {
 	*x = DrainHold{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24507,7 +25136,7 @@ func (x *DrainHold) String() string {
 func (*DrainHold) ProtoMessage() {}
 
 func (x *DrainHold) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[271]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24520,7 +25149,7 @@ func (x *DrainHold) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainHold.ProtoReflect.Descriptor instead.
 func (*DrainHold) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{271}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
 }
 
 func (x *DrainHold) GetNode() uint64 {
@@ -24562,7 +25191,7 @@ type DrainWaits struct {
 
 func (x *DrainWaits) Reset() {
 	*x = DrainWaits{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24574,7 +25203,7 @@ func (x *DrainWaits) String() string {
 func (*DrainWaits) ProtoMessage() {}
 
 func (x *DrainWaits) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[272]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24587,7 +25216,7 @@ func (x *DrainWaits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainWaits.ProtoReflect.Descriptor instead.
 func (*DrainWaits) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{272}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
 }
 
 func (x *DrainWaits) GetNode() uint64 {
@@ -24615,7 +25244,7 @@ type NodeReturned struct {
 
 func (x *NodeReturned) Reset() {
 	*x = NodeReturned{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24627,7 +25256,7 @@ func (x *NodeReturned) String() string {
 func (*NodeReturned) ProtoMessage() {}
 
 func (x *NodeReturned) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[273]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24640,7 +25269,7 @@ func (x *NodeReturned) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeReturned.ProtoReflect.Descriptor instead.
 func (*NodeReturned) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{273}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
 }
 
 func (x *NodeReturned) GetNode() uint64 {
@@ -24668,7 +25297,7 @@ type Disarm struct {
 
 func (x *Disarm) Reset() {
 	*x = Disarm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24680,7 +25309,7 @@ func (x *Disarm) String() string {
 func (*Disarm) ProtoMessage() {}
 
 func (x *Disarm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[274]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24693,7 +25322,7 @@ func (x *Disarm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Disarm.ProtoReflect.Descriptor instead.
 func (*Disarm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{274}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
 }
 
 func (x *Disarm) GetForMs() int64 {
@@ -24721,7 +25350,7 @@ type DisarmLeft struct {
 
 func (x *DisarmLeft) Reset() {
 	*x = DisarmLeft{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24733,7 +25362,7 @@ func (x *DisarmLeft) String() string {
 func (*DisarmLeft) ProtoMessage() {}
 
 func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[275]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[283]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24746,7 +25375,7 @@ func (x *DisarmLeft) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisarmLeft.ProtoReflect.Descriptor instead.
 func (*DisarmLeft) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{275}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{283}
 }
 
 func (x *DisarmLeft) GetId() uint64 {
@@ -24773,7 +25402,7 @@ type Arm struct {
 
 func (x *Arm) Reset() {
 	*x = Arm{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24785,7 +25414,7 @@ func (x *Arm) String() string {
 func (*Arm) ProtoMessage() {}
 
 func (x *Arm) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[276]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[284]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24798,7 +25427,7 @@ func (x *Arm) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Arm.ProtoReflect.Descriptor instead.
 func (*Arm) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{276}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{284}
 }
 
 func (x *Arm) GetId() uint64 {
@@ -24820,7 +25449,7 @@ type NodeHeld struct {
 
 func (x *NodeHeld) Reset() {
 	*x = NodeHeld{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24832,7 +25461,7 @@ func (x *NodeHeld) String() string {
 func (*NodeHeld) ProtoMessage() {}
 
 func (x *NodeHeld) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[277]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[285]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24845,7 +25474,7 @@ func (x *NodeHeld) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeHeld.ProtoReflect.Descriptor instead.
 func (*NodeHeld) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{277}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{285}
 }
 
 func (x *NodeHeld) GetNode() uint64 {
@@ -24879,7 +25508,7 @@ type TrashSet struct {
 
 func (x *TrashSet) Reset() {
 	*x = TrashSet{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24891,7 +25520,7 @@ func (x *TrashSet) String() string {
 func (*TrashSet) ProtoMessage() {}
 
 func (x *TrashSet) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[278]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[286]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24904,7 +25533,7 @@ func (x *TrashSet) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrashSet.ProtoReflect.Descriptor instead.
 func (*TrashSet) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{278}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{286}
 }
 
 func (x *TrashSet) GetKeepMs() int64 {
@@ -24925,7 +25554,7 @@ type MachineIdentity struct {
 
 func (x *MachineIdentity) Reset() {
 	*x = MachineIdentity{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24937,7 +25566,7 @@ func (x *MachineIdentity) String() string {
 func (*MachineIdentity) ProtoMessage() {}
 
 func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[279]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[287]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -24950,7 +25579,7 @@ func (x *MachineIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MachineIdentity.ProtoReflect.Descriptor instead.
 func (*MachineIdentity) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{279}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{287}
 }
 
 func (x *MachineIdentity) GetUuid() string {
@@ -24980,7 +25609,7 @@ type GroupIdentify struct {
 
 func (x *GroupIdentify) Reset() {
 	*x = GroupIdentify{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -24992,7 +25621,7 @@ func (x *GroupIdentify) String() string {
 func (*GroupIdentify) ProtoMessage() {}
 
 func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[280]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[288]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25005,7 +25634,7 @@ func (x *GroupIdentify) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupIdentify.ProtoReflect.Descriptor instead.
 func (*GroupIdentify) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{280}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{288}
 }
 
 func (x *GroupIdentify) GetName() string {
@@ -25042,7 +25671,7 @@ type GroupVolumes struct {
 
 func (x *GroupVolumes) Reset() {
 	*x = GroupVolumes{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25054,7 +25683,7 @@ func (x *GroupVolumes) String() string {
 func (*GroupVolumes) ProtoMessage() {}
 
 func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[281]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[289]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25067,7 +25696,7 @@ func (x *GroupVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupVolumes.ProtoReflect.Descriptor instead.
 func (*GroupVolumes) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{281}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{289}
 }
 
 func (x *GroupVolumes) GetName() string {
@@ -25110,7 +25739,7 @@ type GroupFiles struct {
 
 func (x *GroupFiles) Reset() {
 	*x = GroupFiles{}
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -25122,7 +25751,7 @@ func (x *GroupFiles) String() string {
 func (*GroupFiles) ProtoMessage() {}
 
 func (x *GroupFiles) ProtoReflect() protoreflect.Message {
-	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[282]
+	mi := &file_cluster_clusterpb_cluster_proto_msgTypes[290]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -25135,7 +25764,7 @@ func (x *GroupFiles) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupFiles.ProtoReflect.Descriptor instead.
 func (*GroupFiles) Descriptor() ([]byte, []int) {
-	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{282}
+	return file_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{290}
 }
 
 func (x *GroupFiles) GetName() string {
@@ -25250,7 +25879,7 @@ var File_cluster_clusterpb_cluster_proto protoreflect.FileDescriptor
 
 const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xe0\x1b\n" +
+	"\x1fcluster/clusterpb/cluster.proto\x12\x12quorate.cluster.v1\x1a google/protobuf/descriptor.proto\"\xa2\x1e\n" +
 	"\x05State\x125\n" +
 	"\acluster\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.ClusterR\acluster\x12:\n" +
 	"\x05nodes\x18\x02 \x03(\v2$.quorate.cluster.v1.State.NodesEntryR\x05nodes\x122\n" +
@@ -25300,7 +25929,11 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	" \x03(\v2\x1c.quorate.cluster.v1.LeftoverR\tleftovers\x12E\n" +
 	"\vdirectories\x18\xc8\v \x03(\v2\".quorate.cluster.v1.KnownDirectoryR\vdirectories\x12D\n" +
 	"\baccounts\x18\xd6\r \x03(\v2'.quorate.cluster.v1.State.AccountsEntryR\baccounts\x12Z\n" +
-	"\x10user_directories\x18\xd7\r \x03(\v2..quorate.cluster.v1.State.UserDirectoriesEntryR\x0fuserDirectories\x12\"\n" +
+	"\x10user_directories\x18\xd7\r \x03(\v2..quorate.cluster.v1.State.UserDirectoriesEntryR\x0fuserDirectories\x12M\n" +
+	"\x0esign_in_policy\x18\xb4\x10 \x01(\v2 .quorate.cluster.v1.SignInPolicyB\x04\x88\xb5\x18\x11R\fsignInPolicy\x12J\n" +
+	"\bsessions\x18\xb5\x10 \x03(\v2'.quorate.cluster.v1.State.SessionsEntryB\x04\x88\xb5\x18\x11R\bsessions\x12F\n" +
+	"\vconsole_key\x18\xb6\x10 \x01(\v2\x1e.quorate.cluster.v1.ConsoleKeyB\x04\x88\xb5\x18\x11R\n" +
+	"consoleKey\x12\"\n" +
 	"\fnext_control\x18\xa4\r \x01(\x04R\vnextControl\x1aR\n" +
 	"\n" +
 	"NodesEntry\x12\x10\n" +
@@ -25350,7 +25983,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x1b.quorate.cluster.v1.AccountR\x05value:\x028\x01\x1ae\n" +
 	"\x14UserDirectoriesEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x127\n" +
-	"\x05value\x18\x02 \x01(\v2!.quorate.cluster.v1.UserDirectoryR\x05value:\x028\x01\"\xa7\x04\n" +
+	"\x05value\x18\x02 \x01(\v2!.quorate.cluster.v1.UserDirectoryR\x05value:\x028\x01\x1a]\n" +
+	"\rSessionsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x126\n" +
+	"\x05value\x18\x02 \x01(\v2 .quorate.cluster.v1.UserSessionsR\x05value:\x028\x01\"\xa7\x04\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12;\n" +
 	"\toperation\x18\x02 \x01(\x0e2\x1d.quorate.cluster.v1.OperationR\toperation\x12\x18\n" +
@@ -25649,7 +26285,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\bunlisted\x18\x05 \x01(\bR\bunlisted\"K\n" +
 	"\x05Grant\x120\n" +
 	"\x04role\x18\x01 \x01(\x0e2\x1c.quorate.cluster.v1.UserRoleR\x04role\x12\x10\n" +
-	"\x03tag\x18\x02 \x01(\tR\x03tag\"\x93\x03\n" +
+	"\x03tag\x18\x02 \x01(\tR\x03tag\"\xed\x03\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x1a\n" +
@@ -25664,7 +26300,10 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\tdirectory\x18\n" +
 	" \x01(\tR\tdirectory\x12\x18\n" +
 	"\asubject\x18\v \x01(\tR\asubject\x12\x16\n" +
-	"\x06groups\x18\f \x03(\tR\x06groups\"d\n" +
+	"\x06groups\x18\f \x03(\tR\x06groups\x120\n" +
+	"\x10subject_outdated\x18\xb4\x10 \x01(\bB\x04\x88\xb5\x18\x11R\x0fsubjectOutdated\x12&\n" +
+	"\vwrong_codes\x18\xb5\x10 \x01(\rB\x04\x88\xb5\x18\x11R\n" +
+	"wrongCodes\"d\n" +
 	"\fSecondFactor\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x1b\n" +
 	"\tused_step\x18\x02 \x01(\x04R\busedStep\x12%\n" +
@@ -25697,7 +26336,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"AccountAdd\x125\n" +
 	"\aaccount\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.AccountR\aaccount\x12\x17\n" +
-	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\xaa\x03\n" +
+	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\xc9\x03\n" +
 	"\n" +
 	"AccountSet\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
@@ -25708,17 +26347,60 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x11only_these_grants\x18\x06 \x01(\bR\x0fonlyTheseGrants\x12#\n" +
 	"\rpassword_hash\x18\a \x01(\tR\fpasswordHash\x12E\n" +
 	"\rsecond_factor\x18\b \x01(\v2 .quorate.cluster.v1.SecondFactorR\fsecondFactor\x120\n" +
-	"\x14remove_second_factor\x18\t \x01(\bR\x12removeSecondFactor\x12\x1f\n" +
+	"\x14remove_second_factor\x18\t \x01(\bR\x12removeSecondFactor\x12\x1d\n" +
+	"\x06unlock\x18\xb4\x10 \x01(\bB\x04\x88\xb5\x18\x11R\x06unlock\x12\x1f\n" +
 	"\bdisabled\x18\n" +
 	" \x01(\bH\x00R\bdisabled\x88\x01\x01B\v\n" +
 	"\t_disabled\"<\n" +
 	"\rAccountRemove\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x17\n" +
-	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\x88\x01\n" +
+	"\aby_root\x18\x02 \x01(\bR\x06byRoot\"\xae\x01\n" +
 	"\rAccountSignIn\x125\n" +
 	"\aaccount\x18\x01 \x01(\v2\x1b.quorate.cluster.v1.AccountR\aaccount\x12\x1b\n" +
 	"\ttotp_step\x18\x02 \x01(\x04R\btotpStep\x12#\n" +
-	"\rrecovery_code\x18\x03 \x01(\fR\frecoveryCode\"j\n" +
+	"\rrecovery_code\x18\x03 \x01(\fR\frecoveryCode\x12$\n" +
+	"\n" +
+	"needs_code\x18\xb4\x10 \x01(\bB\x04\x88\xb5\x18\x11R\tneedsCode\"S\n" +
+	"\x11AccountWrongCodes\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x14\n" +
+	"\x05count\x18\x03 \x01(\rR\x05count\"\xa0\x01\n" +
+	"\fSignInPolicy\x12O\n" +
+	"\x12second_factor_from\x18\x01 \x01(\x0e2\x1c.quorate.cluster.v1.UserRoleH\x00R\x10secondFactorFrom\x88\x01\x01\x12\x1c\n" +
+	"\aidle_ms\x18\x02 \x01(\x03H\x01R\x06idleMs\x88\x01\x01B\x15\n" +
+	"\x13_second_factor_fromB\n" +
+	"\n" +
+	"\b_idle_ms\"K\n" +
+	"\x0fSignInPolicySet\x128\n" +
+	"\x06policy\x18\x01 \x01(\v2 .quorate.cluster.v1.SignInPolicyR\x06policy\"\x86\x02\n" +
+	"\aSession\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1e\n" +
+	"\n" +
+	"credential\x18\x03 \x01(\fR\n" +
+	"credential\x12\x19\n" +
+	"\bsince_ms\x18\x04 \x01(\x03R\asinceMs\x12\x19\n" +
+	"\buntil_ms\x18\x05 \x01(\x03R\auntilMs\x12\x1b\n" +
+	"\tactive_ms\x18\x06 \x01(\x03R\bactiveMs\x12\x18\n" +
+	"\aaddress\x18\a \x01(\tR\aaddress\x12\x18\n" +
+	"\abrowser\x18\b \x01(\tR\abrowser\x12\x18\n" +
+	"\adisplay\x18\t \x01(\bR\adisplay\x12\x16\n" +
+	"\x06gossip\x18\n" +
+	" \x01(\x04R\x06gossip\"e\n" +
+	"\fUserSessions\x12/\n" +
+	"\x04open\x18\x01 \x03(\v2\x1b.quorate.cluster.v1.SessionR\x04open\x12$\n" +
+	"\x0eended_until_ms\x18\x02 \x01(\x03R\fendedUntilMs\"G\n" +
+	"\fSessionsSeen\x127\n" +
+	"\bsessions\x18\x01 \x03(\v2\x1b.quorate.cluster.v1.SessionR\bsessions\"\x8b\x01\n" +
+	"\tAccessEnd\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1a\n" +
+	"\bsessions\x18\x02 \x03(\tR\bsessions\x12*\n" +
+	"\x11sessions_until_ms\x18\x03 \x01(\x03R\x0fsessionsUntilMs\x12\"\n" +
+	"\fcertificates\x18\x04 \x03(\fR\fcertificates\">\n" +
+	"\n" +
+	"ConsoleKey\x12\x12\n" +
+	"\x04seed\x18\x01 \x01(\fR\x04seed\x12\x1c\n" +
+	"\tauthority\x18\x02 \x01(\x04R\tauthority\"j\n" +
 	"\x0eAccountRecheck\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\fR\x05stamp\x12\x16\n" +
@@ -26424,7 +27106,7 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x06Result\x12,\n" +
 	"\x04code\x18\x01 \x01(\x0e2\x18.quorate.cluster.v1.CodeR\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\"\xdcb\n" +
+	"\x06number\x18\x03 \x01(\x04R\x06number\"\xffe\n" +
 	"\aCommand\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x13\n" +
 	"\x05at_ms\x18\x02 \x01(\x03R\x04atMs\x12\x0e\n" +
@@ -26621,7 +27303,13 @@ const file_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x0faccount_recheck\x18\xda\r \x01(\v2\".quorate.cluster.v1.AccountRecheckB\x04\x88\xb5\x18\x10H\x00R\x0eaccountRecheck\x12[\n" +
 	"\x12user_directory_set\x18\xdb\r \x01(\v2$.quorate.cluster.v1.UserDirectorySetB\x04\x88\xb5\x18\x10H\x00R\x10userDirectorySet\x12d\n" +
 	"\x15user_directory_remove\x18\xdc\r \x01(\v2'.quorate.cluster.v1.UserDirectoryRemoveB\x04\x88\xb5\x18\x10H\x00R\x13userDirectoryRemove\x12a\n" +
-	"\x14user_directory_grant\x18\xdd\r \x01(\v2&.quorate.cluster.v1.UserDirectoryGrantB\x04\x88\xb5\x18\x10H\x00R\x12userDirectoryGrant\x12N\n" +
+	"\x14user_directory_grant\x18\xdd\r \x01(\v2&.quorate.cluster.v1.UserDirectoryGrantB\x04\x88\xb5\x18\x10H\x00R\x12userDirectoryGrant\x12Y\n" +
+	"\x12sign_in_policy_set\x18\xb4\x10 \x01(\v2#.quorate.cluster.v1.SignInPolicySetB\x04\x88\xb5\x18\x11H\x00R\x0fsignInPolicySet\x12N\n" +
+	"\rsessions_seen\x18\xb5\x10 \x01(\v2 .quorate.cluster.v1.SessionsSeenB\x04\x88\xb5\x18\x11H\x00R\fsessionsSeen\x12E\n" +
+	"\n" +
+	"access_end\x18\xb6\x10 \x01(\v2\x1d.quorate.cluster.v1.AccessEndB\x04\x88\xb5\x18\x11H\x00R\taccessEnd\x12^\n" +
+	"\x13account_wrong_codes\x18\xb7\x10 \x01(\v2%.quorate.cluster.v1.AccountWrongCodesB\x04\x88\xb5\x18\x11H\x00R\x11accountWrongCodes\x12O\n" +
+	"\x0fconsole_key_set\x18\xb8\x10 \x01(\v2\x1e.quorate.cluster.v1.ConsoleKeyB\x04\x88\xb5\x18\x11H\x00R\rconsoleKeySet\x12N\n" +
 	"\rgroup_control\x18\xa4\r \x01(\v2 .quorate.cluster.v1.GroupControlB\x04\x88\xb5\x18\x10H\x00R\fgroupControl\x12X\n" +
 	"\x11group_control_end\x18\xa5\r \x01(\v2#.quorate.cluster.v1.GroupControlEndB\x04\x88\xb5\x18\x10H\x00R\x0fgroupControlEnd\x12E\n" +
 	"\n" +
@@ -27542,7 +28230,7 @@ func file_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 }
 
 var file_cluster_clusterpb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 26)
-var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 314)
+var file_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 323)
 var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(Operation)(0),                        // 0: quorate.cluster.v1.Operation
 	(TaskOutcome)(0),                      // 1: quorate.cluster.v1.TaskOutcome
@@ -27612,724 +28300,746 @@ var file_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*AccountSet)(nil),                    // 65: quorate.cluster.v1.AccountSet
 	(*AccountRemove)(nil),                 // 66: quorate.cluster.v1.AccountRemove
 	(*AccountSignIn)(nil),                 // 67: quorate.cluster.v1.AccountSignIn
-	(*AccountRecheck)(nil),                // 68: quorate.cluster.v1.AccountRecheck
-	(*UserDirectorySet)(nil),              // 69: quorate.cluster.v1.UserDirectorySet
-	(*UserDirectoryRemove)(nil),           // 70: quorate.cluster.v1.UserDirectoryRemove
-	(*UserDirectoryGrant)(nil),            // 71: quorate.cluster.v1.UserDirectoryGrant
-	(*Administrator)(nil),                 // 72: quorate.cluster.v1.Administrator
-	(*Update)(nil),                        // 73: quorate.cluster.v1.Update
-	(*UpdateNode)(nil),                    // 74: quorate.cluster.v1.UpdateNode
-	(*BalanceSettings)(nil),               // 75: quorate.cluster.v1.BalanceSettings
-	(*BalanceHours)(nil),                  // 76: quorate.cluster.v1.BalanceHours
-	(*BalanceRule)(nil),                   // 77: quorate.cluster.v1.BalanceRule
-	(*PlacementSettings)(nil),             // 78: quorate.cluster.v1.PlacementSettings
-	(*Shortage)(nil),                      // 79: quorate.cluster.v1.Shortage
-	(*Disarmed)(nil),                      // 80: quorate.cluster.v1.Disarmed
-	(*MigrationSettings)(nil),             // 81: quorate.cluster.v1.MigrationSettings
-	(*MigrationOptions)(nil),              // 82: quorate.cluster.v1.MigrationOptions
-	(*Network)(nil),                       // 83: quorate.cluster.v1.Network
-	(*VirtualNetwork)(nil),                // 84: quorate.cluster.v1.VirtualNetwork
-	(*Node)(nil),                          // 85: quorate.cluster.v1.Node
-	(*PowerSwitch)(nil),                   // 86: quorate.cluster.v1.PowerSwitch
-	(*Drain)(nil),                         // 87: quorate.cluster.v1.Drain
-	(*Setback)(nil),                       // 88: quorate.cluster.v1.Setback
-	(*Returning)(nil),                     // 89: quorate.cluster.v1.Returning
-	(*Unreached)(nil),                     // 90: quorate.cluster.v1.Unreached
-	(*NodeAddress)(nil),                   // 91: quorate.cluster.v1.NodeAddress
-	(*NodeFacts)(nil),                     // 92: quorate.cluster.v1.NodeFacts
-	(*MachineTypes)(nil),                  // 93: quorate.cluster.v1.MachineTypes
-	(*SanPath)(nil),                       // 94: quorate.cluster.v1.SanPath
-	(*Hardware)(nil),                      // 95: quorate.cluster.v1.Hardware
-	(*NodeTrust)(nil),                     // 96: quorate.cluster.v1.NodeTrust
-	(*Watchdog)(nil),                      // 97: quorate.cluster.v1.Watchdog
-	(*Bridges)(nil),                       // 98: quorate.cluster.v1.Bridges
-	(*Bridge)(nil),                        // 99: quorate.cluster.v1.Bridge
-	(*CpuModel)(nil),                      // 100: quorate.cluster.v1.CpuModel
-	(*Proof)(nil),                         // 101: quorate.cluster.v1.Proof
-	(*Fence)(nil),                         // 102: quorate.cluster.v1.Fence
-	(*Quorum)(nil),                        // 103: quorate.cluster.v1.Quorum
-	(*Disk)(nil),                          // 104: quorate.cluster.v1.Disk
-	(*Claim)(nil),                         // 105: quorate.cluster.v1.Claim
-	(*Volume)(nil),                        // 106: quorate.cluster.v1.Volume
-	(*UnmapStatus)(nil),                   // 107: quorate.cluster.v1.UnmapStatus
-	(*LeftKey)(nil),                       // 108: quorate.cluster.v1.LeftKey
-	(*VolumeStatus)(nil),                  // 109: quorate.cluster.v1.VolumeStatus
-	(*HeldUp)(nil),                        // 110: quorate.cluster.v1.HeldUp
-	(*Pauses)(nil),                        // 111: quorate.cluster.v1.Pauses
-	(*Group)(nil),                         // 112: quorate.cluster.v1.Group
-	(*Watch)(nil),                         // 113: quorate.cluster.v1.Watch
-	(*GuestHealth)(nil),                   // 114: quorate.cluster.v1.GuestHealth
-	(*WatchAnswer)(nil),                   // 115: quorate.cluster.v1.WatchAnswer
-	(*Resource)(nil),                      // 116: quorate.cluster.v1.Resource
-	(*AnyOf)(nil),                         // 117: quorate.cluster.v1.AnyOf
-	(*ResourcePolicy)(nil),                // 118: quorate.cluster.v1.ResourcePolicy
-	(*ResourceStatus)(nil),                // 119: quorate.cluster.v1.ResourceStatus
-	(*Failover)(nil),                      // 120: quorate.cluster.v1.Failover
-	(*GroupPolicy)(nil),                   // 121: quorate.cluster.v1.GroupPolicy
-	(*Affinity)(nil),                      // 122: quorate.cluster.v1.Affinity
-	(*Saving)(nil),                        // 123: quorate.cluster.v1.Saving
-	(*Control)(nil),                       // 124: quorate.cluster.v1.Control
-	(*GroupControl)(nil),                  // 125: quorate.cluster.v1.GroupControl
-	(*GroupControlEnd)(nil),               // 126: quorate.cluster.v1.GroupControlEnd
-	(*GroupTags)(nil),                     // 127: quorate.cluster.v1.GroupTags
-	(*GuestInfo)(nil),                     // 128: quorate.cluster.v1.GuestInfo
-	(*GroupGuest)(nil),                    // 129: quorate.cluster.v1.GroupGuest
-	(*Shutdown)(nil),                      // 130: quorate.cluster.v1.Shutdown
-	(*ShutdownBegin)(nil),                 // 131: quorate.cluster.v1.ShutdownBegin
-	(*ShutdownHold)(nil),                  // 132: quorate.cluster.v1.ShutdownHold
-	(*ShutdownAdvance)(nil),               // 133: quorate.cluster.v1.ShutdownAdvance
-	(*ShutdownNodeBack)(nil),              // 134: quorate.cluster.v1.ShutdownNodeBack
-	(*ShutdownCancel)(nil),                // 135: quorate.cluster.v1.ShutdownCancel
-	(*SavedState)(nil),                    // 136: quorate.cluster.v1.SavedState
-	(*Checkpoints)(nil),                   // 137: quorate.cluster.v1.Checkpoints
-	(*Checkpoint)(nil),                    // 138: quorate.cluster.v1.Checkpoint
-	(*CheckpointDisk)(nil),                // 139: quorate.cluster.v1.CheckpointDisk
-	(*CheckpointRequest)(nil),             // 140: quorate.cluster.v1.CheckpointRequest
-	(*SavedBy)(nil),                       // 141: quorate.cluster.v1.SavedBy
-	(*StorageMove)(nil),                   // 142: quorate.cluster.v1.StorageMove
-	(*Cards)(nil),                         // 143: quorate.cluster.v1.Cards
-	(*GroupStatus)(nil),                   // 144: quorate.cluster.v1.GroupStatus
-	(*MachineSize)(nil),                   // 145: quorate.cluster.v1.MachineSize
-	(*Migration)(nil),                     // 146: quorate.cluster.v1.Migration
-	(*Event)(nil),                         // 147: quorate.cluster.v1.Event
-	(*Applied)(nil),                       // 148: quorate.cluster.v1.Applied
-	(*Result)(nil),                        // 149: quorate.cluster.v1.Result
-	(*Command)(nil),                       // 150: quorate.cluster.v1.Command
-	(*TaskBegin)(nil),                     // 151: quorate.cluster.v1.TaskBegin
-	(*TaskCommit)(nil),                    // 152: quorate.cluster.v1.TaskCommit
-	(*TaskEnd)(nil),                       // 153: quorate.cluster.v1.TaskEnd
-	(*TaskCancel)(nil),                    // 154: quorate.cluster.v1.TaskCancel
-	(*TaskProgress)(nil),                  // 155: quorate.cluster.v1.TaskProgress
-	(*TaskBytes)(nil),                     // 156: quorate.cluster.v1.TaskBytes
-	(*ReplicaYield)(nil),                  // 157: quorate.cluster.v1.ReplicaYield
-	(*LeftoverRemoved)(nil),               // 158: quorate.cluster.v1.LeftoverRemoved
-	(*NotifyAdd)(nil),                     // 159: quorate.cluster.v1.NotifyAdd
-	(*NotifyRemove)(nil),                  // 160: quorate.cluster.v1.NotifyRemove
-	(*NotifyAdvance)(nil),                 // 161: quorate.cluster.v1.NotifyAdvance
-	(*BackupTargetSet)(nil),               // 162: quorate.cluster.v1.BackupTargetSet
-	(*BackupTargetRemove)(nil),            // 163: quorate.cluster.v1.BackupTargetRemove
-	(*BackupScheduleSet)(nil),             // 164: quorate.cluster.v1.BackupScheduleSet
-	(*BackupScheduleRemove)(nil),          // 165: quorate.cluster.v1.BackupScheduleRemove
-	(*BackupSlot)(nil),                    // 166: quorate.cluster.v1.BackupSlot
-	(*BackupRun)(nil),                     // 167: quorate.cluster.v1.BackupRun
-	(*BackupCancel)(nil),                  // 168: quorate.cluster.v1.BackupCancel
-	(*BackupBegin)(nil),                   // 169: quorate.cluster.v1.BackupBegin
-	(*BackupEnd)(nil),                     // 170: quorate.cluster.v1.BackupEnd
-	(*BackupRead)(nil),                    // 171: quorate.cluster.v1.BackupRead
-	(*BackupChecked)(nil),                 // 172: quorate.cluster.v1.BackupChecked
-	(*BackupReportingSet)(nil),            // 173: quorate.cluster.v1.BackupReportingSet
-	(*BackupReport)(nil),                  // 174: quorate.cluster.v1.BackupReport
-	(*BackupLatest)(nil),                  // 175: quorate.cluster.v1.BackupLatest
-	(*PeerInvite)(nil),                    // 176: quorate.cluster.v1.PeerInvite
-	(*PeerAdd)(nil),                       // 177: quorate.cluster.v1.PeerAdd
-	(*PeerSet)(nil),                       // 178: quorate.cluster.v1.PeerSet
-	(*PeerRemove)(nil),                    // 179: quorate.cluster.v1.PeerRemove
-	(*PeerHeard)(nil),                     // 180: quorate.cluster.v1.PeerHeard
-	(*SiteAlive)(nil),                     // 181: quorate.cluster.v1.SiteAlive
-	(*ReplicaEnable)(nil),                 // 182: quorate.cluster.v1.ReplicaEnable
-	(*ReplicaDisable)(nil),                // 183: quorate.cluster.v1.ReplicaDisable
-	(*ReplicaDue)(nil),                    // 184: quorate.cluster.v1.ReplicaDue
-	(*ReplicaLate)(nil),                   // 185: quorate.cluster.v1.ReplicaLate
-	(*ReplicaReceive)(nil),                // 186: quorate.cluster.v1.ReplicaReceive
-	(*ReplicaLeave)(nil),                  // 187: quorate.cluster.v1.ReplicaLeave
-	(*ReplicaTake)(nil),                   // 188: quorate.cluster.v1.ReplicaTake
-	(*ReplicaRestore)(nil),                // 189: quorate.cluster.v1.ReplicaRestore
-	(*AuthorityAdd)(nil),                  // 190: quorate.cluster.v1.AuthorityAdd
-	(*AuthorityAdvance)(nil),              // 191: quorate.cluster.v1.AuthorityAdvance
-	(*AdministratorAdd)(nil),              // 192: quorate.cluster.v1.AdministratorAdd
-	(*AdministratorRemove)(nil),           // 193: quorate.cluster.v1.AdministratorRemove
-	(*GossipKey)(nil),                     // 194: quorate.cluster.v1.GossipKey
-	(*ClusterUpgrade)(nil),                // 195: quorate.cluster.v1.ClusterUpgrade
-	(*NodeAdd)(nil),                       // 196: quorate.cluster.v1.NodeAdd
-	(*NodeRemove)(nil),                    // 197: quorate.cluster.v1.NodeRemove
-	(*NodeLeave)(nil),                     // 198: quorate.cluster.v1.NodeLeave
-	(*NodeSet)(nil),                       // 199: quorate.cluster.v1.NodeSet
-	(*NodeDown)(nil),                      // 200: quorate.cluster.v1.NodeDown
-	(*FenceProof)(nil),                    // 201: quorate.cluster.v1.FenceProof
-	(*PowerSet)(nil),                      // 202: quorate.cluster.v1.PowerSet
-	(*PowerCut)(nil),                      // 203: quorate.cluster.v1.PowerCut
-	(*PowerFailed)(nil),                   // 204: quorate.cluster.v1.PowerFailed
-	(*PowerRestored)(nil),                 // 205: quorate.cluster.v1.PowerRestored
-	(*NodeUp)(nil),                        // 206: quorate.cluster.v1.NodeUp
-	(*NodeReport)(nil),                    // 207: quorate.cluster.v1.NodeReport
-	(*DiskAdd)(nil),                       // 208: quorate.cluster.v1.DiskAdd
-	(*DiskClaim)(nil),                     // 209: quorate.cluster.v1.DiskClaim
-	(*PortalAdd)(nil),                     // 210: quorate.cluster.v1.PortalAdd
-	(*QuorumSet)(nil),                     // 211: quorate.cluster.v1.QuorumSet
-	(*WitnessHosted)(nil),                 // 212: quorate.cluster.v1.WitnessHosted
-	(*WitnessDropped)(nil),                // 213: quorate.cluster.v1.WitnessDropped
-	(*CsvEnable)(nil),                     // 214: quorate.cluster.v1.CsvEnable
-	(*VolumeAdd)(nil),                     // 215: quorate.cluster.v1.VolumeAdd
-	(*VolumeAssign)(nil),                  // 216: quorate.cluster.v1.VolumeAssign
-	(*VolumeReport)(nil),                  // 217: quorate.cluster.v1.VolumeReport
-	(*VolumeMove)(nil),                    // 218: quorate.cluster.v1.VolumeMove
-	(*VolumeReleased)(nil),                // 219: quorate.cluster.v1.VolumeReleased
-	(*VolumeMaintenance)(nil),             // 220: quorate.cluster.v1.VolumeMaintenance
-	(*VolumeRemove)(nil),                  // 221: quorate.cluster.v1.VolumeRemove
-	(*VolumeRemoved)(nil),                 // 222: quorate.cluster.v1.VolumeRemoved
-	(*VolumeSet)(nil),                     // 223: quorate.cluster.v1.VolumeSet
-	(*VolumeUnmap)(nil),                   // 224: quorate.cluster.v1.VolumeUnmap
-	(*VolumeGrown)(nil),                   // 225: quorate.cluster.v1.VolumeGrown
-	(*GroupAdd)(nil),                      // 226: quorate.cluster.v1.GroupAdd
-	(*GroupPolicySet)(nil),                // 227: quorate.cluster.v1.GroupPolicySet
-	(*ResourceSet)(nil),                   // 228: quorate.cluster.v1.ResourceSet
-	(*ResourceRemove)(nil),                // 229: quorate.cluster.v1.ResourceRemove
-	(*GroupHealth)(nil),                   // 230: quorate.cluster.v1.GroupHealth
-	(*GroupAnswer)(nil),                   // 231: quorate.cluster.v1.GroupAnswer
-	(*AffinitySet)(nil),                   // 232: quorate.cluster.v1.AffinitySet
-	(*AffinityRemove)(nil),                // 233: quorate.cluster.v1.AffinityRemove
-	(*PlacementSet)(nil),                  // 234: quorate.cluster.v1.PlacementSet
-	(*QuarantineEnd)(nil),                 // 235: quorate.cluster.v1.QuarantineEnd
-	(*BalanceSet)(nil),                    // 236: quorate.cluster.v1.BalanceSet
-	(*NodeClassify)(nil),                  // 237: quorate.cluster.v1.NodeClassify
-	(*UpdateStart)(nil),                   // 238: quorate.cluster.v1.UpdateStart
-	(*UpdateAdvance)(nil),                 // 239: quorate.cluster.v1.UpdateAdvance
-	(*UpdateEnd)(nil),                     // 240: quorate.cluster.v1.UpdateEnd
-	(*UpdateResume)(nil),                  // 241: quorate.cluster.v1.UpdateResume
-	(*UpdateBegun)(nil),                   // 242: quorate.cluster.v1.UpdateBegun
-	(*UpdateRan)(nil),                     // 243: quorate.cluster.v1.UpdateRan
-	(*RoomReport)(nil),                    // 244: quorate.cluster.v1.RoomReport
-	(*GroupRemove)(nil),                   // 245: quorate.cluster.v1.GroupRemove
-	(*GroupDesire)(nil),                   // 246: quorate.cluster.v1.GroupDesire
-	(*GroupAssign)(nil),                   // 247: quorate.cluster.v1.GroupAssign
-	(*GroupReport)(nil),                   // 248: quorate.cluster.v1.GroupReport
-	(*GroupSave)(nil),                     // 249: quorate.cluster.v1.GroupSave
-	(*GroupSaved)(nil),                    // 250: quorate.cluster.v1.GroupSaved
-	(*GroupSaveEnd)(nil),                  // 251: quorate.cluster.v1.GroupSaveEnd
-	(*GroupResume)(nil),                   // 252: quorate.cluster.v1.GroupResume
-	(*GroupDiscard)(nil),                  // 253: quorate.cluster.v1.GroupDiscard
-	(*CheckpointCreate)(nil),              // 254: quorate.cluster.v1.CheckpointCreate
-	(*CheckpointRevert)(nil),              // 255: quorate.cluster.v1.CheckpointRevert
-	(*CheckpointDelete)(nil),              // 256: quorate.cluster.v1.CheckpointDelete
-	(*CheckpointsBegin)(nil),              // 257: quorate.cluster.v1.CheckpointsBegin
-	(*CheckpointsStep)(nil),               // 258: quorate.cluster.v1.CheckpointsStep
-	(*LayerMade)(nil),                     // 259: quorate.cluster.v1.LayerMade
-	(*CheckpointTaken)(nil),               // 260: quorate.cluster.v1.CheckpointTaken
-	(*CheckpointsEnd)(nil),                // 261: quorate.cluster.v1.CheckpointsEnd
-	(*CheckpointsAdopt)(nil),              // 262: quorate.cluster.v1.CheckpointsAdopt
-	(*Fill)(nil),                          // 263: quorate.cluster.v1.Fill
-	(*FillSource)(nil),                    // 264: quorate.cluster.v1.FillSource
-	(*ImportSource)(nil),                  // 265: quorate.cluster.v1.ImportSource
-	(*ImportImage)(nil),                   // 266: quorate.cluster.v1.ImportImage
-	(*FillProgress)(nil),                  // 267: quorate.cluster.v1.FillProgress
-	(*FillReport)(nil),                    // 268: quorate.cluster.v1.FillReport
-	(*CheckpointsWarn)(nil),               // 269: quorate.cluster.v1.CheckpointsWarn
-	(*GroupRename)(nil),                   // 270: quorate.cluster.v1.GroupRename
-	(*GroupMove)(nil),                     // 271: quorate.cluster.v1.GroupMove
-	(*MigrationStart)(nil),                // 272: quorate.cluster.v1.MigrationStart
-	(*MigrationBegin)(nil),                // 273: quorate.cluster.v1.MigrationBegin
-	(*MigrationSet)(nil),                  // 274: quorate.cluster.v1.MigrationSet
-	(*StorageMoveStart)(nil),              // 275: quorate.cluster.v1.StorageMoveStart
-	(*StorageMoveBegin)(nil),              // 276: quorate.cluster.v1.StorageMoveBegin
-	(*StorageMoveSwitch)(nil),             // 277: quorate.cluster.v1.StorageMoveSwitch
-	(*StorageMoveFail)(nil),               // 278: quorate.cluster.v1.StorageMoveFail
-	(*StorageMoveEnd)(nil),                // 279: quorate.cluster.v1.StorageMoveEnd
-	(*MigrationSwitch)(nil),               // 280: quorate.cluster.v1.MigrationSwitch
-	(*MigrationEnd)(nil),                  // 281: quorate.cluster.v1.MigrationEnd
-	(*MigrationCancel)(nil),               // 282: quorate.cluster.v1.MigrationCancel
-	(*Note)(nil),                          // 283: quorate.cluster.v1.Note
-	(*NetworkSet)(nil),                    // 284: quorate.cluster.v1.NetworkSet
-	(*MigrationOrder)(nil),                // 285: quorate.cluster.v1.MigrationOrder
-	(*PathsReport)(nil),                   // 286: quorate.cluster.v1.PathsReport
-	(*ClusterSet)(nil),                    // 287: quorate.cluster.v1.ClusterSet
-	(*ProfileReport)(nil),                 // 288: quorate.cluster.v1.ProfileReport
-	(*VirtualNetworkSet)(nil),             // 289: quorate.cluster.v1.VirtualNetworkSet
-	(*VlanList)(nil),                      // 290: quorate.cluster.v1.VlanList
-	(*KnownDirectory)(nil),                // 291: quorate.cluster.v1.KnownDirectory
-	(*NodeDisk)(nil),                      // 292: quorate.cluster.v1.NodeDisk
-	(*VirtualNetworkRemove)(nil),          // 293: quorate.cluster.v1.VirtualNetworkRemove
-	(*NodeDrain)(nil),                     // 294: quorate.cluster.v1.NodeDrain
-	(*NodeDrained)(nil),                   // 295: quorate.cluster.v1.NodeDrained
-	(*NodeResume)(nil),                    // 296: quorate.cluster.v1.NodeResume
-	(*DrainHold)(nil),                     // 297: quorate.cluster.v1.DrainHold
-	(*DrainWaits)(nil),                    // 298: quorate.cluster.v1.DrainWaits
-	(*NodeReturned)(nil),                  // 299: quorate.cluster.v1.NodeReturned
-	(*Disarm)(nil),                        // 300: quorate.cluster.v1.Disarm
-	(*DisarmLeft)(nil),                    // 301: quorate.cluster.v1.DisarmLeft
-	(*Arm)(nil),                           // 302: quorate.cluster.v1.Arm
-	(*NodeHeld)(nil),                      // 303: quorate.cluster.v1.NodeHeld
-	(*TrashSet)(nil),                      // 304: quorate.cluster.v1.TrashSet
-	(*MachineIdentity)(nil),               // 305: quorate.cluster.v1.MachineIdentity
-	(*GroupIdentify)(nil),                 // 306: quorate.cluster.v1.GroupIdentify
-	(*GroupVolumes)(nil),                  // 307: quorate.cluster.v1.GroupVolumes
-	(*GroupFiles)(nil),                    // 308: quorate.cluster.v1.GroupFiles
-	nil,                                   // 309: quorate.cluster.v1.State.NodesEntry
-	nil,                                   // 310: quorate.cluster.v1.State.DisksEntry
-	nil,                                   // 311: quorate.cluster.v1.State.VolumesEntry
-	nil,                                   // 312: quorate.cluster.v1.State.GroupsEntry
-	nil,                                   // 313: quorate.cluster.v1.State.NetworksEntry
-	nil,                                   // 314: quorate.cluster.v1.State.VirtualNetworksEntry
-	nil,                                   // 315: quorate.cluster.v1.State.AffinitiesEntry
-	nil,                                   // 316: quorate.cluster.v1.State.NotifyEntry
-	nil,                                   // 317: quorate.cluster.v1.State.PeersEntry
-	nil,                                   // 318: quorate.cluster.v1.State.ReplicasEntry
-	nil,                                   // 319: quorate.cluster.v1.State.BackupTargetsEntry
-	nil,                                   // 320: quorate.cluster.v1.State.BackupSchedulesEntry
-	nil,                                   // 321: quorate.cluster.v1.State.TasksEntry
-	nil,                                   // 322: quorate.cluster.v1.State.AccountsEntry
-	nil,                                   // 323: quorate.cluster.v1.State.UserDirectoriesEntry
-	nil,                                   // 324: quorate.cluster.v1.BackupSchedule.RemovedEntry
-	nil,                                   // 325: quorate.cluster.v1.Backups.LatestEntry
-	nil,                                   // 326: quorate.cluster.v1.Backups.FailedEntry
-	nil,                                   // 327: quorate.cluster.v1.Backups.ChecksEntry
-	nil,                                   // 328: quorate.cluster.v1.VirtualNetwork.NodesEntry
-	nil,                                   // 329: quorate.cluster.v1.PowerSwitch.OptionsEntry
-	nil,                                   // 330: quorate.cluster.v1.Drain.SetbacksEntry
-	nil,                                   // 331: quorate.cluster.v1.Returning.SetbacksEntry
-	nil,                                   // 332: quorate.cluster.v1.Bridges.NetworksEntry
-	nil,                                   // 333: quorate.cluster.v1.Disk.NodeUrlsEntry
-	nil,                                   // 334: quorate.cluster.v1.Volume.StatusEntry
-	nil,                                   // 335: quorate.cluster.v1.Resource.SettingsEntry
-	nil,                                   // 336: quorate.cluster.v1.Shutdown.AwaitedEntry
-	nil,                                   // 337: quorate.cluster.v1.Fill.NamesEntry
-	nil,                                   // 338: quorate.cluster.v1.ImportSource.ImagesEntry
-	nil,                                   // 339: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	(*descriptorpb.FieldOptions)(nil),     // 340: google.protobuf.FieldOptions
-	(*descriptorpb.EnumValueOptions)(nil), // 341: google.protobuf.EnumValueOptions
-	(*descriptorpb.MessageOptions)(nil),   // 342: google.protobuf.MessageOptions
+	(*AccountWrongCodes)(nil),             // 68: quorate.cluster.v1.AccountWrongCodes
+	(*SignInPolicy)(nil),                  // 69: quorate.cluster.v1.SignInPolicy
+	(*SignInPolicySet)(nil),               // 70: quorate.cluster.v1.SignInPolicySet
+	(*Session)(nil),                       // 71: quorate.cluster.v1.Session
+	(*UserSessions)(nil),                  // 72: quorate.cluster.v1.UserSessions
+	(*SessionsSeen)(nil),                  // 73: quorate.cluster.v1.SessionsSeen
+	(*AccessEnd)(nil),                     // 74: quorate.cluster.v1.AccessEnd
+	(*ConsoleKey)(nil),                    // 75: quorate.cluster.v1.ConsoleKey
+	(*AccountRecheck)(nil),                // 76: quorate.cluster.v1.AccountRecheck
+	(*UserDirectorySet)(nil),              // 77: quorate.cluster.v1.UserDirectorySet
+	(*UserDirectoryRemove)(nil),           // 78: quorate.cluster.v1.UserDirectoryRemove
+	(*UserDirectoryGrant)(nil),            // 79: quorate.cluster.v1.UserDirectoryGrant
+	(*Administrator)(nil),                 // 80: quorate.cluster.v1.Administrator
+	(*Update)(nil),                        // 81: quorate.cluster.v1.Update
+	(*UpdateNode)(nil),                    // 82: quorate.cluster.v1.UpdateNode
+	(*BalanceSettings)(nil),               // 83: quorate.cluster.v1.BalanceSettings
+	(*BalanceHours)(nil),                  // 84: quorate.cluster.v1.BalanceHours
+	(*BalanceRule)(nil),                   // 85: quorate.cluster.v1.BalanceRule
+	(*PlacementSettings)(nil),             // 86: quorate.cluster.v1.PlacementSettings
+	(*Shortage)(nil),                      // 87: quorate.cluster.v1.Shortage
+	(*Disarmed)(nil),                      // 88: quorate.cluster.v1.Disarmed
+	(*MigrationSettings)(nil),             // 89: quorate.cluster.v1.MigrationSettings
+	(*MigrationOptions)(nil),              // 90: quorate.cluster.v1.MigrationOptions
+	(*Network)(nil),                       // 91: quorate.cluster.v1.Network
+	(*VirtualNetwork)(nil),                // 92: quorate.cluster.v1.VirtualNetwork
+	(*Node)(nil),                          // 93: quorate.cluster.v1.Node
+	(*PowerSwitch)(nil),                   // 94: quorate.cluster.v1.PowerSwitch
+	(*Drain)(nil),                         // 95: quorate.cluster.v1.Drain
+	(*Setback)(nil),                       // 96: quorate.cluster.v1.Setback
+	(*Returning)(nil),                     // 97: quorate.cluster.v1.Returning
+	(*Unreached)(nil),                     // 98: quorate.cluster.v1.Unreached
+	(*NodeAddress)(nil),                   // 99: quorate.cluster.v1.NodeAddress
+	(*NodeFacts)(nil),                     // 100: quorate.cluster.v1.NodeFacts
+	(*MachineTypes)(nil),                  // 101: quorate.cluster.v1.MachineTypes
+	(*SanPath)(nil),                       // 102: quorate.cluster.v1.SanPath
+	(*Hardware)(nil),                      // 103: quorate.cluster.v1.Hardware
+	(*NodeTrust)(nil),                     // 104: quorate.cluster.v1.NodeTrust
+	(*Watchdog)(nil),                      // 105: quorate.cluster.v1.Watchdog
+	(*Bridges)(nil),                       // 106: quorate.cluster.v1.Bridges
+	(*Bridge)(nil),                        // 107: quorate.cluster.v1.Bridge
+	(*CpuModel)(nil),                      // 108: quorate.cluster.v1.CpuModel
+	(*Proof)(nil),                         // 109: quorate.cluster.v1.Proof
+	(*Fence)(nil),                         // 110: quorate.cluster.v1.Fence
+	(*Quorum)(nil),                        // 111: quorate.cluster.v1.Quorum
+	(*Disk)(nil),                          // 112: quorate.cluster.v1.Disk
+	(*Claim)(nil),                         // 113: quorate.cluster.v1.Claim
+	(*Volume)(nil),                        // 114: quorate.cluster.v1.Volume
+	(*UnmapStatus)(nil),                   // 115: quorate.cluster.v1.UnmapStatus
+	(*LeftKey)(nil),                       // 116: quorate.cluster.v1.LeftKey
+	(*VolumeStatus)(nil),                  // 117: quorate.cluster.v1.VolumeStatus
+	(*HeldUp)(nil),                        // 118: quorate.cluster.v1.HeldUp
+	(*Pauses)(nil),                        // 119: quorate.cluster.v1.Pauses
+	(*Group)(nil),                         // 120: quorate.cluster.v1.Group
+	(*Watch)(nil),                         // 121: quorate.cluster.v1.Watch
+	(*GuestHealth)(nil),                   // 122: quorate.cluster.v1.GuestHealth
+	(*WatchAnswer)(nil),                   // 123: quorate.cluster.v1.WatchAnswer
+	(*Resource)(nil),                      // 124: quorate.cluster.v1.Resource
+	(*AnyOf)(nil),                         // 125: quorate.cluster.v1.AnyOf
+	(*ResourcePolicy)(nil),                // 126: quorate.cluster.v1.ResourcePolicy
+	(*ResourceStatus)(nil),                // 127: quorate.cluster.v1.ResourceStatus
+	(*Failover)(nil),                      // 128: quorate.cluster.v1.Failover
+	(*GroupPolicy)(nil),                   // 129: quorate.cluster.v1.GroupPolicy
+	(*Affinity)(nil),                      // 130: quorate.cluster.v1.Affinity
+	(*Saving)(nil),                        // 131: quorate.cluster.v1.Saving
+	(*Control)(nil),                       // 132: quorate.cluster.v1.Control
+	(*GroupControl)(nil),                  // 133: quorate.cluster.v1.GroupControl
+	(*GroupControlEnd)(nil),               // 134: quorate.cluster.v1.GroupControlEnd
+	(*GroupTags)(nil),                     // 135: quorate.cluster.v1.GroupTags
+	(*GuestInfo)(nil),                     // 136: quorate.cluster.v1.GuestInfo
+	(*GroupGuest)(nil),                    // 137: quorate.cluster.v1.GroupGuest
+	(*Shutdown)(nil),                      // 138: quorate.cluster.v1.Shutdown
+	(*ShutdownBegin)(nil),                 // 139: quorate.cluster.v1.ShutdownBegin
+	(*ShutdownHold)(nil),                  // 140: quorate.cluster.v1.ShutdownHold
+	(*ShutdownAdvance)(nil),               // 141: quorate.cluster.v1.ShutdownAdvance
+	(*ShutdownNodeBack)(nil),              // 142: quorate.cluster.v1.ShutdownNodeBack
+	(*ShutdownCancel)(nil),                // 143: quorate.cluster.v1.ShutdownCancel
+	(*SavedState)(nil),                    // 144: quorate.cluster.v1.SavedState
+	(*Checkpoints)(nil),                   // 145: quorate.cluster.v1.Checkpoints
+	(*Checkpoint)(nil),                    // 146: quorate.cluster.v1.Checkpoint
+	(*CheckpointDisk)(nil),                // 147: quorate.cluster.v1.CheckpointDisk
+	(*CheckpointRequest)(nil),             // 148: quorate.cluster.v1.CheckpointRequest
+	(*SavedBy)(nil),                       // 149: quorate.cluster.v1.SavedBy
+	(*StorageMove)(nil),                   // 150: quorate.cluster.v1.StorageMove
+	(*Cards)(nil),                         // 151: quorate.cluster.v1.Cards
+	(*GroupStatus)(nil),                   // 152: quorate.cluster.v1.GroupStatus
+	(*MachineSize)(nil),                   // 153: quorate.cluster.v1.MachineSize
+	(*Migration)(nil),                     // 154: quorate.cluster.v1.Migration
+	(*Event)(nil),                         // 155: quorate.cluster.v1.Event
+	(*Applied)(nil),                       // 156: quorate.cluster.v1.Applied
+	(*Result)(nil),                        // 157: quorate.cluster.v1.Result
+	(*Command)(nil),                       // 158: quorate.cluster.v1.Command
+	(*TaskBegin)(nil),                     // 159: quorate.cluster.v1.TaskBegin
+	(*TaskCommit)(nil),                    // 160: quorate.cluster.v1.TaskCommit
+	(*TaskEnd)(nil),                       // 161: quorate.cluster.v1.TaskEnd
+	(*TaskCancel)(nil),                    // 162: quorate.cluster.v1.TaskCancel
+	(*TaskProgress)(nil),                  // 163: quorate.cluster.v1.TaskProgress
+	(*TaskBytes)(nil),                     // 164: quorate.cluster.v1.TaskBytes
+	(*ReplicaYield)(nil),                  // 165: quorate.cluster.v1.ReplicaYield
+	(*LeftoverRemoved)(nil),               // 166: quorate.cluster.v1.LeftoverRemoved
+	(*NotifyAdd)(nil),                     // 167: quorate.cluster.v1.NotifyAdd
+	(*NotifyRemove)(nil),                  // 168: quorate.cluster.v1.NotifyRemove
+	(*NotifyAdvance)(nil),                 // 169: quorate.cluster.v1.NotifyAdvance
+	(*BackupTargetSet)(nil),               // 170: quorate.cluster.v1.BackupTargetSet
+	(*BackupTargetRemove)(nil),            // 171: quorate.cluster.v1.BackupTargetRemove
+	(*BackupScheduleSet)(nil),             // 172: quorate.cluster.v1.BackupScheduleSet
+	(*BackupScheduleRemove)(nil),          // 173: quorate.cluster.v1.BackupScheduleRemove
+	(*BackupSlot)(nil),                    // 174: quorate.cluster.v1.BackupSlot
+	(*BackupRun)(nil),                     // 175: quorate.cluster.v1.BackupRun
+	(*BackupCancel)(nil),                  // 176: quorate.cluster.v1.BackupCancel
+	(*BackupBegin)(nil),                   // 177: quorate.cluster.v1.BackupBegin
+	(*BackupEnd)(nil),                     // 178: quorate.cluster.v1.BackupEnd
+	(*BackupRead)(nil),                    // 179: quorate.cluster.v1.BackupRead
+	(*BackupChecked)(nil),                 // 180: quorate.cluster.v1.BackupChecked
+	(*BackupReportingSet)(nil),            // 181: quorate.cluster.v1.BackupReportingSet
+	(*BackupReport)(nil),                  // 182: quorate.cluster.v1.BackupReport
+	(*BackupLatest)(nil),                  // 183: quorate.cluster.v1.BackupLatest
+	(*PeerInvite)(nil),                    // 184: quorate.cluster.v1.PeerInvite
+	(*PeerAdd)(nil),                       // 185: quorate.cluster.v1.PeerAdd
+	(*PeerSet)(nil),                       // 186: quorate.cluster.v1.PeerSet
+	(*PeerRemove)(nil),                    // 187: quorate.cluster.v1.PeerRemove
+	(*PeerHeard)(nil),                     // 188: quorate.cluster.v1.PeerHeard
+	(*SiteAlive)(nil),                     // 189: quorate.cluster.v1.SiteAlive
+	(*ReplicaEnable)(nil),                 // 190: quorate.cluster.v1.ReplicaEnable
+	(*ReplicaDisable)(nil),                // 191: quorate.cluster.v1.ReplicaDisable
+	(*ReplicaDue)(nil),                    // 192: quorate.cluster.v1.ReplicaDue
+	(*ReplicaLate)(nil),                   // 193: quorate.cluster.v1.ReplicaLate
+	(*ReplicaReceive)(nil),                // 194: quorate.cluster.v1.ReplicaReceive
+	(*ReplicaLeave)(nil),                  // 195: quorate.cluster.v1.ReplicaLeave
+	(*ReplicaTake)(nil),                   // 196: quorate.cluster.v1.ReplicaTake
+	(*ReplicaRestore)(nil),                // 197: quorate.cluster.v1.ReplicaRestore
+	(*AuthorityAdd)(nil),                  // 198: quorate.cluster.v1.AuthorityAdd
+	(*AuthorityAdvance)(nil),              // 199: quorate.cluster.v1.AuthorityAdvance
+	(*AdministratorAdd)(nil),              // 200: quorate.cluster.v1.AdministratorAdd
+	(*AdministratorRemove)(nil),           // 201: quorate.cluster.v1.AdministratorRemove
+	(*GossipKey)(nil),                     // 202: quorate.cluster.v1.GossipKey
+	(*ClusterUpgrade)(nil),                // 203: quorate.cluster.v1.ClusterUpgrade
+	(*NodeAdd)(nil),                       // 204: quorate.cluster.v1.NodeAdd
+	(*NodeRemove)(nil),                    // 205: quorate.cluster.v1.NodeRemove
+	(*NodeLeave)(nil),                     // 206: quorate.cluster.v1.NodeLeave
+	(*NodeSet)(nil),                       // 207: quorate.cluster.v1.NodeSet
+	(*NodeDown)(nil),                      // 208: quorate.cluster.v1.NodeDown
+	(*FenceProof)(nil),                    // 209: quorate.cluster.v1.FenceProof
+	(*PowerSet)(nil),                      // 210: quorate.cluster.v1.PowerSet
+	(*PowerCut)(nil),                      // 211: quorate.cluster.v1.PowerCut
+	(*PowerFailed)(nil),                   // 212: quorate.cluster.v1.PowerFailed
+	(*PowerRestored)(nil),                 // 213: quorate.cluster.v1.PowerRestored
+	(*NodeUp)(nil),                        // 214: quorate.cluster.v1.NodeUp
+	(*NodeReport)(nil),                    // 215: quorate.cluster.v1.NodeReport
+	(*DiskAdd)(nil),                       // 216: quorate.cluster.v1.DiskAdd
+	(*DiskClaim)(nil),                     // 217: quorate.cluster.v1.DiskClaim
+	(*PortalAdd)(nil),                     // 218: quorate.cluster.v1.PortalAdd
+	(*QuorumSet)(nil),                     // 219: quorate.cluster.v1.QuorumSet
+	(*WitnessHosted)(nil),                 // 220: quorate.cluster.v1.WitnessHosted
+	(*WitnessDropped)(nil),                // 221: quorate.cluster.v1.WitnessDropped
+	(*CsvEnable)(nil),                     // 222: quorate.cluster.v1.CsvEnable
+	(*VolumeAdd)(nil),                     // 223: quorate.cluster.v1.VolumeAdd
+	(*VolumeAssign)(nil),                  // 224: quorate.cluster.v1.VolumeAssign
+	(*VolumeReport)(nil),                  // 225: quorate.cluster.v1.VolumeReport
+	(*VolumeMove)(nil),                    // 226: quorate.cluster.v1.VolumeMove
+	(*VolumeReleased)(nil),                // 227: quorate.cluster.v1.VolumeReleased
+	(*VolumeMaintenance)(nil),             // 228: quorate.cluster.v1.VolumeMaintenance
+	(*VolumeRemove)(nil),                  // 229: quorate.cluster.v1.VolumeRemove
+	(*VolumeRemoved)(nil),                 // 230: quorate.cluster.v1.VolumeRemoved
+	(*VolumeSet)(nil),                     // 231: quorate.cluster.v1.VolumeSet
+	(*VolumeUnmap)(nil),                   // 232: quorate.cluster.v1.VolumeUnmap
+	(*VolumeGrown)(nil),                   // 233: quorate.cluster.v1.VolumeGrown
+	(*GroupAdd)(nil),                      // 234: quorate.cluster.v1.GroupAdd
+	(*GroupPolicySet)(nil),                // 235: quorate.cluster.v1.GroupPolicySet
+	(*ResourceSet)(nil),                   // 236: quorate.cluster.v1.ResourceSet
+	(*ResourceRemove)(nil),                // 237: quorate.cluster.v1.ResourceRemove
+	(*GroupHealth)(nil),                   // 238: quorate.cluster.v1.GroupHealth
+	(*GroupAnswer)(nil),                   // 239: quorate.cluster.v1.GroupAnswer
+	(*AffinitySet)(nil),                   // 240: quorate.cluster.v1.AffinitySet
+	(*AffinityRemove)(nil),                // 241: quorate.cluster.v1.AffinityRemove
+	(*PlacementSet)(nil),                  // 242: quorate.cluster.v1.PlacementSet
+	(*QuarantineEnd)(nil),                 // 243: quorate.cluster.v1.QuarantineEnd
+	(*BalanceSet)(nil),                    // 244: quorate.cluster.v1.BalanceSet
+	(*NodeClassify)(nil),                  // 245: quorate.cluster.v1.NodeClassify
+	(*UpdateStart)(nil),                   // 246: quorate.cluster.v1.UpdateStart
+	(*UpdateAdvance)(nil),                 // 247: quorate.cluster.v1.UpdateAdvance
+	(*UpdateEnd)(nil),                     // 248: quorate.cluster.v1.UpdateEnd
+	(*UpdateResume)(nil),                  // 249: quorate.cluster.v1.UpdateResume
+	(*UpdateBegun)(nil),                   // 250: quorate.cluster.v1.UpdateBegun
+	(*UpdateRan)(nil),                     // 251: quorate.cluster.v1.UpdateRan
+	(*RoomReport)(nil),                    // 252: quorate.cluster.v1.RoomReport
+	(*GroupRemove)(nil),                   // 253: quorate.cluster.v1.GroupRemove
+	(*GroupDesire)(nil),                   // 254: quorate.cluster.v1.GroupDesire
+	(*GroupAssign)(nil),                   // 255: quorate.cluster.v1.GroupAssign
+	(*GroupReport)(nil),                   // 256: quorate.cluster.v1.GroupReport
+	(*GroupSave)(nil),                     // 257: quorate.cluster.v1.GroupSave
+	(*GroupSaved)(nil),                    // 258: quorate.cluster.v1.GroupSaved
+	(*GroupSaveEnd)(nil),                  // 259: quorate.cluster.v1.GroupSaveEnd
+	(*GroupResume)(nil),                   // 260: quorate.cluster.v1.GroupResume
+	(*GroupDiscard)(nil),                  // 261: quorate.cluster.v1.GroupDiscard
+	(*CheckpointCreate)(nil),              // 262: quorate.cluster.v1.CheckpointCreate
+	(*CheckpointRevert)(nil),              // 263: quorate.cluster.v1.CheckpointRevert
+	(*CheckpointDelete)(nil),              // 264: quorate.cluster.v1.CheckpointDelete
+	(*CheckpointsBegin)(nil),              // 265: quorate.cluster.v1.CheckpointsBegin
+	(*CheckpointsStep)(nil),               // 266: quorate.cluster.v1.CheckpointsStep
+	(*LayerMade)(nil),                     // 267: quorate.cluster.v1.LayerMade
+	(*CheckpointTaken)(nil),               // 268: quorate.cluster.v1.CheckpointTaken
+	(*CheckpointsEnd)(nil),                // 269: quorate.cluster.v1.CheckpointsEnd
+	(*CheckpointsAdopt)(nil),              // 270: quorate.cluster.v1.CheckpointsAdopt
+	(*Fill)(nil),                          // 271: quorate.cluster.v1.Fill
+	(*FillSource)(nil),                    // 272: quorate.cluster.v1.FillSource
+	(*ImportSource)(nil),                  // 273: quorate.cluster.v1.ImportSource
+	(*ImportImage)(nil),                   // 274: quorate.cluster.v1.ImportImage
+	(*FillProgress)(nil),                  // 275: quorate.cluster.v1.FillProgress
+	(*FillReport)(nil),                    // 276: quorate.cluster.v1.FillReport
+	(*CheckpointsWarn)(nil),               // 277: quorate.cluster.v1.CheckpointsWarn
+	(*GroupRename)(nil),                   // 278: quorate.cluster.v1.GroupRename
+	(*GroupMove)(nil),                     // 279: quorate.cluster.v1.GroupMove
+	(*MigrationStart)(nil),                // 280: quorate.cluster.v1.MigrationStart
+	(*MigrationBegin)(nil),                // 281: quorate.cluster.v1.MigrationBegin
+	(*MigrationSet)(nil),                  // 282: quorate.cluster.v1.MigrationSet
+	(*StorageMoveStart)(nil),              // 283: quorate.cluster.v1.StorageMoveStart
+	(*StorageMoveBegin)(nil),              // 284: quorate.cluster.v1.StorageMoveBegin
+	(*StorageMoveSwitch)(nil),             // 285: quorate.cluster.v1.StorageMoveSwitch
+	(*StorageMoveFail)(nil),               // 286: quorate.cluster.v1.StorageMoveFail
+	(*StorageMoveEnd)(nil),                // 287: quorate.cluster.v1.StorageMoveEnd
+	(*MigrationSwitch)(nil),               // 288: quorate.cluster.v1.MigrationSwitch
+	(*MigrationEnd)(nil),                  // 289: quorate.cluster.v1.MigrationEnd
+	(*MigrationCancel)(nil),               // 290: quorate.cluster.v1.MigrationCancel
+	(*Note)(nil),                          // 291: quorate.cluster.v1.Note
+	(*NetworkSet)(nil),                    // 292: quorate.cluster.v1.NetworkSet
+	(*MigrationOrder)(nil),                // 293: quorate.cluster.v1.MigrationOrder
+	(*PathsReport)(nil),                   // 294: quorate.cluster.v1.PathsReport
+	(*ClusterSet)(nil),                    // 295: quorate.cluster.v1.ClusterSet
+	(*ProfileReport)(nil),                 // 296: quorate.cluster.v1.ProfileReport
+	(*VirtualNetworkSet)(nil),             // 297: quorate.cluster.v1.VirtualNetworkSet
+	(*VlanList)(nil),                      // 298: quorate.cluster.v1.VlanList
+	(*KnownDirectory)(nil),                // 299: quorate.cluster.v1.KnownDirectory
+	(*NodeDisk)(nil),                      // 300: quorate.cluster.v1.NodeDisk
+	(*VirtualNetworkRemove)(nil),          // 301: quorate.cluster.v1.VirtualNetworkRemove
+	(*NodeDrain)(nil),                     // 302: quorate.cluster.v1.NodeDrain
+	(*NodeDrained)(nil),                   // 303: quorate.cluster.v1.NodeDrained
+	(*NodeResume)(nil),                    // 304: quorate.cluster.v1.NodeResume
+	(*DrainHold)(nil),                     // 305: quorate.cluster.v1.DrainHold
+	(*DrainWaits)(nil),                    // 306: quorate.cluster.v1.DrainWaits
+	(*NodeReturned)(nil),                  // 307: quorate.cluster.v1.NodeReturned
+	(*Disarm)(nil),                        // 308: quorate.cluster.v1.Disarm
+	(*DisarmLeft)(nil),                    // 309: quorate.cluster.v1.DisarmLeft
+	(*Arm)(nil),                           // 310: quorate.cluster.v1.Arm
+	(*NodeHeld)(nil),                      // 311: quorate.cluster.v1.NodeHeld
+	(*TrashSet)(nil),                      // 312: quorate.cluster.v1.TrashSet
+	(*MachineIdentity)(nil),               // 313: quorate.cluster.v1.MachineIdentity
+	(*GroupIdentify)(nil),                 // 314: quorate.cluster.v1.GroupIdentify
+	(*GroupVolumes)(nil),                  // 315: quorate.cluster.v1.GroupVolumes
+	(*GroupFiles)(nil),                    // 316: quorate.cluster.v1.GroupFiles
+	nil,                                   // 317: quorate.cluster.v1.State.NodesEntry
+	nil,                                   // 318: quorate.cluster.v1.State.DisksEntry
+	nil,                                   // 319: quorate.cluster.v1.State.VolumesEntry
+	nil,                                   // 320: quorate.cluster.v1.State.GroupsEntry
+	nil,                                   // 321: quorate.cluster.v1.State.NetworksEntry
+	nil,                                   // 322: quorate.cluster.v1.State.VirtualNetworksEntry
+	nil,                                   // 323: quorate.cluster.v1.State.AffinitiesEntry
+	nil,                                   // 324: quorate.cluster.v1.State.NotifyEntry
+	nil,                                   // 325: quorate.cluster.v1.State.PeersEntry
+	nil,                                   // 326: quorate.cluster.v1.State.ReplicasEntry
+	nil,                                   // 327: quorate.cluster.v1.State.BackupTargetsEntry
+	nil,                                   // 328: quorate.cluster.v1.State.BackupSchedulesEntry
+	nil,                                   // 329: quorate.cluster.v1.State.TasksEntry
+	nil,                                   // 330: quorate.cluster.v1.State.AccountsEntry
+	nil,                                   // 331: quorate.cluster.v1.State.UserDirectoriesEntry
+	nil,                                   // 332: quorate.cluster.v1.State.SessionsEntry
+	nil,                                   // 333: quorate.cluster.v1.BackupSchedule.RemovedEntry
+	nil,                                   // 334: quorate.cluster.v1.Backups.LatestEntry
+	nil,                                   // 335: quorate.cluster.v1.Backups.FailedEntry
+	nil,                                   // 336: quorate.cluster.v1.Backups.ChecksEntry
+	nil,                                   // 337: quorate.cluster.v1.VirtualNetwork.NodesEntry
+	nil,                                   // 338: quorate.cluster.v1.PowerSwitch.OptionsEntry
+	nil,                                   // 339: quorate.cluster.v1.Drain.SetbacksEntry
+	nil,                                   // 340: quorate.cluster.v1.Returning.SetbacksEntry
+	nil,                                   // 341: quorate.cluster.v1.Bridges.NetworksEntry
+	nil,                                   // 342: quorate.cluster.v1.Disk.NodeUrlsEntry
+	nil,                                   // 343: quorate.cluster.v1.Volume.StatusEntry
+	nil,                                   // 344: quorate.cluster.v1.Resource.SettingsEntry
+	nil,                                   // 345: quorate.cluster.v1.Shutdown.AwaitedEntry
+	nil,                                   // 346: quorate.cluster.v1.Fill.NamesEntry
+	nil,                                   // 347: quorate.cluster.v1.ImportSource.ImagesEntry
+	nil,                                   // 348: quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	(*descriptorpb.FieldOptions)(nil),     // 349: google.protobuf.FieldOptions
+	(*descriptorpb.EnumValueOptions)(nil), // 350: google.protobuf.EnumValueOptions
+	(*descriptorpb.MessageOptions)(nil),   // 351: google.protobuf.MessageOptions
 }
 var file_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	54,  // 0: quorate.cluster.v1.State.cluster:type_name -> quorate.cluster.v1.Cluster
-	309, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
-	103, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
-	310, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
-	311, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
-	312, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
-	147, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
-	148, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
-	313, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
-	314, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
-	315, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
+	317, // 1: quorate.cluster.v1.State.nodes:type_name -> quorate.cluster.v1.State.NodesEntry
+	111, // 2: quorate.cluster.v1.State.quorum:type_name -> quorate.cluster.v1.Quorum
+	318, // 3: quorate.cluster.v1.State.disks:type_name -> quorate.cluster.v1.State.DisksEntry
+	319, // 4: quorate.cluster.v1.State.volumes:type_name -> quorate.cluster.v1.State.VolumesEntry
+	320, // 5: quorate.cluster.v1.State.groups:type_name -> quorate.cluster.v1.State.GroupsEntry
+	155, // 6: quorate.cluster.v1.State.events:type_name -> quorate.cluster.v1.Event
+	156, // 7: quorate.cluster.v1.State.recent:type_name -> quorate.cluster.v1.Applied
+	321, // 8: quorate.cluster.v1.State.networks:type_name -> quorate.cluster.v1.State.NetworksEntry
+	322, // 9: quorate.cluster.v1.State.virtual_networks:type_name -> quorate.cluster.v1.State.VirtualNetworksEntry
+	323, // 10: quorate.cluster.v1.State.affinities:type_name -> quorate.cluster.v1.State.AffinitiesEntry
 	51,  // 11: quorate.cluster.v1.State.failovers:type_name -> quorate.cluster.v1.FailoverRecord
-	316, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
-	317, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
-	318, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
+	324, // 12: quorate.cluster.v1.State.notify:type_name -> quorate.cluster.v1.State.NotifyEntry
+	325, // 13: quorate.cluster.v1.State.peers:type_name -> quorate.cluster.v1.State.PeersEntry
+	326, // 14: quorate.cluster.v1.State.replicas:type_name -> quorate.cluster.v1.State.ReplicasEntry
 	46,  // 15: quorate.cluster.v1.State.invitation:type_name -> quorate.cluster.v1.Invitation
 	47,  // 16: quorate.cluster.v1.State.alive:type_name -> quorate.cluster.v1.Alive
-	319, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
-	320, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
+	327, // 17: quorate.cluster.v1.State.backup_targets:type_name -> quorate.cluster.v1.State.BackupTargetsEntry
+	328, // 18: quorate.cluster.v1.State.backup_schedules:type_name -> quorate.cluster.v1.State.BackupSchedulesEntry
 	42,  // 19: quorate.cluster.v1.State.ended_backups:type_name -> quorate.cluster.v1.BackupJob
 	39,  // 20: quorate.cluster.v1.State.backup_reporting:type_name -> quorate.cluster.v1.BackupReporting
-	321, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
+	329, // 21: quorate.cluster.v1.State.tasks:type_name -> quorate.cluster.v1.State.TasksEntry
 	27,  // 22: quorate.cluster.v1.State.claims:type_name -> quorate.cluster.v1.Task
 	27,  // 23: quorate.cluster.v1.State.ended_tasks:type_name -> quorate.cluster.v1.Task
 	29,  // 24: quorate.cluster.v1.State.leftovers:type_name -> quorate.cluster.v1.Leftover
-	291, // 25: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
-	322, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
-	323, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
-	0,   // 28: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
-	1,   // 29: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
-	27,  // 30: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
-	31,  // 31: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
-	32,  // 32: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	33,  // 33: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
-	147, // 34: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
-	35,  // 35: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
-	40,  // 36: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
-	324, // 37: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
-	37,  // 38: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
-	42,  // 39: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
-	43,  // 40: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
-	325, // 41: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
-	326, // 42: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
-	327, // 43: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
-	2,   // 44: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
-	44,  // 45: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
-	45,  // 46: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
-	3,   // 47: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
-	44,  // 48: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
-	3,   // 49: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
-	50,  // 50: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
-	52,  // 51: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
-	50,  // 52: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
-	53,  // 53: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
-	12,  // 54: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
-	50,  // 55: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
-	50,  // 56: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
-	50,  // 57: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
-	50,  // 58: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
-	81,  // 59: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
-	80,  // 60: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
-	78,  // 61: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
-	79,  // 62: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
-	75,  // 63: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
-	73,  // 64: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
-	55,  // 65: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
-	130, // 66: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
-	56,  // 67: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
-	72,  // 68: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
-	4,   // 69: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
-	59,  // 70: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	57,  // 71: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
-	61,  // 72: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
-	62,  // 73: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
-	63,  // 74: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
-	57,  // 75: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
-	58,  // 76: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
-	57,  // 77: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
-	59,  // 78: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
-	58,  // 79: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
-	60,  // 80: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
-	63,  // 81: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
-	4,   // 82: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
-	57,  // 83: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
-	5,   // 84: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
-	11,  // 85: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
-	74,  // 86: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
-	6,   // 87: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
-	7,   // 88: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
-	76,  // 89: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
-	77,  // 90: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
-	8,   // 91: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
-	82,  // 92: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
-	9,   // 93: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
-	328, // 94: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
-	91,  // 95: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	10,  // 96: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
-	102, // 97: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
-	92,  // 98: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
-	90,  // 99: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
-	87,  // 100: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
-	89,  // 101: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
-	86,  // 102: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
-	329, // 103: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
-	11,  // 104: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
-	330, // 105: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
-	331, // 106: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
-	100, // 107: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
-	98,  // 108: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
-	97,  // 109: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
-	96,  // 110: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
-	95,  // 111: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
-	94,  // 112: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
-	93,  // 113: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
-	99,  // 114: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
-	332, // 115: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
-	12,  // 116: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
-	101, // 117: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
-	13,  // 118: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
-	14,  // 119: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
-	333, // 120: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
-	105, // 121: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
-	334, // 122: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
-	108, // 123: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
-	107, // 124: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
-	111, // 125: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
-	110, // 126: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
-	15,  // 127: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
-	144, // 128: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
-	146, // 129: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
-	142, // 130: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
-	143, // 131: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
-	123, // 132: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
-	136, // 133: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
-	121, // 134: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	120, // 135: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
-	116, // 136: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
-	41,  // 137: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
-	114, // 138: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
-	115, // 139: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
-	145, // 140: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
-	137, // 141: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	305, // 142: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	124, // 143: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
-	128, // 144: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
-	17,  // 145: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
-	18,  // 146: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
-	18,  // 147: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
-	18,  // 148: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
-	18,  // 149: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
-	17,  // 150: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	335, // 151: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
-	117, // 152: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
-	118, // 153: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
-	19,  // 154: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
-	20,  // 155: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
-	113, // 156: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
-	21,  // 157: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
-	0,   // 158: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 159: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
-	0,   // 160: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
-	128, // 161: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
-	22,  // 162: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	336, // 163: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
-	22,  // 164: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
-	141, // 165: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
-	138, // 166: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
-	139, // 167: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	263, // 168: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
-	140, // 169: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
-	267, // 170: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
-	136, // 171: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
-	23,  // 172: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
-	16,  // 173: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
-	143, // 174: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
-	119, // 175: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
-	145, // 176: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
-	145, // 177: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
-	24,  // 178: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
-	143, // 179: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
-	82,  // 180: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
-	149, // 181: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
-	25,  // 182: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
-	196, // 183: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
-	200, // 184: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
-	201, // 185: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
-	206, // 186: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
-	207, // 187: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
-	197, // 188: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
-	208, // 189: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
-	211, // 190: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
-	212, // 191: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
-	210, // 192: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
-	214, // 193: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
-	215, // 194: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
-	216, // 195: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
-	217, // 196: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
-	199, // 197: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
-	226, // 198: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
-	245, // 199: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
-	246, // 200: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
-	247, // 201: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
-	248, // 202: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
-	272, // 203: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
-	280, // 204: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
-	281, // 205: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
-	282, // 206: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
-	283, // 207: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
-	213, // 208: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
-	198, // 209: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
-	284, // 210: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
-	286, // 211: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
-	287, // 212: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
-	288, // 213: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
-	195, // 214: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
-	209, // 215: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
-	218, // 216: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
-	219, // 217: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
-	225, // 218: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
-	220, // 219: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
-	221, // 220: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
-	222, // 221: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
-	273, // 222: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
-	274, // 223: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
-	275, // 224: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
-	276, // 225: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
-	277, // 226: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
-	278, // 227: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
-	279, // 228: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
-	223, // 229: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
-	249, // 230: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
-	250, // 231: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
-	251, // 232: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
-	252, // 233: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
-	253, // 234: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
-	271, // 235: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
-	270, // 236: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
-	176, // 237: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
-	177, // 238: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
-	178, // 239: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
-	179, // 240: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
-	180, // 241: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
-	181, // 242: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
-	182, // 243: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
-	183, // 244: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
-	184, // 245: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
-	185, // 246: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
-	186, // 247: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
-	187, // 248: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
-	188, // 249: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
-	189, // 250: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
-	254, // 251: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
-	255, // 252: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
-	256, // 253: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
-	257, // 254: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
-	258, // 255: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
-	261, // 256: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
-	262, // 257: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
-	269, // 258: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
-	268, // 259: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
-	172, // 260: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
-	173, // 261: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
-	174, // 262: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
-	289, // 263: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
-	293, // 264: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
-	294, // 265: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
-	295, // 266: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
-	296, // 267: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
-	297, // 268: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
-	298, // 269: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
-	299, // 270: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
-	300, // 271: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
-	301, // 272: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
-	302, // 273: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
-	303, // 274: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
-	227, // 275: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
-	232, // 276: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
-	233, // 277: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
-	234, // 278: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
-	244, // 279: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
-	235, // 280: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
-	236, // 281: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
-	237, // 282: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
-	238, // 283: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
-	239, // 284: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
-	240, // 285: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
-	241, // 286: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
-	242, // 287: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
-	243, // 288: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
-	202, // 289: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
-	203, // 290: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
-	205, // 291: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
-	204, // 292: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
-	228, // 293: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
-	229, // 294: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
-	230, // 295: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
-	231, // 296: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
-	190, // 297: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
-	191, // 298: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
-	192, // 299: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
-	193, // 300: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
-	194, // 301: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
-	159, // 302: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
-	160, // 303: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
-	161, // 304: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
-	162, // 305: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
-	163, // 306: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
-	164, // 307: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
-	165, // 308: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
-	166, // 309: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
-	167, // 310: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
-	168, // 311: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
-	169, // 312: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
-	170, // 313: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
-	175, // 314: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
-	171, // 315: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
-	292, // 316: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
-	304, // 317: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
-	64,  // 318: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
-	65,  // 319: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
-	66,  // 320: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
-	67,  // 321: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
-	68,  // 322: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
-	69,  // 323: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
-	70,  // 324: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
-	71,  // 325: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
-	125, // 326: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
-	126, // 327: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
-	127, // 328: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
-	129, // 329: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
-	131, // 330: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
-	132, // 331: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
-	133, // 332: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
-	134, // 333: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
-	135, // 334: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
-	306, // 335: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
-	308, // 336: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
-	307, // 337: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
-	151, // 338: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
-	152, // 339: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
-	153, // 340: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
-	154, // 341: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
-	155, // 342: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
-	157, // 343: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
-	158, // 344: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
-	291, // 345: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
-	224, // 346: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
-	0,   // 347: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
-	156, // 348: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
-	30,  // 349: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
-	32,  // 350: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
-	34,  // 351: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 352: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
-	44,  // 353: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 354: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
-	39,  // 355: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
-	44,  // 356: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
-	46,  // 357: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
-	45,  // 358: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
-	49,  // 359: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
-	49,  // 360: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
-	44,  // 361: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
-	48,  // 362: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
-	72,  // 363: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
-	85,  // 364: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
-	101, // 365: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
-	86,  // 366: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
-	92,  // 367: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
-	91,  // 368: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
-	104, // 369: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
-	105, // 370: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
-	13,  // 371: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
-	109, // 372: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
-	107, // 373: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
-	112, // 374: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
-	121, // 375: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
-	116, // 376: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
-	114, // 377: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
-	17,  // 378: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
-	122, // 379: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
-	78,  // 380: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
-	75,  // 381: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
-	73,  // 382: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
-	6,   // 383: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
-	6,   // 384: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
-	79,  // 385: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
-	15,  // 386: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
-	145, // 387: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
-	144, // 388: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
-	141, // 389: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
-	259, // 390: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
-	260, // 391: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
-	139, // 392: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
-	136, // 393: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
-	137, // 394: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
-	264, // 395: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
-	337, // 396: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
-	265, // 397: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
-	338, // 398: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
-	267, // 399: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
-	82,  // 400: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
-	81,  // 401: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
-	9,   // 402: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
-	285, // 403: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
-	90,  // 404: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
-	339, // 405: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
-	290, // 406: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
-	11,  // 407: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
-	305, // 408: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
-	85,  // 409: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
-	104, // 410: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
-	106, // 411: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
-	112, // 412: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
-	83,  // 413: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
-	84,  // 414: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
-	122, // 415: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
-	30,  // 416: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
-	45,  // 417: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
-	48,  // 418: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
-	34,  // 419: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
-	36,  // 420: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
-	28,  // 421: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
-	58,  // 422: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
-	60,  // 423: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
-	44,  // 424: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
-	38,  // 425: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
-	88,  // 426: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	88,  // 427: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
-	109, // 428: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
-	266, // 429: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
-	340, // 430: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
-	340, // 431: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
-	340, // 432: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
-	341, // 433: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
-	341, // 434: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
-	342, // 435: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
-	436, // [436:436] is the sub-list for method output_type
-	436, // [436:436] is the sub-list for method input_type
-	436, // [436:436] is the sub-list for extension type_name
-	430, // [430:436] is the sub-list for extension extendee
-	0,   // [0:430] is the sub-list for field type_name
+	299, // 25: quorate.cluster.v1.State.directories:type_name -> quorate.cluster.v1.KnownDirectory
+	330, // 26: quorate.cluster.v1.State.accounts:type_name -> quorate.cluster.v1.State.AccountsEntry
+	331, // 27: quorate.cluster.v1.State.user_directories:type_name -> quorate.cluster.v1.State.UserDirectoriesEntry
+	69,  // 28: quorate.cluster.v1.State.sign_in_policy:type_name -> quorate.cluster.v1.SignInPolicy
+	332, // 29: quorate.cluster.v1.State.sessions:type_name -> quorate.cluster.v1.State.SessionsEntry
+	75,  // 30: quorate.cluster.v1.State.console_key:type_name -> quorate.cluster.v1.ConsoleKey
+	0,   // 31: quorate.cluster.v1.Task.operation:type_name -> quorate.cluster.v1.Operation
+	1,   // 32: quorate.cluster.v1.Task.outcome:type_name -> quorate.cluster.v1.TaskOutcome
+	27,  // 33: quorate.cluster.v1.Tasks.list:type_name -> quorate.cluster.v1.Task
+	31,  // 34: quorate.cluster.v1.NotifyTarget.mail:type_name -> quorate.cluster.v1.Mail
+	32,  // 35: quorate.cluster.v1.NotifyTarget.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	33,  // 36: quorate.cluster.v1.NotifyProgress.repeats:type_name -> quorate.cluster.v1.NotifyRepeat
+	155, // 37: quorate.cluster.v1.NotifyRepeat.last:type_name -> quorate.cluster.v1.Event
+	35,  // 38: quorate.cluster.v1.BackupTarget.archive:type_name -> quorate.cluster.v1.BackupArchive
+	40,  // 39: quorate.cluster.v1.BackupSchedule.keep:type_name -> quorate.cluster.v1.BackupKeep
+	333, // 40: quorate.cluster.v1.BackupSchedule.removed:type_name -> quorate.cluster.v1.BackupSchedule.RemovedEntry
+	37,  // 41: quorate.cluster.v1.BackupSchedule.verification:type_name -> quorate.cluster.v1.BackupVerification
+	42,  // 42: quorate.cluster.v1.Backups.jobs:type_name -> quorate.cluster.v1.BackupJob
+	43,  // 43: quorate.cluster.v1.Backups.attempt:type_name -> quorate.cluster.v1.BackupAttempt
+	334, // 44: quorate.cluster.v1.Backups.latest:type_name -> quorate.cluster.v1.Backups.LatestEntry
+	335, // 45: quorate.cluster.v1.Backups.failed:type_name -> quorate.cluster.v1.Backups.FailedEntry
+	336, // 46: quorate.cluster.v1.Backups.checks:type_name -> quorate.cluster.v1.Backups.ChecksEntry
+	2,   // 47: quorate.cluster.v1.BackupJob.outcome:type_name -> quorate.cluster.v1.BackupOutcome
+	44,  // 48: quorate.cluster.v1.BackupJob.point:type_name -> quorate.cluster.v1.BackupPoint
+	45,  // 49: quorate.cluster.v1.Invitation.peer:type_name -> quorate.cluster.v1.Peer
+	3,   // 50: quorate.cluster.v1.Replica.role:type_name -> quorate.cluster.v1.ReplicaRole
+	44,  // 51: quorate.cluster.v1.Replica.point:type_name -> quorate.cluster.v1.BackupPoint
+	3,   // 52: quorate.cluster.v1.ReplicaStanding.role:type_name -> quorate.cluster.v1.ReplicaRole
+	50,  // 53: quorate.cluster.v1.FailoverRecord.found:type_name -> quorate.cluster.v1.Stamp
+	52,  // 54: quorate.cluster.v1.FailoverRecord.proofs:type_name -> quorate.cluster.v1.ProofStamp
+	50,  // 55: quorate.cluster.v1.FailoverRecord.fenced:type_name -> quorate.cluster.v1.Stamp
+	53,  // 56: quorate.cluster.v1.FailoverRecord.groups:type_name -> quorate.cluster.v1.FailoverGroup
+	12,  // 57: quorate.cluster.v1.ProofStamp.kind:type_name -> quorate.cluster.v1.ProofKind
+	50,  // 58: quorate.cluster.v1.ProofStamp.at:type_name -> quorate.cluster.v1.Stamp
+	50,  // 59: quorate.cluster.v1.FailoverGroup.placed:type_name -> quorate.cluster.v1.Stamp
+	50,  // 60: quorate.cluster.v1.FailoverGroup.starting:type_name -> quorate.cluster.v1.Stamp
+	50,  // 61: quorate.cluster.v1.FailoverGroup.online:type_name -> quorate.cluster.v1.Stamp
+	89,  // 62: quorate.cluster.v1.Cluster.migration:type_name -> quorate.cluster.v1.MigrationSettings
+	88,  // 63: quorate.cluster.v1.Cluster.disarmed:type_name -> quorate.cluster.v1.Disarmed
+	86,  // 64: quorate.cluster.v1.Cluster.placement:type_name -> quorate.cluster.v1.PlacementSettings
+	87,  // 65: quorate.cluster.v1.Cluster.shortages:type_name -> quorate.cluster.v1.Shortage
+	83,  // 66: quorate.cluster.v1.Cluster.balance:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 67: quorate.cluster.v1.Cluster.update:type_name -> quorate.cluster.v1.Update
+	55,  // 68: quorate.cluster.v1.Cluster.trust:type_name -> quorate.cluster.v1.Trust
+	138, // 69: quorate.cluster.v1.Cluster.shutdown:type_name -> quorate.cluster.v1.Shutdown
+	56,  // 70: quorate.cluster.v1.Trust.authorities:type_name -> quorate.cluster.v1.Authority
+	80,  // 71: quorate.cluster.v1.Trust.administrators:type_name -> quorate.cluster.v1.Administrator
+	4,   // 72: quorate.cluster.v1.Grant.role:type_name -> quorate.cluster.v1.UserRole
+	59,  // 73: quorate.cluster.v1.Account.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	57,  // 74: quorate.cluster.v1.Account.grants:type_name -> quorate.cluster.v1.Grant
+	61,  // 75: quorate.cluster.v1.UserDirectory.ldap:type_name -> quorate.cluster.v1.LdapSettings
+	62,  // 76: quorate.cluster.v1.UserDirectory.oidc:type_name -> quorate.cluster.v1.OidcSettings
+	63,  // 77: quorate.cluster.v1.UserDirectory.groups:type_name -> quorate.cluster.v1.DirectoryGroup
+	57,  // 78: quorate.cluster.v1.DirectoryGroup.grants:type_name -> quorate.cluster.v1.Grant
+	58,  // 79: quorate.cluster.v1.AccountAdd.account:type_name -> quorate.cluster.v1.Account
+	57,  // 80: quorate.cluster.v1.AccountSet.grants:type_name -> quorate.cluster.v1.Grant
+	59,  // 81: quorate.cluster.v1.AccountSet.second_factor:type_name -> quorate.cluster.v1.SecondFactor
+	58,  // 82: quorate.cluster.v1.AccountSignIn.account:type_name -> quorate.cluster.v1.Account
+	4,   // 83: quorate.cluster.v1.SignInPolicy.second_factor_from:type_name -> quorate.cluster.v1.UserRole
+	69,  // 84: quorate.cluster.v1.SignInPolicySet.policy:type_name -> quorate.cluster.v1.SignInPolicy
+	71,  // 85: quorate.cluster.v1.UserSessions.open:type_name -> quorate.cluster.v1.Session
+	71,  // 86: quorate.cluster.v1.SessionsSeen.sessions:type_name -> quorate.cluster.v1.Session
+	60,  // 87: quorate.cluster.v1.UserDirectorySet.directory:type_name -> quorate.cluster.v1.UserDirectory
+	63,  // 88: quorate.cluster.v1.UserDirectoryGrant.group:type_name -> quorate.cluster.v1.DirectoryGroup
+	4,   // 89: quorate.cluster.v1.Administrator.role:type_name -> quorate.cluster.v1.UserRole
+	57,  // 90: quorate.cluster.v1.Administrator.grants:type_name -> quorate.cluster.v1.Grant
+	5,   // 91: quorate.cluster.v1.Update.state:type_name -> quorate.cluster.v1.UpdateState
+	11,  // 92: quorate.cluster.v1.Update.force:type_name -> quorate.cluster.v1.DrainForce
+	82,  // 93: quorate.cluster.v1.Update.nodes:type_name -> quorate.cluster.v1.UpdateNode
+	6,   // 94: quorate.cluster.v1.UpdateNode.step:type_name -> quorate.cluster.v1.UpdateStep
+	7,   // 95: quorate.cluster.v1.BalanceSettings.level:type_name -> quorate.cluster.v1.BalanceLevel
+	84,  // 96: quorate.cluster.v1.BalanceSettings.hours:type_name -> quorate.cluster.v1.BalanceHours
+	85,  // 97: quorate.cluster.v1.BalanceSettings.rules:type_name -> quorate.cluster.v1.BalanceRule
+	8,   // 98: quorate.cluster.v1.BalanceRule.measure:type_name -> quorate.cluster.v1.BalanceMeasure
+	90,  // 99: quorate.cluster.v1.MigrationSettings.options:type_name -> quorate.cluster.v1.MigrationOptions
+	9,   // 100: quorate.cluster.v1.Network.role:type_name -> quorate.cluster.v1.NetworkRole
+	337, // 101: quorate.cluster.v1.VirtualNetwork.nodes:type_name -> quorate.cluster.v1.VirtualNetwork.NodesEntry
+	99,  // 102: quorate.cluster.v1.Node.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	10,  // 103: quorate.cluster.v1.Node.state:type_name -> quorate.cluster.v1.NodeState
+	110, // 104: quorate.cluster.v1.Node.fence:type_name -> quorate.cluster.v1.Fence
+	100, // 105: quorate.cluster.v1.Node.facts:type_name -> quorate.cluster.v1.NodeFacts
+	98,  // 106: quorate.cluster.v1.Node.unreached:type_name -> quorate.cluster.v1.Unreached
+	95,  // 107: quorate.cluster.v1.Node.drain:type_name -> quorate.cluster.v1.Drain
+	97,  // 108: quorate.cluster.v1.Node.returning:type_name -> quorate.cluster.v1.Returning
+	94,  // 109: quorate.cluster.v1.Node.power:type_name -> quorate.cluster.v1.PowerSwitch
+	338, // 110: quorate.cluster.v1.PowerSwitch.options:type_name -> quorate.cluster.v1.PowerSwitch.OptionsEntry
+	11,  // 111: quorate.cluster.v1.Drain.force:type_name -> quorate.cluster.v1.DrainForce
+	339, // 112: quorate.cluster.v1.Drain.setbacks:type_name -> quorate.cluster.v1.Drain.SetbacksEntry
+	340, // 113: quorate.cluster.v1.Returning.setbacks:type_name -> quorate.cluster.v1.Returning.SetbacksEntry
+	108, // 114: quorate.cluster.v1.NodeFacts.cpu_models:type_name -> quorate.cluster.v1.CpuModel
+	106, // 115: quorate.cluster.v1.NodeFacts.bridges:type_name -> quorate.cluster.v1.Bridges
+	105, // 116: quorate.cluster.v1.NodeFacts.watchdog:type_name -> quorate.cluster.v1.Watchdog
+	104, // 117: quorate.cluster.v1.NodeFacts.trust:type_name -> quorate.cluster.v1.NodeTrust
+	103, // 118: quorate.cluster.v1.NodeFacts.hardware:type_name -> quorate.cluster.v1.Hardware
+	102, // 119: quorate.cluster.v1.NodeFacts.san_paths:type_name -> quorate.cluster.v1.SanPath
+	101, // 120: quorate.cluster.v1.NodeFacts.machine_types:type_name -> quorate.cluster.v1.MachineTypes
+	107, // 121: quorate.cluster.v1.Bridges.bridges:type_name -> quorate.cluster.v1.Bridge
+	341, // 122: quorate.cluster.v1.Bridges.networks:type_name -> quorate.cluster.v1.Bridges.NetworksEntry
+	12,  // 123: quorate.cluster.v1.Proof.kind:type_name -> quorate.cluster.v1.ProofKind
+	109, // 124: quorate.cluster.v1.Fence.proofs:type_name -> quorate.cluster.v1.Proof
+	13,  // 125: quorate.cluster.v1.Quorum.mode:type_name -> quorate.cluster.v1.QuorumMode
+	14,  // 126: quorate.cluster.v1.Disk.role:type_name -> quorate.cluster.v1.DiskRole
+	342, // 127: quorate.cluster.v1.Disk.node_urls:type_name -> quorate.cluster.v1.Disk.NodeUrlsEntry
+	113, // 128: quorate.cluster.v1.Disk.claim:type_name -> quorate.cluster.v1.Claim
+	343, // 129: quorate.cluster.v1.Volume.status:type_name -> quorate.cluster.v1.Volume.StatusEntry
+	116, // 130: quorate.cluster.v1.Volume.left_keys:type_name -> quorate.cluster.v1.LeftKey
+	115, // 131: quorate.cluster.v1.Volume.unmap_status:type_name -> quorate.cluster.v1.UnmapStatus
+	119, // 132: quorate.cluster.v1.VolumeStatus.pauses:type_name -> quorate.cluster.v1.Pauses
+	118, // 133: quorate.cluster.v1.VolumeStatus.held_up:type_name -> quorate.cluster.v1.HeldUp
+	15,  // 134: quorate.cluster.v1.Group.desire:type_name -> quorate.cluster.v1.Desire
+	152, // 135: quorate.cluster.v1.Group.status:type_name -> quorate.cluster.v1.GroupStatus
+	154, // 136: quorate.cluster.v1.Group.migration:type_name -> quorate.cluster.v1.Migration
+	150, // 137: quorate.cluster.v1.Group.storage_move:type_name -> quorate.cluster.v1.StorageMove
+	151, // 138: quorate.cluster.v1.Group.cards:type_name -> quorate.cluster.v1.Cards
+	131, // 139: quorate.cluster.v1.Group.saving:type_name -> quorate.cluster.v1.Saving
+	144, // 140: quorate.cluster.v1.Group.saved:type_name -> quorate.cluster.v1.SavedState
+	129, // 141: quorate.cluster.v1.Group.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	128, // 142: quorate.cluster.v1.Group.failovers:type_name -> quorate.cluster.v1.Failover
+	124, // 143: quorate.cluster.v1.Group.resources:type_name -> quorate.cluster.v1.Resource
+	41,  // 144: quorate.cluster.v1.Group.backups:type_name -> quorate.cluster.v1.Backups
+	122, // 145: quorate.cluster.v1.Group.health:type_name -> quorate.cluster.v1.GuestHealth
+	123, // 146: quorate.cluster.v1.Group.answers:type_name -> quorate.cluster.v1.WatchAnswer
+	153, // 147: quorate.cluster.v1.Group.next:type_name -> quorate.cluster.v1.MachineSize
+	145, // 148: quorate.cluster.v1.Group.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	313, // 149: quorate.cluster.v1.Group.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	132, // 150: quorate.cluster.v1.Group.control:type_name -> quorate.cluster.v1.Control
+	136, // 151: quorate.cluster.v1.Group.guest:type_name -> quorate.cluster.v1.GuestInfo
+	17,  // 152: quorate.cluster.v1.Watch.act:type_name -> quorate.cluster.v1.WatchAct
+	18,  // 153: quorate.cluster.v1.GuestHealth.agent:type_name -> quorate.cluster.v1.Health
+	18,  // 154: quorate.cluster.v1.GuestHealth.disk:type_name -> quorate.cluster.v1.Health
+	18,  // 155: quorate.cluster.v1.GuestHealth.service:type_name -> quorate.cluster.v1.Health
+	18,  // 156: quorate.cluster.v1.GuestHealth.qemu:type_name -> quorate.cluster.v1.Health
+	17,  // 157: quorate.cluster.v1.WatchAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	344, // 158: quorate.cluster.v1.Resource.settings:type_name -> quorate.cluster.v1.Resource.SettingsEntry
+	125, // 159: quorate.cluster.v1.Resource.needs:type_name -> quorate.cluster.v1.AnyOf
+	126, // 160: quorate.cluster.v1.Resource.policy:type_name -> quorate.cluster.v1.ResourcePolicy
+	19,  // 161: quorate.cluster.v1.GroupPolicy.priority:type_name -> quorate.cluster.v1.Priority
+	20,  // 162: quorate.cluster.v1.GroupPolicy.failback:type_name -> quorate.cluster.v1.Failback
+	121, // 163: quorate.cluster.v1.GroupPolicy.watch:type_name -> quorate.cluster.v1.Watch
+	21,  // 164: quorate.cluster.v1.Affinity.kind:type_name -> quorate.cluster.v1.AffinityKind
+	0,   // 165: quorate.cluster.v1.Control.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 166: quorate.cluster.v1.GroupControl.operation:type_name -> quorate.cluster.v1.Operation
+	0,   // 167: quorate.cluster.v1.GroupControlEnd.operation:type_name -> quorate.cluster.v1.Operation
+	136, // 168: quorate.cluster.v1.GroupGuest.guest:type_name -> quorate.cluster.v1.GuestInfo
+	22,  // 169: quorate.cluster.v1.Shutdown.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	345, // 170: quorate.cluster.v1.Shutdown.awaited:type_name -> quorate.cluster.v1.Shutdown.AwaitedEntry
+	22,  // 171: quorate.cluster.v1.ShutdownAdvance.phase:type_name -> quorate.cluster.v1.ShutdownPhase
+	149, // 172: quorate.cluster.v1.SavedState.by:type_name -> quorate.cluster.v1.SavedBy
+	146, // 173: quorate.cluster.v1.Checkpoints.list:type_name -> quorate.cluster.v1.Checkpoint
+	147, // 174: quorate.cluster.v1.Checkpoints.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	271, // 175: quorate.cluster.v1.Checkpoints.fill:type_name -> quorate.cluster.v1.Fill
+	148, // 176: quorate.cluster.v1.Checkpoints.request:type_name -> quorate.cluster.v1.CheckpointRequest
+	275, // 177: quorate.cluster.v1.Checkpoints.fill_progress:type_name -> quorate.cluster.v1.FillProgress
+	144, // 178: quorate.cluster.v1.Checkpoint.memory:type_name -> quorate.cluster.v1.SavedState
+	23,  // 179: quorate.cluster.v1.StorageMove.step:type_name -> quorate.cluster.v1.StorageStep
+	16,  // 180: quorate.cluster.v1.GroupStatus.state:type_name -> quorate.cluster.v1.GroupState
+	151, // 181: quorate.cluster.v1.GroupStatus.cards:type_name -> quorate.cluster.v1.Cards
+	127, // 182: quorate.cluster.v1.GroupStatus.resources:type_name -> quorate.cluster.v1.ResourceStatus
+	153, // 183: quorate.cluster.v1.GroupStatus.size:type_name -> quorate.cluster.v1.MachineSize
+	153, // 184: quorate.cluster.v1.GroupStatus.next:type_name -> quorate.cluster.v1.MachineSize
+	24,  // 185: quorate.cluster.v1.GroupStatus.ending:type_name -> quorate.cluster.v1.Ending
+	151, // 186: quorate.cluster.v1.MachineSize.cards:type_name -> quorate.cluster.v1.Cards
+	90,  // 187: quorate.cluster.v1.Migration.options:type_name -> quorate.cluster.v1.MigrationOptions
+	157, // 188: quorate.cluster.v1.Applied.result:type_name -> quorate.cluster.v1.Result
+	25,  // 189: quorate.cluster.v1.Result.code:type_name -> quorate.cluster.v1.Code
+	204, // 190: quorate.cluster.v1.Command.node_add:type_name -> quorate.cluster.v1.NodeAdd
+	208, // 191: quorate.cluster.v1.Command.node_down:type_name -> quorate.cluster.v1.NodeDown
+	209, // 192: quorate.cluster.v1.Command.fence_proof:type_name -> quorate.cluster.v1.FenceProof
+	214, // 193: quorate.cluster.v1.Command.node_up:type_name -> quorate.cluster.v1.NodeUp
+	215, // 194: quorate.cluster.v1.Command.node_report:type_name -> quorate.cluster.v1.NodeReport
+	205, // 195: quorate.cluster.v1.Command.node_remove:type_name -> quorate.cluster.v1.NodeRemove
+	216, // 196: quorate.cluster.v1.Command.disk_add:type_name -> quorate.cluster.v1.DiskAdd
+	219, // 197: quorate.cluster.v1.Command.quorum_set:type_name -> quorate.cluster.v1.QuorumSet
+	220, // 198: quorate.cluster.v1.Command.witness_hosted:type_name -> quorate.cluster.v1.WitnessHosted
+	218, // 199: quorate.cluster.v1.Command.portal_add:type_name -> quorate.cluster.v1.PortalAdd
+	222, // 200: quorate.cluster.v1.Command.csv_enable:type_name -> quorate.cluster.v1.CsvEnable
+	223, // 201: quorate.cluster.v1.Command.volume_add:type_name -> quorate.cluster.v1.VolumeAdd
+	224, // 202: quorate.cluster.v1.Command.volume_assign:type_name -> quorate.cluster.v1.VolumeAssign
+	225, // 203: quorate.cluster.v1.Command.volume_report:type_name -> quorate.cluster.v1.VolumeReport
+	207, // 204: quorate.cluster.v1.Command.node_set:type_name -> quorate.cluster.v1.NodeSet
+	234, // 205: quorate.cluster.v1.Command.group_add:type_name -> quorate.cluster.v1.GroupAdd
+	253, // 206: quorate.cluster.v1.Command.group_remove:type_name -> quorate.cluster.v1.GroupRemove
+	254, // 207: quorate.cluster.v1.Command.group_desire:type_name -> quorate.cluster.v1.GroupDesire
+	255, // 208: quorate.cluster.v1.Command.group_assign:type_name -> quorate.cluster.v1.GroupAssign
+	256, // 209: quorate.cluster.v1.Command.group_report:type_name -> quorate.cluster.v1.GroupReport
+	280, // 210: quorate.cluster.v1.Command.migration_start:type_name -> quorate.cluster.v1.MigrationStart
+	288, // 211: quorate.cluster.v1.Command.migration_switch:type_name -> quorate.cluster.v1.MigrationSwitch
+	289, // 212: quorate.cluster.v1.Command.migration_end:type_name -> quorate.cluster.v1.MigrationEnd
+	290, // 213: quorate.cluster.v1.Command.migration_cancel:type_name -> quorate.cluster.v1.MigrationCancel
+	291, // 214: quorate.cluster.v1.Command.note:type_name -> quorate.cluster.v1.Note
+	221, // 215: quorate.cluster.v1.Command.witness_dropped:type_name -> quorate.cluster.v1.WitnessDropped
+	206, // 216: quorate.cluster.v1.Command.node_leave:type_name -> quorate.cluster.v1.NodeLeave
+	292, // 217: quorate.cluster.v1.Command.network_set:type_name -> quorate.cluster.v1.NetworkSet
+	294, // 218: quorate.cluster.v1.Command.paths_report:type_name -> quorate.cluster.v1.PathsReport
+	295, // 219: quorate.cluster.v1.Command.cluster_set:type_name -> quorate.cluster.v1.ClusterSet
+	296, // 220: quorate.cluster.v1.Command.profile_report:type_name -> quorate.cluster.v1.ProfileReport
+	203, // 221: quorate.cluster.v1.Command.cluster_upgrade:type_name -> quorate.cluster.v1.ClusterUpgrade
+	217, // 222: quorate.cluster.v1.Command.disk_claim:type_name -> quorate.cluster.v1.DiskClaim
+	226, // 223: quorate.cluster.v1.Command.volume_move:type_name -> quorate.cluster.v1.VolumeMove
+	227, // 224: quorate.cluster.v1.Command.volume_released:type_name -> quorate.cluster.v1.VolumeReleased
+	233, // 225: quorate.cluster.v1.Command.volume_grown:type_name -> quorate.cluster.v1.VolumeGrown
+	228, // 226: quorate.cluster.v1.Command.volume_maintenance:type_name -> quorate.cluster.v1.VolumeMaintenance
+	229, // 227: quorate.cluster.v1.Command.volume_remove:type_name -> quorate.cluster.v1.VolumeRemove
+	230, // 228: quorate.cluster.v1.Command.volume_removed:type_name -> quorate.cluster.v1.VolumeRemoved
+	281, // 229: quorate.cluster.v1.Command.migration_begin:type_name -> quorate.cluster.v1.MigrationBegin
+	282, // 230: quorate.cluster.v1.Command.migration_set:type_name -> quorate.cluster.v1.MigrationSet
+	283, // 231: quorate.cluster.v1.Command.storage_move_start:type_name -> quorate.cluster.v1.StorageMoveStart
+	284, // 232: quorate.cluster.v1.Command.storage_move_begin:type_name -> quorate.cluster.v1.StorageMoveBegin
+	285, // 233: quorate.cluster.v1.Command.storage_move_switch:type_name -> quorate.cluster.v1.StorageMoveSwitch
+	286, // 234: quorate.cluster.v1.Command.storage_move_fail:type_name -> quorate.cluster.v1.StorageMoveFail
+	287, // 235: quorate.cluster.v1.Command.storage_move_end:type_name -> quorate.cluster.v1.StorageMoveEnd
+	231, // 236: quorate.cluster.v1.Command.volume_set:type_name -> quorate.cluster.v1.VolumeSet
+	257, // 237: quorate.cluster.v1.Command.group_save:type_name -> quorate.cluster.v1.GroupSave
+	258, // 238: quorate.cluster.v1.Command.group_saved:type_name -> quorate.cluster.v1.GroupSaved
+	259, // 239: quorate.cluster.v1.Command.group_save_end:type_name -> quorate.cluster.v1.GroupSaveEnd
+	260, // 240: quorate.cluster.v1.Command.group_resume:type_name -> quorate.cluster.v1.GroupResume
+	261, // 241: quorate.cluster.v1.Command.group_discard:type_name -> quorate.cluster.v1.GroupDiscard
+	279, // 242: quorate.cluster.v1.Command.group_move:type_name -> quorate.cluster.v1.GroupMove
+	278, // 243: quorate.cluster.v1.Command.group_rename:type_name -> quorate.cluster.v1.GroupRename
+	184, // 244: quorate.cluster.v1.Command.peer_invite:type_name -> quorate.cluster.v1.PeerInvite
+	185, // 245: quorate.cluster.v1.Command.peer_add:type_name -> quorate.cluster.v1.PeerAdd
+	186, // 246: quorate.cluster.v1.Command.peer_set:type_name -> quorate.cluster.v1.PeerSet
+	187, // 247: quorate.cluster.v1.Command.peer_remove:type_name -> quorate.cluster.v1.PeerRemove
+	188, // 248: quorate.cluster.v1.Command.peer_heard:type_name -> quorate.cluster.v1.PeerHeard
+	189, // 249: quorate.cluster.v1.Command.site_alive:type_name -> quorate.cluster.v1.SiteAlive
+	190, // 250: quorate.cluster.v1.Command.replica_enable:type_name -> quorate.cluster.v1.ReplicaEnable
+	191, // 251: quorate.cluster.v1.Command.replica_disable:type_name -> quorate.cluster.v1.ReplicaDisable
+	192, // 252: quorate.cluster.v1.Command.replica_due:type_name -> quorate.cluster.v1.ReplicaDue
+	193, // 253: quorate.cluster.v1.Command.replica_late:type_name -> quorate.cluster.v1.ReplicaLate
+	194, // 254: quorate.cluster.v1.Command.replica_receive:type_name -> quorate.cluster.v1.ReplicaReceive
+	195, // 255: quorate.cluster.v1.Command.replica_leave:type_name -> quorate.cluster.v1.ReplicaLeave
+	196, // 256: quorate.cluster.v1.Command.replica_take:type_name -> quorate.cluster.v1.ReplicaTake
+	197, // 257: quorate.cluster.v1.Command.replica_restore:type_name -> quorate.cluster.v1.ReplicaRestore
+	262, // 258: quorate.cluster.v1.Command.checkpoint_create:type_name -> quorate.cluster.v1.CheckpointCreate
+	263, // 259: quorate.cluster.v1.Command.checkpoint_revert:type_name -> quorate.cluster.v1.CheckpointRevert
+	264, // 260: quorate.cluster.v1.Command.checkpoint_delete:type_name -> quorate.cluster.v1.CheckpointDelete
+	265, // 261: quorate.cluster.v1.Command.checkpoints_begin:type_name -> quorate.cluster.v1.CheckpointsBegin
+	266, // 262: quorate.cluster.v1.Command.checkpoints_step:type_name -> quorate.cluster.v1.CheckpointsStep
+	269, // 263: quorate.cluster.v1.Command.checkpoints_end:type_name -> quorate.cluster.v1.CheckpointsEnd
+	270, // 264: quorate.cluster.v1.Command.checkpoints_adopt:type_name -> quorate.cluster.v1.CheckpointsAdopt
+	277, // 265: quorate.cluster.v1.Command.checkpoints_warn:type_name -> quorate.cluster.v1.CheckpointsWarn
+	276, // 266: quorate.cluster.v1.Command.fill_report:type_name -> quorate.cluster.v1.FillReport
+	180, // 267: quorate.cluster.v1.Command.backup_checked:type_name -> quorate.cluster.v1.BackupChecked
+	181, // 268: quorate.cluster.v1.Command.backup_reporting_set:type_name -> quorate.cluster.v1.BackupReportingSet
+	182, // 269: quorate.cluster.v1.Command.backup_report:type_name -> quorate.cluster.v1.BackupReport
+	297, // 270: quorate.cluster.v1.Command.virtual_network_set:type_name -> quorate.cluster.v1.VirtualNetworkSet
+	301, // 271: quorate.cluster.v1.Command.virtual_network_remove:type_name -> quorate.cluster.v1.VirtualNetworkRemove
+	302, // 272: quorate.cluster.v1.Command.node_drain:type_name -> quorate.cluster.v1.NodeDrain
+	303, // 273: quorate.cluster.v1.Command.node_drained:type_name -> quorate.cluster.v1.NodeDrained
+	304, // 274: quorate.cluster.v1.Command.node_resume:type_name -> quorate.cluster.v1.NodeResume
+	305, // 275: quorate.cluster.v1.Command.drain_hold:type_name -> quorate.cluster.v1.DrainHold
+	306, // 276: quorate.cluster.v1.Command.drain_waits:type_name -> quorate.cluster.v1.DrainWaits
+	307, // 277: quorate.cluster.v1.Command.node_returned:type_name -> quorate.cluster.v1.NodeReturned
+	308, // 278: quorate.cluster.v1.Command.disarm:type_name -> quorate.cluster.v1.Disarm
+	309, // 279: quorate.cluster.v1.Command.disarm_left:type_name -> quorate.cluster.v1.DisarmLeft
+	310, // 280: quorate.cluster.v1.Command.arm:type_name -> quorate.cluster.v1.Arm
+	311, // 281: quorate.cluster.v1.Command.node_held:type_name -> quorate.cluster.v1.NodeHeld
+	235, // 282: quorate.cluster.v1.Command.group_policy_set:type_name -> quorate.cluster.v1.GroupPolicySet
+	240, // 283: quorate.cluster.v1.Command.affinity_set:type_name -> quorate.cluster.v1.AffinitySet
+	241, // 284: quorate.cluster.v1.Command.affinity_remove:type_name -> quorate.cluster.v1.AffinityRemove
+	242, // 285: quorate.cluster.v1.Command.placement_set:type_name -> quorate.cluster.v1.PlacementSet
+	252, // 286: quorate.cluster.v1.Command.room_report:type_name -> quorate.cluster.v1.RoomReport
+	243, // 287: quorate.cluster.v1.Command.quarantine_end:type_name -> quorate.cluster.v1.QuarantineEnd
+	244, // 288: quorate.cluster.v1.Command.balance_set:type_name -> quorate.cluster.v1.BalanceSet
+	245, // 289: quorate.cluster.v1.Command.node_classify:type_name -> quorate.cluster.v1.NodeClassify
+	246, // 290: quorate.cluster.v1.Command.update_start:type_name -> quorate.cluster.v1.UpdateStart
+	247, // 291: quorate.cluster.v1.Command.update_advance:type_name -> quorate.cluster.v1.UpdateAdvance
+	248, // 292: quorate.cluster.v1.Command.update_end:type_name -> quorate.cluster.v1.UpdateEnd
+	249, // 293: quorate.cluster.v1.Command.update_resume:type_name -> quorate.cluster.v1.UpdateResume
+	250, // 294: quorate.cluster.v1.Command.update_begun:type_name -> quorate.cluster.v1.UpdateBegun
+	251, // 295: quorate.cluster.v1.Command.update_ran:type_name -> quorate.cluster.v1.UpdateRan
+	210, // 296: quorate.cluster.v1.Command.power_set:type_name -> quorate.cluster.v1.PowerSet
+	211, // 297: quorate.cluster.v1.Command.power_cut:type_name -> quorate.cluster.v1.PowerCut
+	213, // 298: quorate.cluster.v1.Command.power_restored:type_name -> quorate.cluster.v1.PowerRestored
+	212, // 299: quorate.cluster.v1.Command.power_failed:type_name -> quorate.cluster.v1.PowerFailed
+	236, // 300: quorate.cluster.v1.Command.resource_set:type_name -> quorate.cluster.v1.ResourceSet
+	237, // 301: quorate.cluster.v1.Command.resource_remove:type_name -> quorate.cluster.v1.ResourceRemove
+	238, // 302: quorate.cluster.v1.Command.group_health:type_name -> quorate.cluster.v1.GroupHealth
+	239, // 303: quorate.cluster.v1.Command.group_answer:type_name -> quorate.cluster.v1.GroupAnswer
+	198, // 304: quorate.cluster.v1.Command.authority_add:type_name -> quorate.cluster.v1.AuthorityAdd
+	199, // 305: quorate.cluster.v1.Command.authority_advance:type_name -> quorate.cluster.v1.AuthorityAdvance
+	200, // 306: quorate.cluster.v1.Command.administrator_add:type_name -> quorate.cluster.v1.AdministratorAdd
+	201, // 307: quorate.cluster.v1.Command.administrator_remove:type_name -> quorate.cluster.v1.AdministratorRemove
+	202, // 308: quorate.cluster.v1.Command.gossip_key:type_name -> quorate.cluster.v1.GossipKey
+	167, // 309: quorate.cluster.v1.Command.notify_add:type_name -> quorate.cluster.v1.NotifyAdd
+	168, // 310: quorate.cluster.v1.Command.notify_remove:type_name -> quorate.cluster.v1.NotifyRemove
+	169, // 311: quorate.cluster.v1.Command.notify_advance:type_name -> quorate.cluster.v1.NotifyAdvance
+	170, // 312: quorate.cluster.v1.Command.backup_target_set:type_name -> quorate.cluster.v1.BackupTargetSet
+	171, // 313: quorate.cluster.v1.Command.backup_target_remove:type_name -> quorate.cluster.v1.BackupTargetRemove
+	172, // 314: quorate.cluster.v1.Command.backup_schedule_set:type_name -> quorate.cluster.v1.BackupScheduleSet
+	173, // 315: quorate.cluster.v1.Command.backup_schedule_remove:type_name -> quorate.cluster.v1.BackupScheduleRemove
+	174, // 316: quorate.cluster.v1.Command.backup_slot:type_name -> quorate.cluster.v1.BackupSlot
+	175, // 317: quorate.cluster.v1.Command.backup_run:type_name -> quorate.cluster.v1.BackupRun
+	176, // 318: quorate.cluster.v1.Command.backup_cancel:type_name -> quorate.cluster.v1.BackupCancel
+	177, // 319: quorate.cluster.v1.Command.backup_begin:type_name -> quorate.cluster.v1.BackupBegin
+	178, // 320: quorate.cluster.v1.Command.backup_end:type_name -> quorate.cluster.v1.BackupEnd
+	183, // 321: quorate.cluster.v1.Command.backup_latest:type_name -> quorate.cluster.v1.BackupLatest
+	179, // 322: quorate.cluster.v1.Command.backup_read:type_name -> quorate.cluster.v1.BackupRead
+	300, // 323: quorate.cluster.v1.Command.node_disk:type_name -> quorate.cluster.v1.NodeDisk
+	312, // 324: quorate.cluster.v1.Command.trash_set:type_name -> quorate.cluster.v1.TrashSet
+	64,  // 325: quorate.cluster.v1.Command.account_add:type_name -> quorate.cluster.v1.AccountAdd
+	65,  // 326: quorate.cluster.v1.Command.account_set:type_name -> quorate.cluster.v1.AccountSet
+	66,  // 327: quorate.cluster.v1.Command.account_remove:type_name -> quorate.cluster.v1.AccountRemove
+	67,  // 328: quorate.cluster.v1.Command.account_sign_in:type_name -> quorate.cluster.v1.AccountSignIn
+	76,  // 329: quorate.cluster.v1.Command.account_recheck:type_name -> quorate.cluster.v1.AccountRecheck
+	77,  // 330: quorate.cluster.v1.Command.user_directory_set:type_name -> quorate.cluster.v1.UserDirectorySet
+	78,  // 331: quorate.cluster.v1.Command.user_directory_remove:type_name -> quorate.cluster.v1.UserDirectoryRemove
+	79,  // 332: quorate.cluster.v1.Command.user_directory_grant:type_name -> quorate.cluster.v1.UserDirectoryGrant
+	70,  // 333: quorate.cluster.v1.Command.sign_in_policy_set:type_name -> quorate.cluster.v1.SignInPolicySet
+	73,  // 334: quorate.cluster.v1.Command.sessions_seen:type_name -> quorate.cluster.v1.SessionsSeen
+	74,  // 335: quorate.cluster.v1.Command.access_end:type_name -> quorate.cluster.v1.AccessEnd
+	68,  // 336: quorate.cluster.v1.Command.account_wrong_codes:type_name -> quorate.cluster.v1.AccountWrongCodes
+	75,  // 337: quorate.cluster.v1.Command.console_key_set:type_name -> quorate.cluster.v1.ConsoleKey
+	133, // 338: quorate.cluster.v1.Command.group_control:type_name -> quorate.cluster.v1.GroupControl
+	134, // 339: quorate.cluster.v1.Command.group_control_end:type_name -> quorate.cluster.v1.GroupControlEnd
+	135, // 340: quorate.cluster.v1.Command.group_tags:type_name -> quorate.cluster.v1.GroupTags
+	137, // 341: quorate.cluster.v1.Command.group_guest:type_name -> quorate.cluster.v1.GroupGuest
+	139, // 342: quorate.cluster.v1.Command.shutdown_begin:type_name -> quorate.cluster.v1.ShutdownBegin
+	140, // 343: quorate.cluster.v1.Command.shutdown_hold:type_name -> quorate.cluster.v1.ShutdownHold
+	141, // 344: quorate.cluster.v1.Command.shutdown_advance:type_name -> quorate.cluster.v1.ShutdownAdvance
+	142, // 345: quorate.cluster.v1.Command.shutdown_node_back:type_name -> quorate.cluster.v1.ShutdownNodeBack
+	143, // 346: quorate.cluster.v1.Command.shutdown_cancel:type_name -> quorate.cluster.v1.ShutdownCancel
+	314, // 347: quorate.cluster.v1.Command.group_identify:type_name -> quorate.cluster.v1.GroupIdentify
+	316, // 348: quorate.cluster.v1.Command.group_files:type_name -> quorate.cluster.v1.GroupFiles
+	315, // 349: quorate.cluster.v1.Command.group_volumes:type_name -> quorate.cluster.v1.GroupVolumes
+	159, // 350: quorate.cluster.v1.Command.task_begin:type_name -> quorate.cluster.v1.TaskBegin
+	160, // 351: quorate.cluster.v1.Command.task_commit:type_name -> quorate.cluster.v1.TaskCommit
+	161, // 352: quorate.cluster.v1.Command.task_end:type_name -> quorate.cluster.v1.TaskEnd
+	162, // 353: quorate.cluster.v1.Command.task_cancel:type_name -> quorate.cluster.v1.TaskCancel
+	163, // 354: quorate.cluster.v1.Command.task_progress:type_name -> quorate.cluster.v1.TaskProgress
+	165, // 355: quorate.cluster.v1.Command.replica_yield:type_name -> quorate.cluster.v1.ReplicaYield
+	166, // 356: quorate.cluster.v1.Command.leftover_removed:type_name -> quorate.cluster.v1.LeftoverRemoved
+	299, // 357: quorate.cluster.v1.Command.directory_seen:type_name -> quorate.cluster.v1.KnownDirectory
+	232, // 358: quorate.cluster.v1.Command.volume_unmap:type_name -> quorate.cluster.v1.VolumeUnmap
+	0,   // 359: quorate.cluster.v1.TaskBegin.operation:type_name -> quorate.cluster.v1.Operation
+	164, // 360: quorate.cluster.v1.TaskProgress.tasks:type_name -> quorate.cluster.v1.TaskBytes
+	30,  // 361: quorate.cluster.v1.NotifyAdd.target:type_name -> quorate.cluster.v1.NotifyTarget
+	32,  // 362: quorate.cluster.v1.NotifyAdvance.progress:type_name -> quorate.cluster.v1.NotifyProgress
+	34,  // 363: quorate.cluster.v1.BackupTargetSet.target:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 364: quorate.cluster.v1.BackupScheduleSet.schedule:type_name -> quorate.cluster.v1.BackupSchedule
+	44,  // 365: quorate.cluster.v1.BackupEnd.point:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 366: quorate.cluster.v1.BackupChecked.check:type_name -> quorate.cluster.v1.BackupCheck
+	39,  // 367: quorate.cluster.v1.BackupReportingSet.reporting:type_name -> quorate.cluster.v1.BackupReporting
+	44,  // 368: quorate.cluster.v1.BackupLatest.point:type_name -> quorate.cluster.v1.BackupPoint
+	46,  // 369: quorate.cluster.v1.PeerInvite.invitation:type_name -> quorate.cluster.v1.Invitation
+	45,  // 370: quorate.cluster.v1.PeerAdd.peer:type_name -> quorate.cluster.v1.Peer
+	49,  // 371: quorate.cluster.v1.PeerHeard.machines:type_name -> quorate.cluster.v1.ReplicaStanding
+	49,  // 372: quorate.cluster.v1.ReplicaReceive.machine:type_name -> quorate.cluster.v1.ReplicaStanding
+	44,  // 373: quorate.cluster.v1.ReplicaReceive.point:type_name -> quorate.cluster.v1.BackupPoint
+	48,  // 374: quorate.cluster.v1.ReplicaRestore.replica:type_name -> quorate.cluster.v1.Replica
+	80,  // 375: quorate.cluster.v1.AdministratorAdd.administrator:type_name -> quorate.cluster.v1.Administrator
+	93,  // 376: quorate.cluster.v1.NodeAdd.node:type_name -> quorate.cluster.v1.Node
+	109, // 377: quorate.cluster.v1.FenceProof.proof:type_name -> quorate.cluster.v1.Proof
+	94,  // 378: quorate.cluster.v1.PowerSet.switch:type_name -> quorate.cluster.v1.PowerSwitch
+	100, // 379: quorate.cluster.v1.NodeReport.facts:type_name -> quorate.cluster.v1.NodeFacts
+	99,  // 380: quorate.cluster.v1.NodeReport.addresses:type_name -> quorate.cluster.v1.NodeAddress
+	112, // 381: quorate.cluster.v1.DiskAdd.disk:type_name -> quorate.cluster.v1.Disk
+	113, // 382: quorate.cluster.v1.DiskClaim.claim:type_name -> quorate.cluster.v1.Claim
+	13,  // 383: quorate.cluster.v1.QuorumSet.mode:type_name -> quorate.cluster.v1.QuorumMode
+	117, // 384: quorate.cluster.v1.VolumeReport.status:type_name -> quorate.cluster.v1.VolumeStatus
+	115, // 385: quorate.cluster.v1.VolumeReport.unmap:type_name -> quorate.cluster.v1.UnmapStatus
+	120, // 386: quorate.cluster.v1.GroupAdd.group:type_name -> quorate.cluster.v1.Group
+	129, // 387: quorate.cluster.v1.GroupPolicySet.policy:type_name -> quorate.cluster.v1.GroupPolicy
+	124, // 388: quorate.cluster.v1.ResourceSet.resource:type_name -> quorate.cluster.v1.Resource
+	122, // 389: quorate.cluster.v1.GroupHealth.health:type_name -> quorate.cluster.v1.GuestHealth
+	17,  // 390: quorate.cluster.v1.GroupAnswer.act:type_name -> quorate.cluster.v1.WatchAct
+	130, // 391: quorate.cluster.v1.AffinitySet.affinity:type_name -> quorate.cluster.v1.Affinity
+	86,  // 392: quorate.cluster.v1.PlacementSet.settings:type_name -> quorate.cluster.v1.PlacementSettings
+	83,  // 393: quorate.cluster.v1.BalanceSet.settings:type_name -> quorate.cluster.v1.BalanceSettings
+	81,  // 394: quorate.cluster.v1.UpdateStart.update:type_name -> quorate.cluster.v1.Update
+	6,   // 395: quorate.cluster.v1.UpdateAdvance.from:type_name -> quorate.cluster.v1.UpdateStep
+	6,   // 396: quorate.cluster.v1.UpdateEnd.step:type_name -> quorate.cluster.v1.UpdateStep
+	87,  // 397: quorate.cluster.v1.RoomReport.shortages:type_name -> quorate.cluster.v1.Shortage
+	15,  // 398: quorate.cluster.v1.GroupDesire.desire:type_name -> quorate.cluster.v1.Desire
+	153, // 399: quorate.cluster.v1.GroupDesire.size:type_name -> quorate.cluster.v1.MachineSize
+	152, // 400: quorate.cluster.v1.GroupReport.status:type_name -> quorate.cluster.v1.GroupStatus
+	149, // 401: quorate.cluster.v1.GroupSaved.by:type_name -> quorate.cluster.v1.SavedBy
+	267, // 402: quorate.cluster.v1.CheckpointsStep.layer_made:type_name -> quorate.cluster.v1.LayerMade
+	268, // 403: quorate.cluster.v1.CheckpointsStep.taken:type_name -> quorate.cluster.v1.CheckpointTaken
+	147, // 404: quorate.cluster.v1.LayerMade.disks:type_name -> quorate.cluster.v1.CheckpointDisk
+	144, // 405: quorate.cluster.v1.CheckpointTaken.memory:type_name -> quorate.cluster.v1.SavedState
+	145, // 406: quorate.cluster.v1.CheckpointsAdopt.checkpoints:type_name -> quorate.cluster.v1.Checkpoints
+	272, // 407: quorate.cluster.v1.Fill.source:type_name -> quorate.cluster.v1.FillSource
+	346, // 408: quorate.cluster.v1.Fill.names:type_name -> quorate.cluster.v1.Fill.NamesEntry
+	273, // 409: quorate.cluster.v1.FillSource.import:type_name -> quorate.cluster.v1.ImportSource
+	347, // 410: quorate.cluster.v1.ImportSource.images:type_name -> quorate.cluster.v1.ImportSource.ImagesEntry
+	275, // 411: quorate.cluster.v1.FillReport.progress:type_name -> quorate.cluster.v1.FillProgress
+	90,  // 412: quorate.cluster.v1.MigrationStart.options:type_name -> quorate.cluster.v1.MigrationOptions
+	89,  // 413: quorate.cluster.v1.MigrationSet.settings:type_name -> quorate.cluster.v1.MigrationSettings
+	9,   // 414: quorate.cluster.v1.NetworkSet.role:type_name -> quorate.cluster.v1.NetworkRole
+	293, // 415: quorate.cluster.v1.NetworkSet.migration_order:type_name -> quorate.cluster.v1.MigrationOrder
+	98,  // 416: quorate.cluster.v1.PathsReport.unreached:type_name -> quorate.cluster.v1.Unreached
+	348, // 417: quorate.cluster.v1.VirtualNetworkSet.nodes:type_name -> quorate.cluster.v1.VirtualNetworkSet.NodesEntry
+	298, // 418: quorate.cluster.v1.VirtualNetworkSet.trunk:type_name -> quorate.cluster.v1.VlanList
+	11,  // 419: quorate.cluster.v1.NodeDrain.force:type_name -> quorate.cluster.v1.DrainForce
+	313, // 420: quorate.cluster.v1.GroupIdentify.identity:type_name -> quorate.cluster.v1.MachineIdentity
+	93,  // 421: quorate.cluster.v1.State.NodesEntry.value:type_name -> quorate.cluster.v1.Node
+	112, // 422: quorate.cluster.v1.State.DisksEntry.value:type_name -> quorate.cluster.v1.Disk
+	114, // 423: quorate.cluster.v1.State.VolumesEntry.value:type_name -> quorate.cluster.v1.Volume
+	120, // 424: quorate.cluster.v1.State.GroupsEntry.value:type_name -> quorate.cluster.v1.Group
+	91,  // 425: quorate.cluster.v1.State.NetworksEntry.value:type_name -> quorate.cluster.v1.Network
+	92,  // 426: quorate.cluster.v1.State.VirtualNetworksEntry.value:type_name -> quorate.cluster.v1.VirtualNetwork
+	130, // 427: quorate.cluster.v1.State.AffinitiesEntry.value:type_name -> quorate.cluster.v1.Affinity
+	30,  // 428: quorate.cluster.v1.State.NotifyEntry.value:type_name -> quorate.cluster.v1.NotifyTarget
+	45,  // 429: quorate.cluster.v1.State.PeersEntry.value:type_name -> quorate.cluster.v1.Peer
+	48,  // 430: quorate.cluster.v1.State.ReplicasEntry.value:type_name -> quorate.cluster.v1.Replica
+	34,  // 431: quorate.cluster.v1.State.BackupTargetsEntry.value:type_name -> quorate.cluster.v1.BackupTarget
+	36,  // 432: quorate.cluster.v1.State.BackupSchedulesEntry.value:type_name -> quorate.cluster.v1.BackupSchedule
+	28,  // 433: quorate.cluster.v1.State.TasksEntry.value:type_name -> quorate.cluster.v1.Tasks
+	58,  // 434: quorate.cluster.v1.State.AccountsEntry.value:type_name -> quorate.cluster.v1.Account
+	60,  // 435: quorate.cluster.v1.State.UserDirectoriesEntry.value:type_name -> quorate.cluster.v1.UserDirectory
+	72,  // 436: quorate.cluster.v1.State.SessionsEntry.value:type_name -> quorate.cluster.v1.UserSessions
+	44,  // 437: quorate.cluster.v1.Backups.LatestEntry.value:type_name -> quorate.cluster.v1.BackupPoint
+	38,  // 438: quorate.cluster.v1.Backups.ChecksEntry.value:type_name -> quorate.cluster.v1.BackupCheck
+	96,  // 439: quorate.cluster.v1.Drain.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	96,  // 440: quorate.cluster.v1.Returning.SetbacksEntry.value:type_name -> quorate.cluster.v1.Setback
+	117, // 441: quorate.cluster.v1.Volume.StatusEntry.value:type_name -> quorate.cluster.v1.VolumeStatus
+	274, // 442: quorate.cluster.v1.ImportSource.ImagesEntry.value:type_name -> quorate.cluster.v1.ImportImage
+	349, // 443: quorate.cluster.v1.since:extendee -> google.protobuf.FieldOptions
+	349, // 444: quorate.cluster.v1.informs:extendee -> google.protobuf.FieldOptions
+	349, // 445: quorate.cluster.v1.set_by:extendee -> google.protobuf.FieldOptions
+	350, // 446: quorate.cluster.v1.since_value:extendee -> google.protobuf.EnumValueOptions
+	350, // 447: quorate.cluster.v1.informs_value:extendee -> google.protobuf.EnumValueOptions
+	351, // 448: quorate.cluster.v1.kept:extendee -> google.protobuf.MessageOptions
+	449, // [449:449] is the sub-list for method output_type
+	449, // [449:449] is the sub-list for method input_type
+	449, // [449:449] is the sub-list for extension type_name
+	443, // [443:449] is the sub-list for extension extendee
+	0,   // [0:443] is the sub-list for field type_name
 }
 
 func init() { file_cluster_clusterpb_cluster_proto_init() }
@@ -28339,8 +29049,9 @@ func file_cluster_clusterpb_cluster_proto_init() {
 	}
 	file_cluster_clusterpb_cluster_proto_msgTypes[28].OneofWrappers = []any{}
 	file_cluster_clusterpb_cluster_proto_msgTypes[39].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[56].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[124].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[43].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[64].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[132].OneofWrappers = []any{
 		(*Command_NodeAdd)(nil),
 		(*Command_NodeDown)(nil),
 		(*Command_FenceProof)(nil),
@@ -28484,6 +29195,11 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_UserDirectorySet)(nil),
 		(*Command_UserDirectoryRemove)(nil),
 		(*Command_UserDirectoryGrant)(nil),
+		(*Command_SignInPolicySet)(nil),
+		(*Command_SessionsSeen)(nil),
+		(*Command_AccessEnd)(nil),
+		(*Command_AccountWrongCodes)(nil),
+		(*Command_ConsoleKeySet)(nil),
 		(*Command_GroupControl)(nil),
 		(*Command_GroupControlEnd)(nil),
 		(*Command_GroupTags)(nil),
@@ -28506,23 +29222,23 @@ func file_cluster_clusterpb_cluster_proto_init() {
 		(*Command_DirectorySeen)(nil),
 		(*Command_VolumeUnmap)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[152].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[191].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[232].OneofWrappers = []any{
+	file_cluster_clusterpb_cluster_proto_msgTypes[160].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[199].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[240].OneofWrappers = []any{
 		(*CheckpointsStep_LayerMade)(nil),
 		(*CheckpointsStep_Taken)(nil),
 		(*CheckpointsStep_Merged)(nil),
 		(*CheckpointsStep_Filled)(nil),
 	}
-	file_cluster_clusterpb_cluster_proto_msgTypes[261].OneofWrappers = []any{}
-	file_cluster_clusterpb_cluster_proto_msgTypes[263].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[269].OneofWrappers = []any{}
+	file_cluster_clusterpb_cluster_proto_msgTypes[271].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_cluster_clusterpb_cluster_proto_rawDesc), len(file_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      26,
-			NumMessages:   314,
+			NumMessages:   323,
 			NumExtensions: 6,
 			NumServices:   0,
 		},
